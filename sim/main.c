@@ -129,10 +129,10 @@ int main(int count, char **values)
     if (arguments.prints_marks) {
         coverage_print(&result.coverage);
     }
-    if (arguments.requires_marks && !coverage_judge(&result.coverage)) {
+    if (arguments.requires_marks && !coverage_check(&result.coverage)) {
         result.violations++;
     }
-    if (arguments.requires_pairs && !pair_counts_judge(&result.coverage.pairs)) {
+    if (arguments.requires_pairs && !pair_counts_check(&result.coverage.pairs)) {
         result.violations++;
     }
     campaign_print(&result);

@@ -21,13 +21,13 @@ static bool leads(const struct host *host, group_id group, raft_term term)
     return raft != NULL && raft->role == RAFT_LEADER && raft->hard.term == term;
 }
 
-bool judge_group_has_converged(struct world *world, group_id group)
+bool final_group_has_converged(struct world *world, group_id group)
 {
     node_id leader = NODE_NONE;
     raft_term term = 0;
     raft_index last = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        if (!atlas_is_in_core(world, id) ||
+        if (!budget_is_in_core(world, id) ||
             !raft_configuration_has_member(&world->oracles[group].configuration, id)) {
             continue;
         }
@@ -55,7 +55,7 @@ static bool all_have_the_map(const struct world *world)
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         const struct cluster_map *map = host_has_booted(host) ? node_map(host->node->ctx) : NULL;
-        if (atlas_is_in_core(world, id) &&
+        if (budget_is_in_core(world, id) &&
             (map == NULL || map->version != world->maps.map->version)) {
             return false;
         }
@@ -66,7 +66,7 @@ static bool all_have_the_map(const struct world *world)
 static bool all_in_core(const struct world *world, const struct cluster_members *members)
 {
     for (size_t i = 0; i < members->count; i++) {
-        if (!atlas_is_in_core(world, members->nodes[i])) {
+        if (!budget_is_in_core(world, members->nodes[i])) {
             return false;
         }
     }
@@ -76,7 +76,7 @@ static bool all_in_core(const struct world *world, const struct cluster_members 
 static bool none_in_core(const struct world *world, const struct cluster_members *members)
 {
     for (size_t i = 0; i < members->count; i++) {
-        if (atlas_is_in_core(world, members->nodes[i])) {
+        if (budget_is_in_core(world, members->nodes[i])) {
             return false;
         }
     }
@@ -96,14 +96,14 @@ static bool is_placed(const struct world *world, const struct cluster_shard *sha
     }
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const bool is_here = host_has_replica(&world->hosts[id], shard->group);
-        if (atlas_is_in_core(world, id) && is_here != cluster_members_have(&shard->replicas, id)) {
+        if (budget_is_in_core(world, id) && is_here != cluster_members_have(&shard->replicas, id)) {
             return false;
         }
     }
     return true;
 }
 
-uint64_t judge_times_apart_us(const struct world *world)
+uint64_t final_times_apart_us(const struct world *world)
 {
     uint64_t first_ms = UINT64_MAX;
     uint64_t last_ms = 0;
@@ -124,7 +124,7 @@ uint64_t judge_times_apart_us(const struct world *world)
  * it wrote is taken in an hour, and no run is that long (seed 4260357). */
 static bool waits_for_an_hour(const struct world *world)
 {
-    return judge_times_apart_us(world) > (uint64_t)1800 * SECOND;
+    return final_times_apart_us(world) > (uint64_t)1800 * SECOND;
 }
 
 /* Who joins is a member by now, and who is to leave has left. */
@@ -135,14 +135,14 @@ static bool all_have_come_and_gone(const struct world *world)
         const struct cluster_node *node = cluster_map_node(map, id);
         const bool is_normal = node != NULL && (node->state == CLUSTER_NODE_NORMAL ||
                                                 node->state == CLUSTER_NODE_DRAINING);
-        if (map->version > 0 && atlas_is_in_core(world, id) && !is_normal) {
+        if (map->version > 0 && budget_is_in_core(world, id) && !is_normal) {
             return false;
         }
     }
     return true;
 }
 
-bool judge_is_placed(const struct world *world)
+bool final_is_placed(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
     if (!all_have_come_and_gone(world)) {
@@ -163,13 +163,13 @@ bool judge_is_placed(const struct world *world)
     return map->version == 0 || is_placed(world, &map->root);
 }
 
-bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard)
+bool final_copies_agree(const struct world *world, const struct cluster_shard *shard)
 {
     uint64_t first = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         struct leaderless_status status;
-        if (!atlas_is_in_core(world, id) || !cluster_members_have(&shard->replicas, id)) {
+        if (!budget_is_in_core(world, id) || !cluster_members_have(&shard->replicas, id)) {
             continue;
         }
         if (host_is_paused(host) || !host_copy(host, shard->group, &status) || !status.is_whole ||
@@ -190,40 +190,40 @@ static bool all_copies_agree(const struct world *world)
     const struct cluster_map *map = world->maps.map;
     for (size_t i = 0; i < map->shard_count && !waits_for_an_hour(world); i++) {
         if (world_is_leaderless(world, map->shards[i].group) &&
-            !judge_copies_agree(world, &map->shards[i])) {
+            !final_copies_agree(world, &map->shards[i])) {
             return false;
         }
     }
     return true;
 }
 
-bool judge_has_converged(struct world *world)
+bool final_has_converged(struct world *world)
 {
-    if (silent_is_anywhere(world) && atlas_is_in_core(world, world->silent.node)) {
+    if (corruption_is_anywhere(world) && budget_is_in_core(world, world->silent.node)) {
         return false; /* It has to be found. */
     }
-    if (!all_have_the_map(world) || !judge_is_placed(world) || !all_copies_agree(world)) {
+    if (!all_have_the_map(world) || !final_is_placed(world) || !all_copies_agree(world)) {
         return false;
     }
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
-        if (world_has_group(world, group) && !judge_group_has_converged(world, group)) {
+        if (world_has_group(world, group) && !final_group_has_converged(world, group)) {
             return false;
         }
     }
     return leader_moves_are_done(world);
 }
 
-static void judge_states(struct world *world)
+static void check_states(struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
         for (size_t i = 0; i < host_group_count(host); i++) {
             const group_id group = node_group_at(host->node->groups, i);
             const uint64_t hash = node_state_hash(host->node->groups, group);
-            if (silent_is_on(world, host, group)) {
+            if (corruption_is_on(world, host, group)) {
                 continue; /* Outside the core, where nobody need find it. */
             }
-            if (hash != 0 || atlas_is_in_core(world, id)) {
+            if (hash != 0 || budget_is_in_core(world, id)) {
                 check_state_hash(&world->oracles[group], id, host_raft(host, group)->applied_index,
                                  hash);
             }
@@ -231,7 +231,7 @@ static void judge_states(struct world *world)
     }
 }
 
-static void judge_history(struct world *world)
+static void check_history(struct world *world)
 {
     const struct verdict verdicts[] = {history_check_failures(world->history),
                                        history_check_lists(world->history),
@@ -247,7 +247,7 @@ static void judge_history(struct world *world)
     }
 }
 
-static void judge_local_reads(struct world *world)
+static void check_local_reads(struct world *world)
 {
     for (size_t i = 0; i < world->local_read_count; i++) {
         const struct local_read *read = &world->local_reads[i];
@@ -271,12 +271,12 @@ static void judge_local_reads(struct world *world)
 /* Nodes of the core have what their leader has, and what was due a while ago is gone there. One
  * that stays broken may still lead, and have its clock set right long after the others (seed
  * 6321244). */
-static void judge_expired(struct world *world, group_id group, struct violation *violation)
+static void check_expired_keys(struct world *world, group_id group, struct violation *violation)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
-        const struct raft *raft = atlas_is_in_core(world, id) ? host_raft(host, group) : NULL;
-        if (raft == NULL || raft->leader == NODE_NONE || !atlas_is_in_core(world, raft->leader) ||
+        const struct raft *raft = budget_is_in_core(world, id) ? host_raft(host, group) : NULL;
+        if (raft == NULL || raft->leader == NODE_NONE || !budget_is_in_core(world, raft->leader) ||
             !leads(&world->hosts[raft->leader], group, raft->hard.term)) {
             continue;
         }
@@ -285,14 +285,14 @@ static void judge_expired(struct world *world, group_id group, struct violation 
     }
 }
 
-bool judge_has_purge_backlog(struct world *world)
+bool final_has_purge_backlog(struct world *world)
 {
     if (world->options.purge_max == 0) {
         return false;
     }
     struct violation overdue = {.found = false};
     for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
-        judge_expired(world, group, &overdue);
+        check_expired_keys(world, group, &overdue);
     }
     return overdue.found;
 }
@@ -313,14 +313,14 @@ static uint64_t count_pages(struct engine *engine, group_id group)
     return count;
 }
 
-uint64_t judge_pages_in_sweep(const struct world *world)
+uint64_t final_pages_in_sweep(const struct world *world)
 {
     uint64_t sum = 0;
     for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
         const struct machine *newest = NULL;
         for (node_id id = 1; id <= world->options.node_count; id++) {
             const struct host *host = &world->hosts[id];
-            if (!atlas_is_in_core(world, id) || host_raft(host, group) == NULL) {
+            if (!budget_is_in_core(world, id) || host_raft(host, group) == NULL) {
                 continue;
             }
             const struct machine *machine = &groups_replica(host->node->groups, group)->machine;
@@ -335,23 +335,23 @@ uint64_t judge_pages_in_sweep(const struct world *world)
     return sum;
 }
 
-void judge_run(struct world *world)
+void final_check_run(struct world *world)
 {
     if (!world->violation.found) {
         for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
-            judge_expired(world, group, &world->violation);
+            check_expired_keys(world, group, &world->violation);
         }
-        timekeeping_judge(world);
+        timekeeping_final_check(world);
         check_maps_committed(&world->maps);
-        judge_states(world);
-        judge_history(world);
-        contenders_judge(world);
-        judge_local_reads(world);
-        onlooker_judge(&world->onlooker);
-        archiver_judge(world->archiver);
-        alone_judge(world);
+        check_states(world);
+        check_history(world);
+        contenders_check(world);
+        check_local_reads(world);
+        watch_client_check(&world->watcher);
+        archiver_check(world->archiver);
+        solo_restart_check(world);
     }
     if (!world->violation.found) {
-        rescue_judge(world);
+        majority_loss_check(world);
     }
 }

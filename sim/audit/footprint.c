@@ -80,9 +80,10 @@ void footprint_of(const struct sim_options *options,
      * another one. */
     const uint64_t clients = (uint64_t)options->client_count * 3 * load->request_size_max;
     /* The judge of leaderless keyspaces, and what nodes read messages about them into. */
-    const uint64_t rovers =
+    const uint64_t causal_clients =
         options->rover_count > 0 ? (5 + 2 * (uint64_t)options->node_count) * MEGABYTE : 0;
-    out->heap_max = (10 + MAPS_MB) * MEGABYTE + options->node_count * machine + clients + rovers;
+    out->heap_max =
+        (10 + MAPS_MB) * MEGABYTE + options->node_count * machine + clients + causal_clients;
     if (options->archiver_every_us > 0) {
         /* Its log, a restore with a machine's state, and room for the arguments of an entry. */
         out->heap_max +=

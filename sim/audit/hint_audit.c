@@ -104,7 +104,7 @@ static bool audit(struct world *world, struct audited_write *write)
 
 static void audit_all(struct world *world)
 {
-    struct hint_audit *all = &world->roving.hints;
+    struct hint_audit *all = &world->causal_workload.hints;
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
         if (audit(world, &all->writes[i])) {
@@ -114,53 +114,55 @@ static void audit_all(struct world *world)
     all->count = kept;
 }
 
-void hint_audit_ask(struct rover *rover)
+void hint_audit_ask(struct causal_client *causal_client)
 {
-    struct world *world = rover->world;
+    struct world *world = causal_client->world;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        rover->maps.versions[id] = host_has_booted(host) ? node_map(host->node->ctx)->version : 0;
+        causal_client->maps.versions[id] =
+            host_has_booted(host) ? node_map(host->node->ctx)->version : 0;
     }
     audit_all(world);
 }
 
 /* The origin made a plain write under the present replicas, and the coordinator had room. */
-static bool is_promised(const struct rover *rover,
+static bool is_promised(const struct causal_client *causal_client,
                         const struct cluster_shard *shard,
                         struct dot dot)
 {
-    const struct world *world = rover->world;
+    const struct world *world = causal_client->world;
     struct leaderless_replica *replica = copy_at(world, dot.origin, shard->group);
     struct dot stored = {0};
     bool is_merged = false;
-    return dot.origin != rover->host && rover->maps.versions[dot.origin] >= shard->changed &&
-           hints_dropped(world->hosts[rover->host].node->leaderless) == 0 && replica != NULL &&
-           find_stored(replica, rover->ask.key, &stored, &is_merged) &&
+    return dot.origin != causal_client->host &&
+           causal_client->maps.versions[dot.origin] >= shard->changed &&
+           hints_dropped(world->hosts[causal_client->host].node->leaderless) == 0 &&
+           replica != NULL && find_stored(replica, causal_client->ask.key, &stored, &is_merged) &&
            dot_compare(stored, dot) == 0 && !is_merged;
 }
 
-void hint_audit_written(struct rover *rover, struct dot dot)
+void hint_audit_written(struct causal_client *causal_client, struct dot dot)
 {
-    struct world *world = rover->world;
-    struct hint_audit *all = &world->roving.hints;
+    struct world *world = causal_client->world;
+    struct hint_audit *all = &world->causal_workload.hints;
     const struct cluster_keyspace *keyspace =
-        cluster_map_keyspace_by_number(world->maps.map, ROVER_KEYSPACE);
+        cluster_map_keyspace_by_number(world->maps.map, CAUSAL_KEYSPACE);
     if (!world->options.hints || world->options.upgrades || keyspace == NULL ||
         all->count == HINT_AUDIT_WRITES_MAX) {
         return;
     }
     char text[KEY_TEXT_SIZE];
-    const group_id group = node_group_of_key(world->hosts[rover->host].node->ctx, keyspace->id,
-                                             key_text(rover->ask.key, text));
+    const group_id group = node_group_of_key(world->hosts[causal_client->host].node->ctx,
+                                             keyspace->id, key_text(causal_client->ask.key, text));
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, group);
-    if (shard == NULL || !is_promised(rover, shard, dot)) {
+    if (shard == NULL || !is_promised(causal_client, shard, dot)) {
         return;
     }
     struct audited_write *write = &all->writes[all->count++];
-    *write = (struct audited_write){.coordinator = rover->host,
+    *write = (struct audited_write){.coordinator = causal_client->host,
                                     .group = group,
                                     .changed = shard->changed,
-                                    .key = rover->ask.key,
+                                    .key = causal_client->ask.key,
                                     .dot = dot};
     for (size_t i = 0; i < shard->replicas.count; i++) {
         write->lacking |= UINT32_C(1) << shard->replicas.nodes[i];

@@ -14,7 +14,7 @@
 #define HINT_AUDIT_WRITES_MAX 64
 
 struct world;
-struct rover;
+struct causal_client;
 
 struct audited_write {
     node_id coordinator;
@@ -36,8 +36,8 @@ struct hint_audit_maps {
 };
 
 /* The rover sends a request. Checks all audited writes. */
-void hint_audit_ask(struct rover *rover);
+void hint_audit_ask(struct causal_client *causal_client);
 /* Its write to a leaderless key was acknowledged with that version. */
-void hint_audit_written(struct rover *rover, struct dot dot);
+void hint_audit_written(struct causal_client *causal_client, struct dot dot);
 
 #endif

@@ -10,7 +10,7 @@
 #define SCAN_COUNT 16
 
 /* What the engine of a node holds of a group, which must be the one that owns it. */
-static void count_group(struct host *host, group_id group, struct tally_keys *keys)
+static void count_group(struct host *host, group_id group, struct key_audit_keys *keys)
 {
     const struct engine_ops *ops = host->engine->ops;
     struct storage_key from;
@@ -53,20 +53,20 @@ static bool is_of_database(const struct world *world, group_id group)
     const struct cluster_map *map = world->maps.map;
     const struct cluster_shard *shard = map->version > 0 ? cluster_map_shard(map, group) : NULL;
     const uint16_t number = shard != NULL ? cluster_map_keyspace(map, shard->keyspace)->number : 0;
-    return number != 0 && (number == world->options.database || number == SWAPPER_DATABASE ||
-                           number == SWAPPER_DATABASE + 1);
+    return number != 0 && (number == world->options.database || number == SWAP_DB_DATABASE ||
+                           number == SWAP_DB_DATABASE + 1);
 }
 
 /* Of each group by the node of the core that has applied most of it. */
-static void count_all(struct world *world, struct tally_keys *out)
+static void count_all(struct world *world, struct key_audit_keys *out)
 {
-    *out = (struct tally_keys){0};
+    *out = (struct key_audit_keys){0};
     for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
         struct host *best = NULL;
         raft_index applied = 0;
         for (node_id id = 1; id <= world->options.node_count; id++) {
             const struct raft *raft = host_raft(&world->hosts[id], group);
-            if (raft != NULL && atlas_is_in_core(world, id) &&
+            if (raft != NULL && budget_is_in_core(world, id) &&
                 (best == NULL || raft->applied_index > applied)) {
                 best = &world->hosts[id];
                 applied = raft->applied_index;
@@ -78,28 +78,28 @@ static void count_all(struct world *world, struct tally_keys *out)
     }
 }
 
-static void begin(struct world *world)
+static void begin_count(struct world *world)
 {
-    world->tally = (struct tally){.next = TALLY_SIZE, .cursor = "0"};
+    world->tally = (struct key_audit){.next = KEY_AUDIT_SIZE, .cursor = "0"};
     count_all(world, &world->tally.keys);
 }
 
 /* True when nobody has written since it began; else it begins anew. */
 static bool is_steady(struct world *world)
 {
-    struct tally_keys now;
+    struct key_audit_keys now;
     count_all(world, &now);
     if (now.count == world->tally.keys.count && now.hash == world->tally.keys.hash) {
         return true;
     }
-    begin(world);
+    begin_count(world);
     return false;
 }
 
-void tally_draw(struct world *world, struct operation *out)
+void key_audit_draw(struct world *world, struct operation *out)
 {
-    if (world->tally.next == TALLY_NONE) {
-        begin(world);
+    if (world->tally.next == KEY_AUDIT_NONE) {
+        begin_count(world);
     }
     memset(out, 0, offsetof(struct operation, argument));
     out->kind = HISTORY_READ;
@@ -109,9 +109,9 @@ void tally_draw(struct world *world, struct operation *out)
     memcpy(out->argument, world->tally.cursor, out->argument_size);
 }
 
-void tally_encode(const struct operation *operation, struct buf *out)
+void key_audit_encode(const struct operation *operation, struct buf *out)
 {
-    if (operation->tally == TALLY_SIZE) {
+    if (operation->tally == KEY_AUDIT_SIZE) {
         buf_append_text(out, "*1\r\n$6\r\nDBSIZE\r\n");
         return;
     }
@@ -120,18 +120,18 @@ void tally_encode(const struct operation *operation, struct buf *out)
                       SCAN_COUNT);
 }
 
-bool tally_accepts(const struct operation *operation, const struct resp_reply *reply)
+bool key_audit_accepts(const struct operation *operation, const struct resp_reply *reply)
 {
-    return reply->kind == (operation->tally == TALLY_SIZE ? RESP_INTEGER : RESP_ARRAY);
+    return reply->kind == (operation->tally == KEY_AUDIT_SIZE ? RESP_INTEGER : RESP_ARRAY);
 }
 
-static void judge(struct world *world, const char *command, uint64_t count, uint64_t hash)
+static void check_count(struct world *world, const char *command, uint64_t count, uint64_t hash)
 {
-    const struct tally *tally = &world->tally;
-    const struct tally_keys *keys = &tally->keys;
+    const struct key_audit *tally = &world->tally;
+    const struct key_audit_keys *keys = &tally->keys;
     const bool is_many = count >= keys->count && count <= keys->count + keys->fading;
     /* Which of those that fade are gone by now is not asked. */
-    const bool is_same = tally->next != TALLY_SCAN || keys->fading > 0 || keys->hash == hash;
+    const bool is_same = tally->next != KEY_AUDIT_SCAN || keys->fading > 0 || keys->hash == hash;
     if (!is_many || !is_same) {
         violation_report(&world->violation, "tally",
                          "%s finds %llu keys%s, the shards hold %llu, and %llu that expire",
@@ -141,7 +141,7 @@ static void judge(struct world *world, const char *command, uint64_t count, uint
 }
 
 /* A cursor and keys, joined by ','. */
-static void take_keys(struct tally *tally, struct bytes joined)
+static void take_keys(struct key_audit *tally, struct bytes joined)
 {
     size_t from = 0;
     for (size_t at = 0; at <= joined.size; at++) {
@@ -160,28 +160,28 @@ static void take_keys(struct tally *tally, struct bytes joined)
     }
 }
 
-void tally_answered(struct world *world,
-                    const struct operation *operation,
-                    const struct resp_reply *reply)
+void key_audit_answered(struct world *world,
+                        const struct operation *operation,
+                        const struct resp_reply *reply)
 {
-    struct tally *tally = &world->tally;
+    struct key_audit *tally = &world->tally;
     if (operation->tally != tally->next || !is_steady(world)) {
         return;
     }
     tally->steps++;
-    if (tally->next == TALLY_SIZE) {
-        judge(world, "DBSIZE", (uint64_t)reply->integer, 0);
-        tally->next = TALLY_SCAN;
+    if (tally->next == KEY_AUDIT_SIZE) {
+        check_count(world, "DBSIZE", (uint64_t)reply->integer, 0);
+        tally->next = KEY_AUDIT_SCAN;
         return;
     }
     take_keys(tally, reply->text);
     if (strcmp(tally->cursor, "0") == 0) {
-        judge(world, "SCAN", tally->count, tally->hash);
-        tally->next = TALLY_DONE;
+        check_count(world, "SCAN", tally->count, tally->hash);
+        tally->next = KEY_AUDIT_DONE;
     }
 }
 
-bool tally_is_done(const struct world *world)
+bool key_audit_is_done(const struct world *world)
 {
-    return world->tally.next == TALLY_DONE;
+    return world->tally.next == KEY_AUDIT_DONE;
 }

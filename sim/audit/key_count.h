@@ -14,35 +14,35 @@
 struct operation;
 struct world;
 
-enum tally_step { TALLY_NONE, TALLY_SIZE, TALLY_SCAN, TALLY_DONE };
+enum key_audit_step { KEY_AUDIT_NONE, KEY_AUDIT_SIZE, KEY_AUDIT_SCAN, KEY_AUDIT_DONE };
 
-#define TALLY_CURSOR_SIZE 24
+#define KEY_AUDIT_CURSOR_SIZE 24
 
 /* What the shards hold. */
-struct tally_keys {
+struct key_audit_keys {
     uint64_t count; /* Of keys that stay, and the sum of their hashes. */
     uint64_t hash;
     uint64_t fading; /* Keys that expire some time, or should have. */
 };
 
-struct tally {
-    enum tally_step next;   /* NONE: it has not begun. */
-    struct tally_keys keys; /* When it began. */
-    char cursor[TALLY_CURSOR_SIZE];
+struct key_audit {
+    enum key_audit_step next;   /* NONE: it has not begun. */
+    struct key_audit_keys keys; /* When it began. */
+    char cursor[KEY_AUDIT_CURSOR_SIZE];
     uint64_t count; /* Of keys that SCAN has given so far, and the sum of their hashes. */
     uint64_t hash;
     uint64_t steps; /* Answers taken. */
 };
 
 /* The next request of the count. */
-void tally_draw(struct world *world, struct operation *out);
-void tally_encode(const struct operation *operation, struct buf *out);
+void key_audit_draw(struct world *world, struct operation *out);
+void key_audit_encode(const struct operation *operation, struct buf *out);
 /* True when such a reply, which is no error, may come. */
-bool tally_accepts(const struct operation *operation, const struct resp_reply *reply);
+bool key_audit_accepts(const struct operation *operation, const struct resp_reply *reply);
 /* It was answered so. What is not answered is asked again. */
-void tally_answered(struct world *world,
-                    const struct operation *operation,
-                    const struct resp_reply *reply);
-bool tally_is_done(const struct world *world);
+void key_audit_answered(struct world *world,
+                        const struct operation *operation,
+                        const struct resp_reply *reply);
+bool key_audit_is_done(const struct world *world);
 
 #endif

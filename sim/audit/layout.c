@@ -92,10 +92,10 @@ static struct census take_census(struct machine *machine)
     return census;
 }
 
-void layout_judge(struct host *host, struct machine *machine)
+void layout_audit(struct host *host, struct machine *machine)
 {
     /* While keys move, parts of them may be missing, and none is converted. */
-    if (!machine_has_trees(machine) || !handover_is_settled(&machine->handover)) {
+    if (!machine_has_trees(machine) || !migration_is_settled(&machine->ownership)) {
         return;
     }
     finish_maintenance(machine);

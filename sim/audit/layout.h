@@ -6,6 +6,6 @@ struct host;
 struct machine;
 
 /* Applies entries of its own to the machine, so only for the end of a run. */
-void layout_judge(struct host *host, struct machine *machine);
+void layout_audit(struct host *host, struct machine *machine);
 
 #endif

@@ -74,7 +74,7 @@ static bool is_changing(const struct oracle *oracle)
     return found;
 }
 
-static void look_at_group(const struct world *world, group_id group, struct progress_group *out)
+static void check_group(const struct world *world, group_id group, struct progress_group *out)
 {
     const struct oracle *oracle = &world->oracles[group];
     out->committed = oracle->committed_last;
@@ -96,10 +96,10 @@ void watch_progress(struct world *world)
     const struct progress_limits limits = {
         .settle_us = SETTLE_TIMEOUTS * timeout_us + 40 * round_us,
         .answer_us = ANSWER_TIMEOUTS * timeout_us + 20 * round_us};
-    struct progress_look look = {.now_us = world->now_us,
-                                 .node_count = options->node_count,
-                                 .group_first = CLUSTER_GROUP_ROOT,
-                                 .group_end = world->group_end};
+    struct progress_sample look = {.now_us = world->now_us,
+                                   .node_count = options->node_count,
+                                   .group_first = CLUSTER_GROUP_ROOT,
+                                   .group_end = world->group_end};
     for (node_id id = 1; id <= options->node_count; id++) {
         look.nodes[id] = node_state(&world->hosts[id]);
         for (node_id to = 1; to <= options->node_count; to++) {
@@ -107,7 +107,7 @@ void watch_progress(struct world *world)
         }
     }
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
-        look_at_group(world, group, &look.groups[group]);
+        check_group(world, group, &look.groups[group]);
     }
-    progress_look(&world->progress, &look, &limits, &world->violation);
+    progress_sample(&world->progress, &look, &limits, &world->violation);
 }

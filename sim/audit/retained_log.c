@@ -75,7 +75,7 @@ static bool serves_recent_snapshot(const struct host *host)
 static bool have_all_caught_up(const struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        if (!atlas_is_in_core(world, id) && !world->hosts[id].is_absent) {
+        if (!budget_is_in_core(world, id) && !world->hosts[id].is_absent) {
             return false;
         }
     }

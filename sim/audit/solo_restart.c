@@ -25,7 +25,8 @@ static bool is_well(const struct host *host)
            !host->is_outside && !host_is_paused(host);
 }
 
-static void report(struct host *host, group_id group, const char *what, uint64_t is, uint64_t was)
+static void report_mismatch(
+    struct host *host, group_id group, const char *what, uint64_t is, uint64_t was)
 {
     oracle_report(&host->world->oracles[group], "alone",
                   "node %u, started again alone: %s is %016llx, it was %016llx", host->id, what,
@@ -54,8 +55,9 @@ static uint64_t apply_log(struct host *host,
     Q_CHECK(machine_commit(machine) == Q_OK);
     const uint64_t hash = machine_hash(machine);
     if (hash != before->hash) {
-        report(host, machine->group, is_one_batch ? "its state" : "its state entry by entry", hash,
-               before->hash);
+        report_mismatch(host, machine->group,
+                        is_one_batch ? "its state" : "its state entry by entry", hash,
+                        before->hash);
     }
     buf_deinit(&reply);
     return replies;
@@ -72,31 +74,31 @@ static void replay(struct host *host, group_id group, const struct before *befor
     Q_CHECK(machine_init(&machine, host->engine, group) == Q_OK);
     const uint64_t batched = apply_log(host, &machine, before, true);
     if (batched != separate) {
-        report(host, group, "the hash of its replies in one batch", batched, separate);
+        report_mismatch(host, group, "the hash of its replies in one batch", batched, separate);
     }
-    layout_judge(host, &machine);
+    layout_audit(host, &machine);
     machine_deinit(&machine);
 }
 
-static void judge_group(struct host *host, group_id group, const struct before *before)
+static void check_group(struct host *host, group_id group, const struct before *before)
 {
     const struct raft *raft = host_raft(host, group);
     if (raft == NULL) {
-        report(host, group, "its state", 0, before->hash);
+        report_mismatch(host, group, "its state", 0, before->hash);
         return;
     }
     check_state_hash(&host->world->oracles[group], host->id, raft->applied_index,
                      node_state_hash(host->node->groups, group));
     if (raft->log.last_index < before->applied) {
-        report(host, group, "the end of its log", raft->log.last_index, before->applied);
+        report_mismatch(host, group, "the end of its log", raft->log.last_index, before->applied);
     } else if (raft->applied_index > before->applied || raft->log.start_index > before->applied) {
-        report(host, group, "its applied index", raft->applied_index, before->applied);
+        report_mismatch(host, group, "its applied index", raft->applied_index, before->applied);
     } else {
         replay(host, group, before);
     }
 }
 
-static void judge_host(struct host *host)
+static void check_host(struct host *host)
 {
     struct before before[SIM_GROUPS_MAX] = {0};
     bool is_known = false;
@@ -113,16 +115,16 @@ static void judge_host(struct host *host)
     host_start(host);
     for (group_id group = 0; group < SIM_GROUPS_MAX; group++) {
         if (before[group].hash != 0) {
-            judge_group(host, group, &before[group]);
+            check_group(host, group, &before[group]);
         }
     }
 }
 
-void alone_judge(struct world *world)
+void solo_restart_check(struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count && !world->violation.found; id++) {
         if (is_well(&world->hosts[id])) {
-            judge_host(&world->hosts[id]);
+            check_host(&world->hosts[id]);
         }
     }
 }

@@ -46,7 +46,7 @@ void timekeeping_check(struct host *host)
     }
 }
 
-static void judge_leaders(struct host *host, uint64_t now_ms)
+static void check_leaders(struct host *host, uint64_t now_ms)
 {
     for (size_t place = 0; place < node_group_count(host->node->groups); place++) {
         struct node_group_status group;
@@ -80,7 +80,7 @@ static size_t count_processes(const struct cluster_map *map)
     return count;
 }
 
-void timekeeping_judge(struct world *world)
+void timekeeping_final_check(struct world *world)
 {
     if (world->now_us < world->timekeeping.corrected_at_us + FOLLOW_US) {
         return;
@@ -90,7 +90,7 @@ void timekeeping_judge(struct world *world)
     size_t votes = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
-        if (host->node == NULL || !atlas_is_in_core(world, id)) {
+        if (host->node == NULL || !budget_is_in_core(world, id)) {
             continue;
         }
         struct node_clock_status clock;
@@ -98,7 +98,7 @@ void timekeeping_judge(struct world *world)
         if (!clock.is_confirmed) {
             return;
         }
-        judge_leaders(host, clock.now_ms);
+        check_leaders(host, clock.now_ms);
         votes += votes_for(host, clock.now_ms);
         if (clock.has_leaderless && clock.leaderless_ahead_ms < least_ahead_ms) {
             least_ahead_ms = clock.leaderless_ahead_ms;

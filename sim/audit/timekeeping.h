@@ -26,6 +26,6 @@ void timekeeping_set_ahead(struct world *world, node_id id);
 /* After each turn of a node. */
 void timekeeping_check(struct host *host);
 /* At the end of the run. */
-void timekeeping_judge(struct world *world);
+void timekeeping_final_check(struct world *world);
 
 #endif

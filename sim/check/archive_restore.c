@@ -23,8 +23,9 @@ struct accounts {
     struct buf bytes; /* Of the shard that is being exported. */
     struct record_reader reader;
     int64_t sum;
-    uint32_t exported_counts[CROSSER_ACCOUNTS];
-    bool has_row[CROSSER_ACCOUNTS]; /* In some restored shard. No workload deletes an account. */
+    uint32_t exported_counts[CROSS_SHARD_ACCOUNTS];
+    bool
+        has_row[CROSS_SHARD_ACCOUNTS]; /* In some restored shard. No workload deletes an account. */
 };
 
 static bool take_logged(struct bytes *log, struct logged *out_logged)
@@ -39,7 +40,7 @@ static bool take_logged(struct bytes *log, struct logged *out_logged)
 static bool is_account(struct bytes key)
 {
     return key.size == 3 && memcmp(key.data, "xa", 2) == 0 && key.data[2] >= '0' &&
-           key.data[2] < '0' + CROSSER_ACCOUNTS;
+           key.data[2] < '0' + CROSS_SHARD_ACCOUNTS;
 }
 
 static bool names_account(struct bytes payload)
@@ -102,7 +103,7 @@ static bool has_row(struct engine *engine, const struct storage_key *key)
 
 static void find_account_rows(struct engine *engine, group_id group, struct accounts *accounts)
 {
-    for (uint8_t i = 0; i < CROSSER_ACCOUNTS; i++) {
+    for (uint8_t i = 0; i < CROSS_SHARD_ACCOUNTS; i++) {
         const uint8_t name[] = {'x', 'a', (uint8_t)('0' + i)};
         struct storage_key key;
         storage_key_of(&key, group, bytes_of(name, sizeof name));
@@ -128,7 +129,7 @@ static int export_accounts(struct replay *replay,
 
 static void check_accounts(struct world *world, const struct accounts *accounts, uint64_t until_ms)
 {
-    for (uint32_t i = 0; i < CROSSER_ACCOUNTS; i++) {
+    for (uint32_t i = 0; i < CROSS_SHARD_ACCOUNTS; i++) {
         if (accounts->exported_counts[i] != (accounts->has_row[i] ? 1 : 0)) {
             violation_report(&world->violation, "archive",
                              "restored to %llu ms, account %u is exported %u times",

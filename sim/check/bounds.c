@@ -4,7 +4,7 @@
 
 #define GATED_SIZE_MAX 256 /* They carry no entries. */
 
-static void over(
+static void report_excess(
     struct oracle *oracle, node_id node, const char *what, uint64_t value, uint64_t max)
 {
     if (value > max) {
@@ -18,22 +18,24 @@ static void over(
 
 void check_bounds(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft)
 {
-    over(oracle, mirror->id, "outbox", raft->outbox_count, RAFT_OUTBOX_MAX);
-    over(oracle, mirror->id, "saves in flight", raft->save_count, RAFT_SAVES_MAX);
+    report_excess(oracle, mirror->id, "outbox", raft->outbox_count, RAFT_OUTBOX_MAX);
+    report_excess(oracle, mirror->id, "saves in flight", raft->save_count, RAFT_SAVES_MAX);
     if (mirror->role != RAFT_LEADER) {
         return;
     }
-    over(oracle, mirror->id, "uncommitted bytes", raft->uncommitted_bytes,
-         raft->config.uncommitted_bytes_max + raft->config.append_bytes_max);
+    report_excess(oracle, mirror->id, "uncommitted bytes", raft->uncommitted_bytes,
+                  raft->config.uncommitted_bytes_max + raft->config.append_bytes_max);
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
-        over(oracle, mirror->id, "messages in flight", progress->inflight_count,
-             raft->config.window.messages_max);
-        over(oracle, mirror->id, "bytes in flight", progress->inflight_bytes,
-             raft->config.window.bytes_max + raft->config.append_bytes_max + LONE_ENTRY_MAX);
+        report_excess(oracle, mirror->id, "messages in flight", progress->inflight_count,
+                      raft->config.window.messages_max);
+        report_excess(oracle, mirror->id, "bytes in flight", progress->inflight_bytes,
+                      raft->config.window.bytes_max + raft->config.append_bytes_max +
+                          LONE_ENTRY_MAX);
         /* An empty window holds no bytes, or the leak will stall replication one day. */
         if (progress->inflight_count == 0) {
-            over(oracle, mirror->id, "bytes in an empty window", progress->inflight_bytes, 0);
+            report_excess(oracle, mirror->id, "bytes in an empty window", progress->inflight_bytes,
+                          0);
         }
     }
 }

@@ -75,7 +75,9 @@ void check_ticks(struct oracle *oracle,
                  uint64_t expiring);
 /* After a turn: an entry by which a leader takes keys over is stamped above the time of the shard
  * that gives them. Otherwise their versions would go back, and expired keys could return. */
-void check_handover(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft);
+void check_slot_migration(struct oracle *oracle,
+                          const struct mirror *mirror,
+                          const struct raft *raft);
 /* At the end: no node holds a key for longer than `patience_ms` after its time, by the clock of
  * its leader, has come. `next_ms`: the earliest time of its keys. */
 void check_expired(struct violation *violation,
@@ -144,11 +146,11 @@ void check_quiet(struct oracle *oracle,
                  uint64_t now_ms);
 /* While a group is quiet the nodes of its leader and of a follower owe each other signs of life.
  * `silent_ms`: since the last message of any kind from the one to the other. */
-void check_alive(struct oracle *oracle,
-                 const struct mirror *mirror,
-                 node_id peer,
-                 uint64_t silent_ms,
-                 uint32_t election_min_ms);
+void check_liveness(struct oracle *oracle,
+                    const struct mirror *mirror,
+                    node_id peer,
+                    uint64_t silent_ms,
+                    uint32_t election_min_ms);
 /* A leader whose log device hangs gives up. `busy_us`: how much longer the write under way has
  * taken since the last call, 0 when there is none or it is another one. */
 void check_leader_disk(struct oracle *oracle,

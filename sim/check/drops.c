@@ -29,7 +29,7 @@ struct group_history {
 };
 
 struct drops {
-    const struct ward *ward;
+    const struct testnet *testnet;
     struct violation *violation;
     uint64_t count;
     node_id affected; /* In this step. */
@@ -46,9 +46,10 @@ static size_t count_current(const struct drops *drops,
                             const struct group_history *history,
                             node_id asker)
 {
-    const uint64_t since_ms = max_u64(drops->ward->now_ms - drops->ward->options.election_max_ms,
-                                      history->replicas[asker].asked_at_ms) -
-                              1;
+    const uint64_t since_ms =
+        max_u64(drops->testnet->now_ms - drops->testnet->options.election_max_ms,
+                history->replicas[asker].asked_at_ms) -
+        1;
     size_t count = 0;
     for (size_t i = 0; i < history->members.voter_count; i++) {
         const struct seen *voter = &history->replicas[history->members.voters[i]];
@@ -58,9 +59,9 @@ static size_t count_current(const struct drops *drops,
     return count;
 }
 
-static void judge_drop(struct drops *drops, node_id id, const struct cluster_shard *shard)
+static void check_drop(struct drops *drops, node_id id, const struct cluster_shard *shard)
 {
-    const struct cluster_map *map = node_map(ward_node(drops->ward, id)->ctx);
+    const struct cluster_map *map = node_map(testnet_node(drops->testnet, id)->ctx);
     const struct group_history *history = &drops->groups[shard->group];
     if (raft_configuration_has_voter(&history->members, id)) {
         fail(drops, id, shard->group, "while it is a voter");
@@ -102,17 +103,17 @@ static void note_commit(struct drops *drops, struct group_history *history, cons
 
 static void observe_raft(struct drops *drops, node_id id, const struct cluster_shard *shard)
 {
-    const struct node *node = ward_node(drops->ward, id);
+    const struct node *node = testnet_node(drops->testnet, id);
     const struct replica *replica = groups_replica(node->groups, shard->group);
     const struct raft *raft = replica != NULL ? &replica->raft : NULL;
     struct seen *seen = &drops->groups[shard->group].replicas[id];
     const bool has_data = raft != NULL && raft->log.last_index > 0;
-    if (seen->has_data && !has_data && seen->at_ms + 1 == drops->ward->now_ms) {
-        judge_drop(drops, id, shard);
+    if (seen->has_data && !has_data && seen->at_ms + 1 == drops->testnet->now_ms) {
+        check_drop(drops, id, shard);
         seen->is_dropped = true;
     }
     seen->has_data = has_data;
-    seen->at_ms = drops->ward->now_ms;
+    seen->at_ms = drops->testnet->now_ms;
     if (raft == NULL) {
         return;
     }
@@ -122,8 +123,8 @@ static void observe_raft(struct drops *drops, node_id id, const struct cluster_s
     seen->is_dropped = false;
     seen->hard = raft->save_count == 0 ? raft->saved_hard : seen->hard;
     seen->last_index = raft->stable_index;
-    if (!drops->ward->places[id].is_isolated) {
-        seen->reachable_at_ms = drops->ward->now_ms;
+    if (!drops->testnet->places[id].is_isolated) {
+        seen->reachable_at_ms = drops->testnet->now_ms;
     }
     note_commit(drops, &drops->groups[shard->group], raft);
 }
@@ -131,7 +132,7 @@ static void observe_raft(struct drops *drops, node_id id, const struct cluster_s
 static void observe_leaderless(struct drops *drops, node_id id, group_id group)
 {
     const struct leaderless_replica *replica =
-        groups_leaderless(ward_node(drops->ward, id)->groups, group);
+        groups_leaderless(testnet_node(drops->testnet, id)->groups, group);
     struct seen *seen = &drops->groups[group].replicas[id];
     const bool has_data = replica != NULL && leaderless_has_state(replica);
     if (seen->has_data && !has_data) {
@@ -153,7 +154,7 @@ static void before_message(void *context, node_id from, node_id to, struct bytes
         return;
     }
     /* A grant that arrives just after the drop says nothing about it. */
-    if (groups_replica(ward_node(drops->ward, to)->groups, message.group) != NULL) {
+    if (groups_replica(testnet_node(drops->testnet, to)->groups, message.group) != NULL) {
         drops->groups[message.group].replicas[to].asked_at_ms = message.asked_at_ms;
     }
 }
@@ -164,12 +165,12 @@ static uint64_t after_turn(void *context, node_id id)
     return UINT64_MAX;
 }
 
-struct drops *drops_new(struct ward *ward, struct violation *violation)
+struct drops *drops_new(struct testnet *testnet, struct violation *violation)
 {
-    Q_CHECK(ward->options.election_max_ms + 1 < HISTORY_MS);
+    Q_CHECK(testnet->options.election_max_ms + 1 < HISTORY_MS);
     struct drops *drops = heap_alloc(sizeof *drops);
-    ward->hooks = (struct ward_hooks){drops, after_turn, before_message};
-    drops->ward = ward;
+    testnet->hooks = (struct testnet_hooks){drops, after_turn, before_message};
+    drops->testnet = testnet;
     drops->violation = violation;
     return drops;
 }
@@ -183,7 +184,7 @@ node_id drops_observe(struct drops *drops)
 {
     drops->affected = NODE_NONE;
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        const struct node *node = ward_node(drops->ward, id);
+        const struct node *node = testnet_node(drops->testnet, id);
         const struct cluster_map *map = node != NULL ? node_map(node->ctx) : NULL;
         for (size_t i = 0; map != NULL && i < map->shard_count; i++) {
             Q_CHECK(map->shards[i].group < GROUPS_MAX && node_self(node->ctx) == id);
@@ -195,7 +196,7 @@ node_id drops_observe(struct drops *drops)
         }
     }
     for (size_t i = 0; i < GROUPS_MAX; i++) {
-        drops->groups[i].committed_at[drops->ward->now_ms % HISTORY_MS] =
+        drops->groups[i].committed_at[drops->testnet->now_ms % HISTORY_MS] =
             drops->groups[i].committed;
     }
     return drops->affected;

@@ -17,7 +17,7 @@
 struct drops;
 
 /* Both are borrowed, and it takes the ward's hooks. The caller owns the result. */
-struct drops *drops_new(struct ward *ward, struct violation *violation);
+struct drops *drops_new(struct testnet *testnet, struct violation *violation);
 void drops_free(struct drops *drops);
 /* After each step of the ward. Returns the node that was demoted or has dropped a replica in it, or
  * NODE_NONE. */

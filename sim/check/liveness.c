@@ -1,10 +1,10 @@
 #include "sim/check/checks.h"
 
-void check_alive(struct oracle *oracle,
-                 const struct mirror *mirror,
-                 node_id peer,
-                 uint64_t silent_ms,
-                 uint32_t election_min_ms)
+void check_liveness(struct oracle *oracle,
+                    const struct mirror *mirror,
+                    node_id peer,
+                    uint64_t silent_ms,
+                    uint32_t election_min_ms)
 {
     /* Half of it is what the node takes at most; the rest is for clocks that drift and late turns.
      */

@@ -87,10 +87,10 @@ void check_lock_entries(struct lock_entries *entries,
 
 void check_frozen_locks(const struct machine *machine, struct violation *violation)
 {
-    const struct handover *handover = &machine->handover;
-    if (handover->frozen > handover->passed && locks_hold_frozen_keys(machine)) {
+    const struct slot_ownership *ownership = &machine->ownership;
+    if (ownership->frozen > ownership->passed && locks_hold_frozen_keys(machine)) {
         violation_report(violation, "frozen_locks",
                          "group %u has frozen the slots %u to %u, in which a key is locked",
-                         machine->group, handover->passed, handover->frozen - 1U);
+                         machine->group, ownership->passed, ownership->frozen - 1U);
     }
 }

@@ -69,12 +69,12 @@ static void check_fence(struct one_cluster *checker,
 
 /* ---- claims ---- */
 
-static bool is_heard(const struct ward *ward, node_id from, node_id to)
+static bool is_heard(const struct testnet *testnet, node_id from, node_id to)
 {
-    const struct ward_place *place = &ward->places[from];
-    return place->node != NULL && health_of(place->node) == Q_OK && ward->loss_percent == 0 &&
-           place->paused_until_ms <= ward->now_ms && !place->is_cut[to] && !place->is_isolated &&
-           place->delayed_until_ms[to] <= ward->now_ms;
+    const struct testnet_place *place = &testnet->places[from];
+    return place->node != NULL && health_of(place->node) == Q_OK && testnet->loss_percent == 0 &&
+           place->paused_until_ms <= testnet->now_ms && !place->is_cut[to] && !place->is_isolated &&
+           place->delayed_until_ms[to] <= testnet->now_ms;
 }
 
 static bool lists_address(const struct node *node, const char *address, bool counts_removing)
@@ -89,17 +89,17 @@ static bool lists_address(const struct node *node, const char *address, bool cou
     return false;
 }
 
-static bool claims(const struct ward *ward, node_id from, node_id to, uint64_t cluster_id)
+static bool claims(const struct testnet *testnet, node_id from, node_id to, uint64_t cluster_id)
 {
-    const struct node *claimant = ward_node(ward, from);
+    const struct node *claimant = testnet_node(testnet, from);
     if (claimant == NULL || node_cluster_id(claimant->ctx) == cluster_id ||
-        !node_has_version(claimant->ctx, CLUSTER_VERSION_3) || !is_heard(ward, from, to) ||
-        !is_heard(ward, to, from)) {
+        !node_has_version(claimant->ctx, CLUSTER_VERSION_3) || !is_heard(testnet, from, to) ||
+        !is_heard(testnet, to, from)) {
         return false;
     }
-    const struct node *node = ward_node(ward, to);
+    const struct node *node = testnet_node(testnet, to);
     const struct cluster_map *map = node_map(claimant->ctx);
-    return lists_address(claimant, ward->places[to].address, true) &&
+    return lists_address(claimant, testnet->places[to].address, true) &&
            cluster_map_node_by_nonce(map, node_origin(node->control).nonce) == NULL;
 }
 
@@ -116,13 +116,13 @@ static bool reports(const struct node *node, uint64_t cluster_id)
 }
 
 static void check_claim(struct one_cluster *checker,
-                        const struct ward *ward,
+                        const struct testnet *testnet,
                         node_id from,
                         node_id to,
                         struct violation *violation)
 {
-    const struct node *node = ward_node(ward, to);
-    const struct node *claimant = ward_node(ward, from);
+    const struct node *node = testnet_node(testnet, to);
+    const struct node *claimant = testnet_node(testnet, from);
     const struct seen_process *process = &checker->processes[to];
     const uint64_t since_ms = process->claimed_since_ms[from];
     if (node_cluster_id(node->ctx) == 0 ||
@@ -140,9 +140,9 @@ static void check_claim(struct one_cluster *checker,
                          "the node at %u has founded a second cluster, although the node at %u "
                          "could reach it and counts it as a member",
                          to, from);
-    } else if (lists_address(claimant, ward->places[to].address, false) &&
-               ward->now_ms >= since_ms + NOTICE_MS &&
-               ward->now_ms >= process->member_since_ms + NOTICE_MS &&
+    } else if (lists_address(claimant, testnet->places[to].address, false) &&
+               testnet->now_ms >= since_ms + NOTICE_MS &&
+               testnet->now_ms >= process->member_since_ms + NOTICE_MS &&
                (!node_refuses_writes(node->ctx) || !reports(node, other->id) ||
                 !reports(claimant, own->id))) {
         violation_report(violation, CHECKER,
@@ -153,21 +153,21 @@ static void check_claim(struct one_cluster *checker,
 }
 
 static void check_process(struct one_cluster *checker,
-                          const struct ward *ward,
+                          const struct testnet *testnet,
                           node_id place,
                           struct violation *violation)
 {
-    const struct node *node = ward_node(ward, place);
+    const struct node *node = testnet_node(testnet, place);
     struct seen_process *process = &checker->processes[place];
     for (node_id from = 1; from <= SIM_NODES_MAX; from++) {
-        if (from == place || !claims(ward, from, place, process->cluster_id)) {
+        if (from == place || !claims(testnet, from, place, process->cluster_id)) {
             process->claimed_since_ms[from] = 0;
             continue;
         }
         if (process->claimed_since_ms[from] == 0) {
-            process->claimed_since_ms[from] = ward->now_ms;
+            process->claimed_since_ms[from] = testnet->now_ms;
         }
-        check_claim(checker, ward, from, place, violation);
+        check_claim(checker, testnet, from, place, violation);
     }
     process->cluster_id = node_cluster_id(node->ctx);
     if (node_refuses_writes(node->ctx)) {
@@ -180,21 +180,21 @@ static void check_process(struct one_cluster *checker,
 
 /* ---- a step ---- */
 
-static void note_process(struct one_cluster *checker, const struct ward *ward, node_id place)
+static void note_process(struct one_cluster *checker, const struct testnet *testnet, node_id place)
 {
-    const struct node *node = ward_node(ward, place);
+    const struct node *node = testnet_node(testnet, place);
     struct seen_process *process = &checker->processes[place];
     if (process->nonce != node_origin(node->control).nonce ||
         process->incarnation != node_origin(node->control).incarnation) {
         *process = (struct seen_process){.nonce = node_origin(node->control).nonce,
                                          .incarnation = node_origin(node->control).incarnation,
-                                         .started_at_ms = ward->now_ms,
+                                         .started_at_ms = testnet->now_ms,
                                          .cluster_id = node_origin(node->control).is_first_start
                                                            ? 0
                                                            : node_cluster_id(node->ctx)};
     }
     if (process->cluster_id == 0) {
-        process->member_since_ms = ward->now_ms;
+        process->member_since_ms = testnet->now_ms;
     }
     if (node_cluster_id(node->ctx) != 0) {
         struct seen_cluster *cluster = find_cluster(checker, node_cluster_id(node->ctx));
@@ -203,18 +203,18 @@ static void note_process(struct one_cluster *checker, const struct ward *ward, n
 }
 
 void one_cluster_check(struct one_cluster *checker,
-                       const struct ward *ward,
+                       const struct testnet *testnet,
                        struct violation *violation)
 {
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
-        if (ward_node(ward, place) != NULL) {
-            note_process(checker, ward, place);
-            check_fence(checker, ward_node(ward, place), place, violation);
+        if (testnet_node(testnet, place) != NULL) {
+            note_process(checker, testnet, place);
+            check_fence(checker, testnet_node(testnet, place), place, violation);
         }
     }
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
-        if (ward_node(ward, place) != NULL) {
-            check_process(checker, ward, place, violation);
+        if (testnet_node(testnet, place) != NULL) {
+            check_process(checker, testnet, place, violation);
         }
     }
 }

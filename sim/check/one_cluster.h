@@ -52,9 +52,9 @@ struct one_cluster {
     size_t fenced_count;
 };
 
-/* Call after each ward_step, before nodes that have failed are stopped. */
+/* Call after each testnet_step, before nodes that have failed are stopped. */
 void one_cluster_check(struct one_cluster *checker,
-                       const struct ward *ward,
+                       const struct testnet *testnet,
                        struct violation *violation);
 /* The operator has called node_keep_cluster at a node of that cluster. */
 void one_cluster_resolved(struct one_cluster *checker, uint64_t cluster_id);

@@ -150,7 +150,7 @@ static raft_index common_index(const struct mirror *mirror, const struct raft_lo
     return at;
 }
 
-static void look_at_log(struct oracle *oracle, struct mirror *mirror, const struct raft_log *log)
+static void check_log(struct oracle *oracle, struct mirror *mirror, const struct raft_log *log)
 {
     const raft_index last_before = mirror->last_index;
     chain_reach(&mirror->log, log->last_index + 1);
@@ -179,7 +179,7 @@ static void look_at_log(struct oracle *oracle, struct mirror *mirror, const stru
     }
 }
 
-void mirror_look(struct oracle *oracle, struct mirror *mirror, const struct raft *raft)
+void mirror_update(struct oracle *oracle, struct mirror *mirror, const struct raft *raft)
 {
     mirror->role_before = mirror->role;
     mirror->term_before = mirror->term;
@@ -205,7 +205,7 @@ void mirror_look(struct oracle *oracle, struct mirror *mirror, const struct raft
     const raft_index last = raft->log.last_index;
     if (last != mirror->last_index || raft->log.start_index > last ||
         raft_log_last_term(&raft->log) != mirror_at(mirror, last).term) {
-        look_at_log(oracle, mirror, &raft->log);
+        check_log(oracle, mirror, &raft->log);
     }
     mirror->start_index = raft->log.start_index;
 }
@@ -269,7 +269,7 @@ void mirror_left(struct mirror *mirror)
 }
 
 /* It has begun with nothing but what it had promised. */
-static void begin_anew(struct mirror *mirror)
+static void reset_mirror(struct mirror *mirror)
 {
     mirror->durable_last = 0;
     mirror->durable_start = 0;
@@ -285,7 +285,7 @@ void mirror_recovered(struct oracle *oracle,
 {
     mirror->is_up = true;
     if (mirror->has_left && raft->log.last_index == 0) {
-        begin_anew(mirror);
+        reset_mirror(mirror);
     }
     mirror->has_left = false;
     mirror->start_index = 0;
@@ -293,7 +293,7 @@ void mirror_recovered(struct oracle *oracle,
     if (mirror->log.capacity > 0) {
         memset(mirror->log.at, 0, mirror->log.capacity * sizeof *mirror->log.at);
     }
-    mirror_look(oracle, mirror, raft);
+    mirror_update(oracle, mirror, raft);
     mirror->role_before = RAFT_FOLLOWER;
     mirror->term_before = mirror->term;
     mirror->vote_before = mirror->vote;

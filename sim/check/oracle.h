@@ -147,7 +147,7 @@ uint32_t oracle_durable_set(const struct oracle *oracle, raft_index index, struc
 struct link_hash oracle_durable_at(const struct mirror *mirror, raft_index index);
 
 /* Looks at a node after a turn and notes what changed. */
-void mirror_look(struct oracle *oracle, struct mirror *mirror, const struct raft *raft);
+void mirror_update(struct oracle *oracle, struct mirror *mirror, const struct raft *raft);
 /* The entry's chain value in the node's log; term 0 when it does not hold that index. */
 struct link_hash mirror_at(const struct mirror *mirror, raft_index index);
 /* As mirror_at, also of an entry that was cut off the log's beginning since it was looked at. */

@@ -10,7 +10,7 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-static bool has(uint32_t set, node_id id)
+static bool set_has(uint32_t set, node_id id)
 {
     return (set >> (id - 1) & 1) != 0;
 }
@@ -25,7 +25,7 @@ static unsigned size_of(uint32_t set)
 }
 
 /* Notes which nodes and links are not as they were. */
-static void note_disturbances(struct progress *p, const struct progress_look *look)
+static void note_disturbances(struct progress *p, const struct progress_sample *look)
 {
     for (node_id a = 1; a <= look->node_count; a++) {
         if (look->nodes[a] == 0 || look->nodes[a] != p->last.nodes[a]) {
@@ -67,15 +67,15 @@ struct subject {
     struct violation *violation;
 };
 
-static void report(const struct progress_look *look,
-                   const struct progress_watch *watch,
-                   const struct subject *subject)
+static void report_stall(const struct progress_sample *look,
+                         const struct progress_watch *watch,
+                         const struct subject *subject)
 {
     const uint32_t set = subject->set;
     char text[64] = "";
     size_t at = 0;
     for (node_id id = 1; id <= look->node_count; id++) {
-        if (has(set, id)) {
+        if (set_has(set, id)) {
             at += (size_t)snprintf(text + at, sizeof text - at, " %u", id);
         }
     }
@@ -90,7 +90,7 @@ static void report(const struct progress_look *look,
 }
 
 static void watch_set(struct progress *p,
-                      const struct progress_look *look,
+                      const struct progress_sample *look,
                       const struct progress_limits *limits,
                       const struct subject *subject)
 {
@@ -101,7 +101,7 @@ static void watch_set(struct progress *p,
     uint64_t longest_index = 0;
     uint64_t writes = 0;
     for (node_id id = 1; id <= look->node_count; id++) {
-        if (has(set, id)) {
+        if (set_has(set, id)) {
             least_index = group->last_index[id] < least_index ? group->last_index[id] : least_index;
             longest_index = later(longest_index, group->last_index[id]);
             writes += group->writes[id];
@@ -128,14 +128,14 @@ static void watch_set(struct progress *p,
         watch->asked_at_us = look->now_us;
     }
     if (watch->asked_at_us != 0 && look->now_us >= watch->asked_at_us + limits->answer_us) {
-        report(look, watch, subject);
+        report_stall(look, watch, subject);
     }
 }
 
-void progress_look(struct progress *progress,
-                   const struct progress_look *look,
-                   const struct progress_limits *limits,
-                   struct violation *violation)
+void progress_sample(struct progress *progress,
+                     const struct progress_sample *look,
+                     const struct progress_limits *limits,
+                     struct violation *violation)
 {
     Q_CHECK(look->node_count > 0 && look->node_count <= SIM_NODES_MAX);
     Q_CHECK(look->group_first <= look->group_end && look->group_end <= SIM_GROUPS_MAX);

@@ -33,7 +33,7 @@ struct progress_group {
 };
 
 /* How the cluster is now. */
-struct progress_look {
+struct progress_sample {
     uint64_t now_us;
     node_id node_count;
     group_id group_first; /* Groups from here ... */
@@ -65,7 +65,7 @@ struct progress_watch {
 
 /* A zeroed struct has seen nothing. */
 struct progress {
-    struct progress_look last;
+    struct progress_sample last;
     uint64_t node_since_us[SIM_NODES_MAX + 1];
     uint64_t link_since_us[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
     uint64_t committed_at_us[SIM_GROUPS_MAX];
@@ -74,9 +74,9 @@ struct progress {
 };
 
 /* To be called often; reports into `violation`. */
-void progress_look(struct progress *progress,
-                   const struct progress_look *look,
-                   const struct progress_limits *limits,
-                   struct violation *violation);
+void progress_sample(struct progress *progress,
+                     const struct progress_sample *look,
+                     const struct progress_limits *limits,
+                     struct violation *violation);
 
 #endif

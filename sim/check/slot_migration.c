@@ -17,7 +17,9 @@ static hlc_time giver_time(const struct raft_entry *entry)
     return err == Q_OK && op_takes_keys(take.op) ? (hlc_time)take.a : 0;
 }
 
-void check_handover(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft)
+void check_slot_migration(struct oracle *oracle,
+                          const struct mirror *mirror,
+                          const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER) {
         return;

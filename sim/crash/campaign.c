@@ -31,7 +31,7 @@ static bool is_chosen(const struct crash_options *options, size_t workload)
            strcmp(options->workload, CRASH_WORKLOADS[workload].name) == 0;
 }
 
-static void start(struct campaign *campaign, size_t workload)
+static void start_workload(struct campaign *campaign, size_t workload)
 {
     (void)fflush(stdout);
     const pid_t pid = fork();
@@ -73,7 +73,7 @@ static void wait_for_one(struct campaign *campaign)
 }
 
 /* Whether another workload may be started. */
-static bool may_go_on(const struct campaign *campaign)
+static bool may_start_workload(const struct campaign *campaign)
 {
     bool is_clean = true;
     for (size_t i = 0; i < CRASH_WORKLOAD_COUNT; i++) {
@@ -131,10 +131,10 @@ int crash_campaign(const struct crash_options *options)
             wait_for_one(&campaign);
             running--;
         }
-        if (!may_go_on(&campaign)) {
+        if (!may_start_workload(&campaign)) {
             break;
         }
-        start(&campaign, i);
+        start_workload(&campaign, i);
         running++;
     }
     for (; running > 0; running--) {

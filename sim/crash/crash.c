@@ -100,7 +100,7 @@ void crash_print_violation(const struct crash_workload *workload,
 
 /* What was done and what became of it. */
 static void trace_cut(const struct enumeration *e,
-                      const struct cuts *cuts,
+                      const struct crash_points *cuts,
                       const struct tape_cut *cut)
 {
     static const char *const FATES[] = {"lost", "kept", "torn", "kept in part"};
@@ -163,7 +163,7 @@ static uint64_t hash_promise(const struct ledger *ledger, size_t at)
 
 /* Makes the state after a cut. False when it was tried before. */
 static bool make_state(struct enumeration *e,
-                       const struct cuts *cuts,
+                       const struct crash_points *cuts,
                        const struct tape_cut *cut,
                        const struct rig *before,
                        struct tape *out_tape)
@@ -186,7 +186,7 @@ static bool make_state(struct enumeration *e,
 /* Tries the state after a cut of what `before` did, at the present place: its start. False when it
  * was tried before; then there is nothing to finish. */
 static bool try_cut(struct enumeration *e,
-                    const struct cuts *cuts,
+                    const struct crash_points *cuts,
                     const struct tape_cut *cut,
                     const struct rig *before,
                     struct trial *out_trial)
@@ -216,7 +216,7 @@ static void finish(struct enumeration *e, struct trial *trial)
 {
     const size_t level = e->place->depth - 1;
     if (!trial->violation.found) {
-        trial_go_on(trial, e->place->cuts[level] % 2 == 1);
+        trial_continue(trial, e->place->cuts[level] % 2 == 1);
         e->result->recoveries[level]++;
     }
     if (trial->violation.found) {
@@ -228,37 +228,37 @@ static void finish(struct enumeration *e, struct trial *trial)
 /* ---- levels ---- */
 
 /* Crashes of the recovery of a trial, a sample of each point; `number` tells it from others. */
-static void sample_recovery(struct cuts *cuts, const struct trial *trial, uint64_t seed)
+static void sample_recovery(struct crash_points *cuts, const struct trial *trial, uint64_t seed)
 {
-    cuts_init(cuts, crash_machine_tape(trial->machine), trial->first, trial->end, seed);
-    cuts_sample(cuts);
+    crash_points_init(cuts, crash_machine_tape(trial->machine), trial->first, trial->end, seed);
+    crash_points_sample(cuts);
 }
 
 static void enumerate_third(struct enumeration *e, const struct trial *before)
 {
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     uint64_t *number = &e->place->cuts[2];
     sample_recovery(&cuts, before, mix(e->place->cuts[0], e->place->cuts[1]));
     e->place->depth = 3;
-    for (*number = 0; !is_over(e) && cuts_next(&cuts, &cut); (*number)++) {
+    for (*number = 0; !is_over(e) && crash_points_next(&cuts, &cut); (*number)++) {
         struct trial trial;
         if (try_cut(e, &cuts, &cut, &before->rig, &trial)) {
             finish(e, &trial);
         }
     }
     e->place->depth = 2;
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
 }
 
 static void enumerate_second(struct enumeration *e, const struct trial *before)
 {
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     uint64_t *number = &e->place->cuts[1];
     sample_recovery(&cuts, before, mix(e->options->seed, e->place->cuts[0]));
     e->place->depth = 2;
-    for (*number = 0; !is_over(e) && cuts_next(&cuts, &cut); (*number)++) {
+    for (*number = 0; !is_over(e) && crash_points_next(&cuts, &cut); (*number)++) {
         struct trial trial;
         if (!try_cut(e, &cuts, &cut, &before->rig, &trial)) {
             continue;
@@ -269,7 +269,7 @@ static void enumerate_second(struct enumeration *e, const struct trial *before)
         finish(e, &trial);
     }
     e->place->depth = 1;
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
 }
 
 /* Whether a state of the first level is crashed again while it recovers. */
@@ -292,16 +292,16 @@ static void spread_init(struct spread *spread,
                         const struct crash_run *run,
                         const struct crash_options *options)
 {
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     const struct tape *tape = crash_machine_tape(run->machine);
     *spread = (struct spread){.limit = options->limit, .at = SIZE_MAX};
     if (spread->limit > 0) {
-        cuts_init(&cuts, tape, run->first, tape->op_count, options->seed);
-        while (cuts_next(&cuts, &cut)) {
+        crash_points_init(&cuts, tape, run->first, tape->op_count, options->seed);
+        while (crash_points_next(&cuts, &cut)) {
             spread->total++;
         }
-        cuts_deinit(&cuts);
+        crash_points_deinit(&cuts);
     }
 }
 
@@ -315,17 +315,17 @@ static bool spread_takes(struct spread *spread, uint64_t number, size_t at)
 
 static void enumerate_first(struct enumeration *e, const struct crash_run *run)
 {
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     struct spread spread;
     uint64_t *number = &e->place->cuts[0];
     const struct crash_options *options = e->options;
     const struct tape *tape = crash_machine_tape(run->machine);
     spread_init(&spread, run, options);
-    cuts_init(&cuts, tape, run->first, tape->op_count, options->seed);
+    crash_points_init(&cuts, tape, run->first, tape->op_count, options->seed);
     e->result->operations = tape->op_count - run->first;
     e->place->depth = 1;
-    for (*number = 0; !is_over(e) && cuts_next(&cuts, &cut); (*number)++) {
+    for (*number = 0; !is_over(e) && crash_points_next(&cuts, &cut); (*number)++) {
         struct trial trial;
         if (options->only_cut == CRASH_NO_CUT ? !spread_takes(&spread, *number, cuts.cursor.at)
                                               : options->only_cut != *number) {
@@ -339,7 +339,7 @@ static void enumerate_first(struct enumeration *e, const struct crash_run *run)
         }
         finish(e, &trial);
     }
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
 }
 
 void crash_enumerate(const struct crash_workload *workload,

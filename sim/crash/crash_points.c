@@ -4,7 +4,7 @@
 
 #define CORNERS(pending) (2 + 2 * (uint64_t)(pending))
 
-static const struct tape_op *op_of(const struct cuts *cuts, size_t place)
+static const struct tape_op *op_of(const struct crash_points *cuts, size_t place)
 {
     return &cuts->cursor.tape->ops[cuts->cursor.pending[place]];
 }
@@ -12,7 +12,7 @@ static const struct tape_op *op_of(const struct cuts *cuts, size_t place)
 /* ---- what there is to choose from ---- */
 
 /* Are both operations on names of one directory? */
-static bool share_directory(const struct cuts *cuts, size_t a, size_t b)
+static bool share_directory(const struct crash_points *cuts, size_t a, size_t b)
 {
     const struct tape_op *one = op_of(cuts, a);
     const struct tape_op *other = op_of(cuts, b);
@@ -28,7 +28,7 @@ static bool share_directory(const struct cuts *cuts, size_t a, size_t b)
 
 /* How many outstanding operations there are on names of the directory of `place`, when it is the
  * first of them; else 0. */
-static size_t names_from(const struct cuts *cuts, size_t place)
+static size_t names_from(const struct crash_points *cuts, size_t place)
 {
     size_t count = 0;
     for (size_t i = 0; i < cuts->cursor.pending_count; i++) {
@@ -43,7 +43,7 @@ static size_t names_from(const struct cuts *cuts, size_t place)
 }
 
 /* Ways in which the operation at `place` can go that are not counted elsewhere. */
-static uint64_t ways_of(const struct cuts *cuts, size_t place)
+static uint64_t ways_of(const struct crash_points *cuts, size_t place)
 {
     return tape_op_is_data(op_of(cuts, place)) ? 2 : names_from(cuts, place) + 1;
 }
@@ -55,7 +55,7 @@ static uint64_t sector_count(const struct tape_op *op)
     return last - first + 1;
 }
 
-static void count_data(struct cuts *cuts)
+static void count_data(struct crash_points *cuts)
 {
     const struct tape_cursor *cursor = &cuts->cursor;
     cuts->newest = SIZE_MAX;
@@ -69,25 +69,25 @@ static void count_data(struct cuts *cuts)
     }
 }
 
-static void count_combinations(struct cuts *cuts)
+static void count_combinations(struct crash_points *cuts)
 {
     const struct tape_cursor *cursor = &cuts->cursor;
     cuts->combinations = cuts->kills * (cuts->has_sizes ? 2 : 1);
     for (size_t i = 0; i < cursor->pending_count; i++) {
-        if (cuts->combinations <= CUTS_COMBINATIONS_MAX) {
+        if (cuts->combinations <= CRASH_POINTS_COMBINATIONS_MAX) {
             cuts->combinations *= ways_of(cuts, i);
         }
     }
-    if (cuts->combinations > CUTS_COMBINATIONS_MAX) {
-        cuts->combinations = CUTS_COMBINATIONS_MAX + 1;
-        cuts->subsets = CORNERS(cursor->pending_count) + CUTS_RANDOM;
+    if (cuts->combinations > CRASH_POINTS_COMBINATIONS_MAX) {
+        cuts->combinations = CRASH_POINTS_COMBINATIONS_MAX + 1;
+        cuts->subsets = CORNERS(cursor->pending_count) + CRASH_POINTS_RANDOM;
     } else {
         cuts->subsets = cuts->combinations;
     }
 }
 
 /* Of each tear and each set of sectors there are two: all else kept, all other data lost. */
-static void count_tears(struct cuts *cuts)
+static void count_tears(struct crash_points *cuts)
 {
     cuts->tears = 0;
     cuts->sector_sets = 0;
@@ -96,14 +96,15 @@ static void count_tears(struct cuts *cuts)
     }
     const struct tape_op *op = op_of(cuts, cuts->newest);
     const uint64_t sectors = sector_count(op);
-    cuts->tears = 2 * (op->size <= TAPE_SECTOR_SIZE ? op->size - 1 : sectors - 1 + CUTS_TEARS);
+    cuts->tears =
+        2 * (op->size <= TAPE_SECTOR_SIZE ? op->size - 1 : sectors - 1 + CRASH_POINTS_TEARS);
     if (sectors > 1) {
-        cuts->sector_sets =
-            2 * (sectors <= CUTS_SECTORS_MAX ? UINT64_C(1) << sectors : CUTS_SECTOR_SETS);
+        cuts->sector_sets = 2 * (sectors <= CRASH_POINTS_SECTORS_MAX ? UINT64_C(1) << sectors
+                                                                     : CRASH_POINTS_SECTOR_SETS);
     }
 }
 
-static void count(struct cuts *cuts)
+static void count(struct crash_points *cuts)
 {
     cuts->next = 0;
     cuts->is_counted = true;
@@ -111,7 +112,7 @@ static void count(struct cuts *cuts)
     cuts->kills = cuts->cursor.version - cuts->cursor.flushed + 1;
     if (cuts->is_sample) {
         cuts->kills = 1;
-        cuts->subsets = 2 + CUTS_SAMPLE;
+        cuts->subsets = 2 + CRASH_POINTS_SAMPLE;
         cuts->tears = 0;
         cuts->sector_sets = 0;
         return;
@@ -122,14 +123,17 @@ static void count(struct cuts *cuts)
 
 /* ---- one cut by its number ---- */
 
-static void set_all(const struct cuts *cuts, struct tape_cut *cut, enum tape_fate fate)
+static void set_all(const struct crash_points *cuts, struct tape_cut *cut, enum tape_fate fate)
 {
     memset(cut->fates, (int)fate, cuts->cursor.pending_count);
     cut->version = fate == FATE_KEPT ? cuts->cursor.version : cuts->cursor.flushed;
 }
 
 /* Of the operations on the names of one directory that begin at `place`, keeps the first `kept`. */
-static void set_names(const struct cuts *cuts, struct tape_cut *cut, size_t place, uint64_t kept)
+static void set_names(const struct crash_points *cuts,
+                      struct tape_cut *cut,
+                      size_t place,
+                      uint64_t kept)
 {
     for (size_t i = place; i < cuts->cursor.pending_count; i++) {
         if (share_directory(cuts, place, i)) {
@@ -140,7 +144,7 @@ static void set_names(const struct cuts *cuts, struct tape_cut *cut, size_t plac
 }
 
 /* The digits of `number` in a mixed radix are the choices. */
-static void set_combination(const struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_combination(const struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     for (size_t i = 0; i < cuts->cursor.pending_count; i++) {
         const uint64_t ways = ways_of(cuts, i);
@@ -158,7 +162,7 @@ static void set_combination(const struct cuts *cuts, uint64_t number, struct tap
 }
 
 /* Makes names a prefix in each directory again, after fates were set one by one. */
-static void straighten_names(const struct cuts *cuts, struct tape_cut *cut)
+static void straighten_names(const struct crash_points *cuts, struct tape_cut *cut)
 {
     for (size_t i = 0; i < cuts->cursor.pending_count; i++) {
         if (tape_op_is_data(op_of(cuts, i)) || names_from(cuts, i) == 0) {
@@ -175,7 +179,7 @@ static void straighten_names(const struct cuts *cuts, struct tape_cut *cut)
     }
 }
 
-static void set_corner(const struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_corner(const struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     set_all(cuts, cut, number % 2 == 0 ? FATE_KEPT : FATE_LOST);
     if (number >= 2) {
@@ -185,7 +189,7 @@ static void set_corner(const struct cuts *cuts, uint64_t number, struct tape_cut
     }
 }
 
-static void set_random(struct cuts *cuts, struct tape_cut *cut)
+static void set_random(struct crash_points *cuts, struct tape_cut *cut)
 {
     struct prng *prng = &cuts->prng;
     const uint64_t keep_of_8 = prng_below(prng, 9); /* Many kept and many lost are both common. */
@@ -209,7 +213,7 @@ static void set_random(struct cuts *cuts, struct tape_cut *cut)
 }
 
 /* Names are kept: a torn write that nobody can find is a lost one. */
-static void set_others(const struct cuts *cuts, bool are_kept, struct tape_cut *cut)
+static void set_others(const struct crash_points *cuts, bool are_kept, struct tape_cut *cut)
 {
     set_all(cuts, cut, are_kept ? FATE_KEPT : FATE_LOST);
     for (size_t i = 0; i < cuts->cursor.pending_count; i++) {
@@ -219,7 +223,7 @@ static void set_others(const struct cuts *cuts, bool are_kept, struct tape_cut *
     }
 }
 
-static void set_tear(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_tear(struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     set_others(cuts, number % 2 == 0, cut);
     const struct tape_op *op = op_of(cuts, cuts->newest);
@@ -236,15 +240,15 @@ static void set_tear(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
     }
 }
 
-static void set_sectors(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_sectors(struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     set_others(cuts, number % 2 == 0, cut);
     cut->fates[cuts->newest] = FATE_SECTORS;
-    const bool is_drawn = sector_count(op_of(cuts, cuts->newest)) > CUTS_SECTORS_MAX;
+    const bool is_drawn = sector_count(op_of(cuts, cuts->newest)) > CRASH_POINTS_SECTORS_MAX;
     cut->sectors = is_drawn ? prng_next(&cuts->prng) : number / 2;
 }
 
-static void set_sampled(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_sampled(struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     if (number < 2) {
         set_corner(cuts, number, cut);
@@ -253,12 +257,12 @@ static void set_sampled(struct cuts *cuts, uint64_t number, struct tape_cut *cut
     }
 }
 
-static void set_subset(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_subset(struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     const uint64_t corners = CORNERS(cuts->cursor.pending_count);
     if (cuts->is_sample) {
         set_sampled(cuts, number, cut);
-    } else if (cuts->combinations <= CUTS_COMBINATIONS_MAX) {
+    } else if (cuts->combinations <= CRASH_POINTS_COMBINATIONS_MAX) {
         set_combination(cuts, number, cut);
     } else if (number < corners) {
         set_corner(cuts, number, cut);
@@ -267,7 +271,7 @@ static void set_subset(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
     }
 }
 
-static void set_kill(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
+static void set_kill(struct crash_points *cuts, uint64_t number, struct tape_cut *cut)
 {
     const uint64_t versions = cuts->cursor.version - cuts->cursor.flushed + 1;
     cut->is_kill = true;
@@ -277,10 +281,11 @@ static void set_kill(struct cuts *cuts, uint64_t number, struct tape_cut *cut)
 
 /* ---- public ---- */
 
-void cuts_init(struct cuts *cuts, const struct tape *tape, size_t first, size_t end, uint64_t seed)
+void crash_points_init(
+    struct crash_points *cuts, const struct tape *tape, size_t first, size_t end, uint64_t seed)
 {
     Q_CHECK(first <= end && end <= tape->op_count);
-    *cuts = (struct cuts){.end = end};
+    *cuts = (struct crash_points){.end = end};
     prng_init(&cuts->prng, seed);
     tape_cursor_init(&cuts->cursor, tape);
     while (cuts->cursor.at < first) {
@@ -288,17 +293,17 @@ void cuts_init(struct cuts *cuts, const struct tape *tape, size_t first, size_t 
     }
 }
 
-void cuts_sample(struct cuts *cuts)
+void crash_points_sample(struct crash_points *cuts)
 {
     cuts->is_sample = true;
 }
 
-void cuts_deinit(struct cuts *cuts)
+void crash_points_deinit(struct crash_points *cuts)
 {
     tape_cursor_deinit(&cuts->cursor);
 }
 
-bool cuts_next(struct cuts *cuts, struct tape_cut *out_cut)
+bool crash_points_next(struct crash_points *cuts, struct tape_cut *out_cut)
 {
     if (!cuts->is_counted) {
         count(cuts);

@@ -226,7 +226,7 @@ static int files_list(void *context,
 
 /* ---- struct engine ---- */
 
-static struct recording_engine *of(struct engine *engine)
+static struct recording_engine *recording_engine_of(struct engine *engine)
 {
     return (struct recording_engine *)(void *)engine;
 }
@@ -242,15 +242,15 @@ static int do_flush(struct recording_engine *recording)
 static int engine_flush(struct engine *engine, bool wait)
 {
     if (wait) {
-        return do_flush(of(engine));
+        return do_flush(recording_engine_of(engine));
     }
-    of(engine)->flush_after = 2;
+    recording_engine_of(engine)->flush_after = 2;
     return Q_OK;
 }
 
 static int engine_get_persisted(struct engine *engine, struct bytes key, struct engine_value *out)
 {
-    struct recording_engine *recording = of(engine);
+    struct recording_engine *recording = recording_engine_of(engine);
     if (recording->flush_after > 0 && --recording->flush_after == 0) {
         const int err = do_flush(recording);
         Q_CHECK(err == Q_OK);
@@ -262,7 +262,7 @@ static int engine_write(struct engine *engine,
                         const struct engine_operation *operations,
                         size_t count)
 {
-    struct recording_engine *recording = of(engine);
+    struct recording_engine *recording = recording_engine_of(engine);
     struct crash_machine *machine = recording->machine;
     const int err =
         recording->wrapped.inner->ops->write(recording->wrapped.inner, operations, count);

@@ -66,7 +66,7 @@ size_t rig_at(const struct rig *rig)
     return crash_machine_at(rig->machine);
 }
 
-static void post(struct rig *rig, node_id from, node_id to, struct bytes body)
+static void post_message(struct rig *rig, node_id from, node_id to, struct bytes body)
 {
     struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
     *letter = (struct letter){.from = from, .to = to, .size = body.size};
@@ -128,7 +128,7 @@ static void env_peer_end(void *context, node_id to)
     if (is_member) {
         note_sent(rig);
     }
-    post(rig, RIG_SELF, to, buf_bytes(&rig->outgoing));
+    post_message(rig, RIG_SELF, to, buf_bytes(&rig->outgoing));
 }
 
 /* Nothing waits here; what counts is the order that the node chooses for it. */
@@ -159,7 +159,7 @@ static void begin_body(struct buf *out, enum peer_message_type type, uint64_t in
     buf_added(out, writer_size(&w));
 }
 
-static void say_hello(struct rig *rig, node_id from, node_id to, bool asks)
+static void send_hello(struct rig *rig, node_id from, node_id to, bool asks)
 {
     struct buf body = {.start = 0};
     begin_body(&body, PEER_HELLO, rig->peers[from].incarnation);
@@ -167,7 +167,7 @@ static void say_hello(struct rig *rig, node_id from, node_id to, bool asks)
     boot_write_hello(&rig->peers[from].boot, asks, &w);
     Q_CHECK(!w.failed);
     buf_added(&body, writer_size(&w));
-    post(rig, from, to, buf_bytes(&body));
+    post_message(rig, from, to, buf_bytes(&body));
     buf_deinit(&body);
 }
 
@@ -189,14 +189,14 @@ static void do_boot_effects(struct rig *rig,
         note_map(rig, self);
     }
     for (size_t i = 0; i < effects->send_count; i++) {
-        say_hello(rig, self, effects->send[i], true);
+        send_hello(rig, self, effects->send[i], true);
     }
     if (effects->reply) {
-        say_hello(rig, self, from, false);
+        send_hello(rig, self, from, false);
     }
 }
 
-void rig_say(struct rig *rig, const struct raft_message *message, const struct raft_entry *entries)
+void rig_send(struct rig *rig, const struct raft_message *message, const struct raft_entry *entries)
 {
     struct buf body = {.start = 0};
     begin_body(&body, PEER_RAFT, rig->peers[message->from].incarnation);
@@ -211,16 +211,16 @@ void rig_say(struct rig *rig, const struct raft_message *message, const struct r
         buf_added(&body, writer_size(&w));
         buf_append(&body, entries[i].payload);
     }
-    post(rig, message->from, message->to, buf_bytes(&body));
+    post_message(rig, message->from, message->to, buf_bytes(&body));
     buf_deinit(&body);
 }
 
-void rig_say_message(struct rig *rig, node_id from, enum peer_message_type type, struct bytes rest)
+void rig_send_message(struct rig *rig, node_id from, enum peer_message_type type, struct bytes rest)
 {
     struct buf body = {.start = 0};
     begin_body(&body, type, rig->peers[from].incarnation);
     buf_append(&body, rest);
-    post(rig, from, RIG_SELF, buf_bytes(&body));
+    post_message(rig, from, RIG_SELF, buf_bytes(&body));
     buf_deinit(&body);
 }
 
@@ -275,7 +275,7 @@ static void peer_hears_raft(struct rig *rig, node_id self, struct bytes body)
         reply.to = RIG_SELF;
         reply.term = message.term;
         reply.context = message.context;
-        rig_say(rig, &reply, NULL);
+        rig_send(rig, &reply, NULL);
     }
 }
 
@@ -302,7 +302,7 @@ static void peer_hears_chunk(struct rig *rig, node_id self, struct reader *r)
     peer_header_write(&w, &header);
     snapshot_ack_write(&w, &ack);
     Q_CHECK(!w.failed);
-    post(rig, self, RIG_SELF, bytes_of(body, sizeof body));
+    post_message(rig, self, RIG_SELF, bytes_of(body, sizeof body));
 }
 
 /* As the production node does: a sound crash state must never be taken for an old copy. */
@@ -311,26 +311,26 @@ static void peer_testifies(struct rig *rig, node_id self, uint64_t asker)
     const struct peer_header header = {.type = PEER_RESUME_ANSWER,
                                        .from_incarnation = rig->peers[self].incarnation,
                                        .to_incarnation = asker};
-    uint8_t body[PEER_HEADER_SIZE + RESUME_ANSWER_SIZE + CRASH_GROUPS_MAX * RESUME_ROW_SIZE];
+    uint8_t body[PEER_HEADER_SIZE + ROLLBACK_ANSWER_SIZE + CRASH_GROUPS_MAX * ROLLBACK_ROW_SIZE];
     struct writer w = writer_of(body, sizeof body);
-    struct resume_answer answer = {.asker = asker};
-    struct testimony said[CRASH_GROUPS_MAX];
+    struct rollback_answer answer = {.asker = asker};
+    struct high_water_mark said[CRASH_GROUPS_MAX];
     for (size_t i = 0; i < rig->options.group_count; i++) {
-        said[i] = witness_testify(&rig->groups[i].held[self].witness, asker);
+        said[i] = high_water_mark_for(&rig->groups[i].held[self].witness, asker);
         if (said[i].incarnation > answer.incarnation) {
             answer.incarnation = said[i].incarnation;
         }
     }
     peer_header_write(&w, &header);
-    resume_answer_write(&w, &answer);
+    rollback_answer_write(&w, &answer);
     for (size_t i = 0; i < rig->options.group_count; i++) {
-        const struct resume_row row = {.group = CRASH_GROUP + (group_id)i,
-                                       .term = said[i].promise.term,
-                                       .index = said[i].promise.index};
-        resume_row_write(&w, &row);
+        const struct rollback_row row = {.group = CRASH_GROUP + (group_id)i,
+                                         .term = said[i].promise.term,
+                                         .index = said[i].promise.index};
+        rollback_row_write(&w, &row);
     }
     Q_CHECK(!w.failed);
-    post(rig, self, RIG_SELF, bytes_of(body, writer_size(&w)));
+    post_message(rig, self, RIG_SELF, bytes_of(body, writer_size(&w)));
 }
 
 static void peer_remembers(struct rig_held *held, uint64_t incarnation, struct bytes body)
@@ -338,11 +338,11 @@ static void peer_remembers(struct rig_held *held, uint64_t incarnation, struct b
     const size_t count = raft_message_entry_count(body);
     struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
     struct raft_message message;
-    struct witness_promise promise;
-    witness_meet(&held->witness, incarnation);
+    struct high_water_promise promise;
+    high_water_note_incarnation(&held->witness, incarnation);
     if (raft_message_decode(body, &message, entries, count) == Q_OK &&
-        witness_promise_of(&message, &promise)) {
-        witness_hear(&held->witness, promise);
+        high_water_promise_of(&message, &promise)) {
+        high_water_note_promise(&held->witness, promise);
     }
     heap_free(entries);
 }
@@ -438,7 +438,7 @@ static void follow_commits(struct rig *rig, struct rig_group *group, const struc
     ledger_committed(&group->ledger, crash_chain_last(group->chain), rig_at(rig));
 }
 
-static void look_at_state(struct rig *rig, struct rig_group *group, const struct raft *raft)
+static void check_state(struct rig *rig, struct rig_group *group, const struct raft *raft)
 {
     const raft_index applied = raft->applied_index;
     if (applied == group->applied_seen || applied < group->chain->before) {
@@ -457,7 +457,7 @@ static void look_at_state(struct rig *rig, struct rig_group *group, const struct
     }
 }
 
-static void look(struct rig *rig)
+static void check_node(struct rig *rig)
 {
     const char *error = NULL;
     if (node_health(rig->node->ctx, &error) != Q_OK) {
@@ -476,14 +476,14 @@ static void look(struct rig *rig)
         raft_check(raft);
         if (group->chain != NULL) {
             follow_commits(rig, group, raft);
-            look_at_state(rig, group, raft);
+            check_state(rig, group, raft);
         }
     }
 }
 
 /* ---- time and turns ---- */
 
-static void deliver(struct rig *rig)
+static void deliver_messages(struct rig *rig)
 {
     struct list *link = list_first(&rig->mail);
     while (link != NULL) {
@@ -500,10 +500,10 @@ static void deliver(struct rig *rig)
     }
 }
 
-static void turn(struct rig *rig)
+static void run_turn(struct rig *rig)
 {
     node_turn(rig->node);
-    look(rig);
+    check_node(rig);
 }
 
 static void move_mail(struct list *from, struct list *to)
@@ -531,8 +531,8 @@ static void do_job(struct rig *rig)
     int err = wal_job_write(node_wal(rig->node->ctx));
     Q_CHECK(err == Q_OK);
     move_mail(&rig->held_mail, &rig->mail);
-    deliver(rig);
-    turn(rig);
+    deliver_messages(rig);
+    run_turn(rig);
     err = wal_job_sync(node_wal(rig->node->ctx));
     Q_CHECK(err == Q_OK || rig->expects_failure);
     if (err == Q_OK) {
@@ -542,11 +542,11 @@ static void do_job(struct rig *rig)
     node_log_done(rig->node, err);
 }
 
-void rig_settle(struct rig *rig)
+void rig_run_until_idle(struct rig *rig)
 {
     for (int i = 0; i < SETTLE_ROUNDS; i++) {
-        deliver(rig);
-        turn(rig);
+        deliver_messages(rig);
+        run_turn(rig);
         if (rig->violation.found) {
             return;
         }
@@ -577,14 +577,14 @@ void rig_advance(struct rig *rig, uint64_t ms)
     while (rig->now_ms < end_ms && !rig->violation.found) {
         rig->now_ms += end_ms - rig->now_ms < STEP_MS ? end_ms - rig->now_ms : STEP_MS;
         tick_peers(rig);
-        rig_settle(rig);
+        rig_run_until_idle(rig);
     }
 }
 
 void rig_boot(struct rig *rig)
 {
     const uint64_t end_ms = rig->now_ms + PATIENCE_MS;
-    rig_settle(rig);
+    rig_run_until_idle(rig);
     while (rig_raft(rig) == NULL && rig->now_ms < end_ms && !rig->violation.found) {
         rig_advance(rig, STEP_MS);
     }

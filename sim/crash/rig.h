@@ -3,8 +3,8 @@
  * The node is number 1 of `node_count`. Its peers boot by the production state machine of
  * core/cluster/boot; of Raft they know no more than to grant votes and acknowledge appends, and
  * whatever a script makes them say. Time moves by hand, and nothing is random: the same script
- * gives the same tape. A log job is written and synced within rig_settle, with a turn of the node
- * in between, as the log thread works beside the node.
+ * gives the same tape. A log job is written and synced within rig_run_until_idle, with a turn of
+ * the node in between, as the log thread works beside the node.
  */
 #ifndef Q_SIM_CRASH_RIG_H
 #define Q_SIM_CRASH_RIG_H
@@ -31,7 +31,7 @@ struct rig_peer {
 struct rig_held {
     raft_index index; /* Its log, as far as it acknowledged it. */
     raft_term term;
-    struct witness witness; /* Of the node. */
+    struct high_water_tracker witness; /* Of the node. */
 };
 
 /* One of the node's groups. */
@@ -103,7 +103,7 @@ bool rig_kill(struct rig *rig);
 void rig_confirm(struct rig *rig);
 
 /* Lets everything happen that can happen now. */
-void rig_settle(struct rig *rig);
+void rig_run_until_idle(struct rig *rig);
 /* Time passes in steps of at most 10 ms; settles at each. */
 void rig_advance(struct rig *rig, uint64_t ms);
 /* Advances until the node knows its cluster, at most 20 s. */
@@ -121,13 +121,18 @@ const struct cluster_genesis *rig_map(const struct rig *rig);
 /* Operations on the tape so far. */
 size_t rig_at(const struct rig *rig);
 
-/* A peer says this of the current group to the node; delivered by rig_settle. `message->from` is
- * the peer. */
-void rig_say(struct rig *rig, const struct raft_message *message, const struct raft_entry *entries);
+/* A peer says this of the current group to the node; delivered by rig_run_until_idle.
+ * `message->from` is the peer. */
+void rig_send(struct rig *rig,
+              const struct raft_message *message,
+              const struct raft_entry *entries);
 /* Likewise any message; `rest` follows its header. */
-void rig_say_message(struct rig *rig, node_id from, enum peer_message_type type, struct bytes rest);
+void rig_send_message(struct rig *rig,
+                      node_id from,
+                      enum peer_message_type type,
+                      struct bytes rest);
 
-/* A client's write, on its way after rig_settle: SET key value, both texts. */
+/* A client's write, on its way after rig_run_until_idle: SET key value, both texts. */
 void rig_submit_set(struct rig *rig, const char *key, struct bytes value);
 
 #endif

@@ -117,14 +117,14 @@ void script_post(struct crash_run *run,
                                          .prev_term = script_term_of(run, prev),
                                          .commit = commit,
                                          .entry_count = (uint32_t)(last - prev)};
-    rig_say(&run->rig, &message, &run->script->entries[prev]);
+    rig_send(&run->rig, &message, &run->script->entries[prev]);
 }
 
 /* Sends everything the leader has after `prev`; all but the last `open` entries are committed. */
 void script_send(struct crash_run *run, raft_term term, raft_index prev, raft_index open)
 {
     script_post(run, LEADER, term, prev, run->script->entry_count, run->script->entry_count - open);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
 }
 
 /* `count` entries, each sent and committed on its own, small. */
@@ -151,8 +151,8 @@ void script_heartbeat(struct crash_run *run, node_id leader, raft_term term)
 {
     const struct raft_message message = {
         .kind = RAFT_MSG_HEARTBEAT, .from = leader, .to = RIG_SELF, .term = term};
-    rig_say(&run->rig, &message, NULL);
-    rig_settle(&run->rig);
+    rig_send(&run->rig, &message, NULL);
+    rig_run_until_idle(&run->rig);
 }
 
 /* The workload has not done what it is for: crashes of it would show nothing. */

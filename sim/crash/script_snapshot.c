@@ -35,16 +35,16 @@ static size_t record_end(struct bytes all, size_t wanted)
     return all.size - reader_left(&r);
 }
 
-static void say_data(struct crash_run *run, node_id from, const struct snapshot_data *data)
+static void send_data(struct crash_run *run, node_id from, const struct snapshot_data *data)
 {
     struct buf body = {0};
     snapshot_data_append(&body, data);
-    rig_say_message(&run->rig, from, PEER_SNAPSHOT_DATA, buf_bytes(&body));
+    rig_send_message(&run->rig, from, PEER_SNAPSHOT_DATA, buf_bytes(&body));
     buf_deinit(&body);
     rig_advance(&run->rig, 1);
 }
 
-static void say_legacy_chunk(struct crash_run *run, node_id from, const struct snapshot_data *data)
+static void send_legacy_chunk(struct crash_run *run, node_id from, const struct snapshot_data *data)
 {
     const struct snapshot_chunk chunk = {.group = data->group,
                                          .term = data->term,
@@ -60,12 +60,12 @@ static void say_legacy_chunk(struct crash_run *run, node_id from, const struct s
     snapshot_chunk_write(&w, &chunk);
     buf_added(&body, writer_size(&w));
     buf_append(&body, data->packed);
-    rig_say_message(&run->rig, from, PEER_SNAPSHOT_CHUNK, buf_bytes(&body));
+    rig_send_message(&run->rig, from, PEER_SNAPSHOT_CHUNK, buf_bytes(&body));
     buf_deinit(&body);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
 }
 
-void script_send_stream(struct crash_run *run, const struct stream *stream)
+void script_send_snapshot(struct crash_run *run, const struct scripted_snapshot *stream)
 {
     script_commit(run, stream->index);
     script_heartbeat(run, stream->from, stream->term);
@@ -81,7 +81,7 @@ void script_send_stream(struct crash_run *run, const struct stream *stream)
                                  .index_term = script_term_of(run, stream->index),
                                  .log_start = stream->index};
     if (stream->is_compressed) {
-        say_data(run, stream->from, &data);
+        send_data(run, stream->from, &data);
     }
     size_t at = 0;
     for (uint32_t i = 0; i < stream->parts_sent && !run->rig.violation.found; i++) {
@@ -101,7 +101,7 @@ void script_send_stream(struct crash_run *run, const struct stream *stream)
         data.packed = stream->is_compressed ? buf_bytes(&packed) : rows;
         data.checksum = hash_bytes_seeded(data.packed, data.checksum);
         if (i >= stream->parts_skipped) {
-            (stream->is_compressed ? say_data : say_legacy_chunk)(run, stream->from, &data);
+            (stream->is_compressed ? send_data : send_legacy_chunk)(run, stream->from, &data);
         }
     }
     buf_deinit(&packed);

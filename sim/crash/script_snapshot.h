@@ -4,7 +4,7 @@
 
 #include "sim/crash/script.h"
 
-struct stream {
+struct scripted_snapshot {
     node_id from;
     raft_term term;
     uint64_t id;
@@ -18,6 +18,6 @@ struct stream {
 
 /* Sends (a part of) a snapshot of the leader's state as of `index`, part by part. A heartbeat comes
  * first: nothing is received in a term that is not durable here yet. */
-void script_send_stream(struct crash_run *run, const struct stream *stream);
+void script_send_snapshot(struct crash_run *run, const struct scripted_snapshot *stream);
 
 #endif

@@ -19,7 +19,7 @@ static void resize(struct tape_inode *inode, size_t size)
     inode->size = size;
 }
 
-static void put(struct tape_inode *inode, uint64_t offset, struct bytes bytes)
+static void write_bytes(struct tape_inode *inode, uint64_t offset, struct bytes bytes)
 {
     if (bytes.size == 0) {
         return;
@@ -36,7 +36,7 @@ void tape_inode_apply(struct tape_inode *inode, const struct tape_op *op)
     if (op->kind == TAPE_TRUNCATE) {
         resize(inode, (size_t)op->offset);
     } else {
-        put(inode, op->offset, bytes_of(op->data, op->size));
+        write_bytes(inode, op->offset, bytes_of(op->data, op->size));
     }
 }
 
@@ -284,7 +284,7 @@ static void forget_all(struct tape_cursor *cursor, size_t op)
 }
 
 /* Where forgotten bytes were written over, durably now, reads see what is on the platter. */
-static void remember(struct tape_cursor *cursor, const struct tape_op *write)
+static void restore_overwritten(struct tape_cursor *cursor, const struct tape_op *write)
 {
     struct tape_part parts[TAPE_PENDING_MAX];
     const size_t count = cursor->forgotten_count;
@@ -321,7 +321,7 @@ static bool is_synced_by(const struct tape_op *outstanding, const struct tape_op
     return tape_op_is_data(outstanding) && outstanding->inode == op->inode;
 }
 
-static void settle(struct tape_cursor *cursor, const struct tape_op *sync)
+static void apply_sync(struct tape_cursor *cursor, const struct tape_op *sync)
 {
     size_t kept = 0;
     for (size_t i = 0; i < cursor->pending_count; i++) {
@@ -332,7 +332,7 @@ static void settle(struct tape_cursor *cursor, const struct tape_op *sync)
             forget_all(cursor, cursor->pending[i]);
         } else if (tape_op_is_data(op)) {
             tape_inode_apply(image_inode(&cursor->durable, op->inode), op);
-            remember(cursor, op);
+            restore_overwritten(cursor, op);
         } else {
             tape_names_apply(&cursor->durable.names, op);
         }
@@ -362,7 +362,7 @@ void tape_cursor_advance(struct tape_cursor *cursor)
     case TAPE_REMOVE: await(cursor); break;
     case TAPE_SYNC:
     case TAPE_SYNC_FAILED:
-    case TAPE_SYNC_DIRECTORY: settle(cursor, op); break;
+    case TAPE_SYNC_DIRECTORY: apply_sync(cursor, op); break;
     case TAPE_ENGINE_WRITE: cursor->version++; break;
     case TAPE_ENGINE_FLUSH: cursor->flushed = cursor->version; break;
     }
@@ -378,16 +378,16 @@ static void put_sectors(struct tape_inode *inode, const struct tape_op *op, uint
         const size_t room = TAPE_SECTOR_SIZE - (size_t)((op->offset + at) % TAPE_SECTOR_SIZE);
         const size_t size = room < op->size - at ? room : op->size - at;
         if ((sectors >> (i % 64) & 1) != 0) {
-            put(inode, op->offset + at, bytes_of(op->data + at, size));
+            write_bytes(inode, op->offset + at, bytes_of(op->data + at, size));
         }
         at += size;
     }
 }
 
-static void carry_out(struct tape_image *image,
-                      const struct tape_op *op,
-                      const struct tape_cut *cut,
-                      enum tape_fate fate)
+static void apply_operation(struct tape_image *image,
+                            const struct tape_op *op,
+                            const struct tape_cut *cut,
+                            enum tape_fate fate)
 {
     if (tape_op_is_name(op)) {
         if (fate == FATE_KEPT) {
@@ -400,7 +400,7 @@ static void carry_out(struct tape_image *image,
         tape_inode_apply(inode, op);
     } else if (fate == FATE_TORN) {
         Q_CHECK(op->kind == TAPE_WRITE && cut->tear_size <= op->size);
-        put(inode, op->offset, bytes_of(op->data, cut->tear_size));
+        write_bytes(inode, op->offset, bytes_of(op->data, cut->tear_size));
     } else if (fate == FATE_SECTORS) {
         Q_CHECK(op->kind == TAPE_WRITE);
         put_sectors(inode, op, cut->sectors);
@@ -452,8 +452,8 @@ void tape_cut(const struct tape_cursor *cursor, const struct tape_cut *cut, stru
         return;
     }
     for (size_t i = 0; i < cursor->pending_count; i++) {
-        carry_out(&out_tape->image, &cursor->tape->ops[cursor->pending[i]], cut,
-                  (enum tape_fate)cut->fates[i]);
+        apply_operation(&out_tape->image, &cursor->tape->ops[cursor->pending[i]], cut,
+                        (enum tape_fate)cut->fates[i]);
     }
     drop_orphans(&out_tape->image.names);
     drop_unnamed(&out_tape->image);

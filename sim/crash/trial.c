@@ -13,7 +13,7 @@
 /* ---- judging a start ---- */
 
 /* The current group of the node that has just started. */
-static void judge_state(struct trial *trial, raft_index persisted)
+static void check_state(struct trial *trial, raft_index persisted)
 {
     const struct trial_crash *crash = &trial->crash;
     const size_t group = trial->rig.current;
@@ -69,14 +69,14 @@ static void take_violation(struct trial *trial)
 }
 
 /* The current group holds what it had promised, and that is what it goes on from. */
-static void judge_group(struct trial *trial, raft_index persisted)
+static void check_group(struct trial *trial, raft_index persisted)
 {
     struct rig *rig = &trial->rig;
     const struct trial_crash *crash = &trial->crash;
     const struct ledger *before = &crash->before->groups[rig->current].ledger;
     const size_t found = ledger_find(before, rig_raft(rig), crash->at, &trial->violation);
     trial->found[rig->current] = found;
-    judge_state(trial, persisted);
+    check_state(trial, persisted);
     if (!trial->violation.found) {
         struct ledger *ledger = &rig_group(rig)->ledger;
         ledger_deinit(ledger);
@@ -114,14 +114,14 @@ void trial_init(struct trial *trial,
     }
     ledger_check_identity(ledger, &rig->identity, crash->at, &trial->violation);
     for (rig->current = 0; rig->current < options->group_count; rig->current++) {
-        judge_group(trial, persisted[rig->current]);
+        check_group(trial, persisted[rig->current]);
     }
     rig->current = 0;
     if (trial->violation.found) {
         return;
     }
     rig_confirm(rig);
-    rig_settle(rig);
+    rig_run_until_idle(rig);
     take_violation(trial);
     trial->end = rig_at(rig);
 }
@@ -157,7 +157,7 @@ static void append_set(struct crash_chain *chain, raft_term term, const char *va
 }
 
 /* A new leader, elected by the others, holds what is committed and commits something new. */
-static void follow(struct trial *trial, struct crash_chain *chain)
+static void follow_new_leader(struct trial *trial, struct crash_chain *chain)
 {
     const struct trial_crash *crash = &trial->crash;
     struct rig *rig = &trial->rig;
@@ -185,9 +185,9 @@ static void follow(struct trial *trial, struct crash_chain *chain)
                                          .prev_term = crash_chain_term(chain, first - 1),
                                          .commit = last,
                                          .entry_count = (uint32_t)(last - first + 1)};
-    rig_say(rig, &message, entries);
+    rig_send(rig, &message, entries);
     heap_free(entries);
-    rig_settle(rig);
+    rig_run_until_idle(rig);
     if (raft->applied_index != last || raft->log.last_index != last ||
         rig_group(rig)->acked != last) {
         violation_report(&rig->violation, "goes_on",
@@ -198,7 +198,7 @@ static void follow(struct trial *trial, struct crash_chain *chain)
 }
 
 /* The only node of its cluster elects itself and answers clients. */
-static void serve(struct trial *trial, struct crash_chain *chain)
+static void serve_alone(struct trial *trial, struct crash_chain *chain)
 {
     const struct trial_crash *crash = &trial->crash;
     struct rig *rig = &trial->rig;
@@ -208,7 +208,7 @@ static void serve(struct trial *trial, struct crash_chain *chain)
     }
     rig_submit_set(rig, "after", bytes_of_text("the crash"));
     rig_submit_set(rig, "after", bytes_of_text("all"));
-    rig_settle(rig);
+    rig_run_until_idle(rig);
     for (size_t i = 0; i < rig->request_count; i++) {
         if (!rig->requests[i].is_done || rig->requests[i].is_error) {
             violation_report(&rig->violation, "goes_on", "a write is not done");
@@ -239,8 +239,8 @@ static void catch_up(struct trial *again, struct crash_chain *chain, raft_term t
                                              .term = term,
                                              .commit = last,
                                              .index = last};
-        rig_say(rig, &message, NULL);
-        rig_settle(rig);
+        rig_send(rig, &message, NULL);
+        rig_run_until_idle(rig);
     }
     if (!rig->violation.found && rig_raft(rig)->applied_index < last) {
         violation_report(&rig->violation, "goes_on",
@@ -294,21 +294,21 @@ static void crash_again(struct trial *trial, bool is_kill, struct crash_chain *c
     trial_deinit(&again);
 }
 
-static void work_on(struct trial *trial, struct crash_chain *chains)
+static void resume_work(struct trial *trial, struct crash_chain *chains)
 {
     struct rig *rig = &trial->rig;
     for (rig->current = 0; rig->current < rig->options.group_count; rig->current++) {
         if (rig->options.node_count == 1) {
-            serve(trial, &chains[rig->current]);
+            serve_alone(trial, &chains[rig->current]);
         } else {
-            follow(trial, &chains[rig->current]);
+            follow_new_leader(trial, &chains[rig->current]);
         }
     }
     rig->current = 0;
     take_violation(trial);
 }
 
-void trial_go_on(struct trial *trial, bool is_kill)
+void trial_continue(struct trial *trial, bool is_kill)
 {
     Q_CHECK(!trial->violation.found);
     struct rig *rig = &trial->rig;
@@ -322,7 +322,7 @@ void trial_go_on(struct trial *trial, bool is_kill)
         crash_chain_init_after(&chains[i], trial->crash.histories[i], trial->applied[i]);
         rig->groups[i].chain = &chains[i];
     }
-    work_on(trial, chains);
+    resume_work(trial, chains);
     if (!trial->violation.found) {
         crash_again(trial, is_kill, chains);
     }

@@ -42,6 +42,6 @@ void trial_init(struct trial *trial,
 void trial_deinit(struct trial *trial);
 /* Lets it work on, ends it, by a power failure or (`is_kill`) by a kill that leaves the page cache,
  * and starts it again. Only when there is no violation yet. */
-void trial_go_on(struct trial *trial, bool is_kill);
+void trial_continue(struct trial *trial, bool is_kill);
 
 #endif

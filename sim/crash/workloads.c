@@ -34,7 +34,7 @@ static void run_first_boot_alone(struct crash_run *run)
     rig_boot(&run->rig);
     rig_elect(&run->rig);
     rig_submit_set(&run->rig, "key", bytes_of_text("value"));
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     script_expect_end(run, 2);
 }
 
@@ -75,7 +75,7 @@ static void post_vote_request(struct crash_run *run,
                                          .prev_index = run->script->entry_count,
                                          .prev_term =
                                              script_term_of(run, run->script->entry_count)};
-    rig_say(&run->rig, &message, NULL);
+    rig_send(&run->rig, &message, NULL);
 }
 
 static void ask_for_vote(struct crash_run *run,
@@ -84,7 +84,7 @@ static void ask_for_vote(struct crash_run *run,
                          raft_term term)
 {
     post_vote_request(run, kind, from, term);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
 }
 
 static void run_vote(struct crash_run *run)
@@ -116,7 +116,7 @@ static void run_term_bump(struct crash_run *run)
             script_entry(run, term, 0);
             script_post(run, leader, term, run->script->entry_count - 1, run->script->entry_count,
                         run->script->entry_count - 1);
-            rig_settle(&run->rig);
+            rig_run_until_idle(&run->rig);
         }
     }
     script_expect_term(run, 9);
@@ -143,7 +143,7 @@ static void run_truncate(struct crash_run *run)
                     committed);
         run->rig.holds_mail = false;
         if (i % 3 != 1) {
-            rig_settle(&run->rig);
+            rig_run_until_idle(&run->rig);
         }
     }
     script_send(run, term, run->script->entry_count, 0);
@@ -166,7 +166,7 @@ static void run_in_flight(struct crash_run *run)
         script_post(run, LEADER, term, run->script->entry_count - 1, run->script->entry_count,
                     run->script->entry_count - 2);
         run->rig.holds_mail = false;
-        rig_settle(&run->rig);
+        rig_run_until_idle(&run->rig);
         run->rig.now_ms += 300;
     }
     post_vote_request(run, RAFT_MSG_VOTE, RIVAL, 6);
@@ -174,7 +174,7 @@ static void run_in_flight(struct crash_run *run)
     post_vote_request(run, RAFT_MSG_VOTE, LEADER, 7);
     post_vote_request(run, RAFT_MSG_VOTE, RIVAL, 8);
     run->rig.holds_mail = false;
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     script_expect_term(run, 8);
 }
 
@@ -244,14 +244,14 @@ static void run_compaction_of_all(struct crash_run *run)
 /* ---- snapshots ---- */
 
 /* Sends all of it and lets it be installed, which takes some turns. */
-static void install(struct crash_run *run, const struct stream *stream)
+static void install(struct crash_run *run, const struct scripted_snapshot *stream)
 {
-    script_send_stream(run, stream);
+    script_send_snapshot(run, stream);
     rig_advance(&run->rig, 50);
 }
 
 /* The leader's log goes on without this node. */
-static void script_elsewhere(struct crash_run *run, raft_term term, size_t count)
+static void commit_without_node(struct crash_run *run, raft_term term, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         script_entry(run, term, script_small_size(run));
@@ -263,14 +263,14 @@ static void run_snapshot(struct crash_run *run)
 {
     script_follow_from_boot(run);
     script_many(run, 1, 3);
-    script_elsewhere(run, 1, 8);
+    commit_without_node(run, 1, 8);
     script_begin(run);
-    const struct stream stream = {.from = LEADER,
-                                  .term = 1,
-                                  .id = 1,
-                                  .index = run->script->entry_count,
-                                  .parts = 4,
-                                  .parts_sent = 4};
+    const struct scripted_snapshot stream = {.from = LEADER,
+                                             .term = 1,
+                                             .id = 1,
+                                             .index = run->script->entry_count,
+                                             .parts = 4,
+                                             .parts_sent = 4};
     install(run, &stream);
     script_expect_start(run, stream.index);
     script_many(run, 1, 3);
@@ -284,18 +284,18 @@ static void run_snapshot_resumed(struct crash_run *run)
     script_follow_from_boot(run);
     script_many(run, 1, 3);
     script_begin(run);
-    struct stream stream = {
+    struct scripted_snapshot stream = {
         .from = LEADER, .term = 1, .parts = 3, .parts_sent = 2, .is_compressed = true};
     for (size_t i = 0; i < 2; i++) {
-        script_elsewhere(run, 1, 6);
+        commit_without_node(run, 1, 6);
         stream.id++;
         stream.index = run->script->entry_count;
-        script_send_stream(run, &stream);
+        script_send_snapshot(run, &stream);
     }
     if (!rig_kill(&run->rig)) {
         return;
     }
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     stream.parts_skipped = 1;
     stream.parts_sent = stream.parts;
     install(run, &stream);
@@ -316,22 +316,22 @@ static void run_snapshot_over_log(struct crash_run *run)
         script_entry(run, 2, script_small_size(run));
     }
     script_post(run, RIVAL, 2, committed, run->script->entry_count, committed);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     script_cut(run, committed);
-    script_elsewhere(run, 3, 3);
-    struct stream stream = {.from = LEADER,
-                            .term = 3,
-                            .id = 1,
-                            .index = run->script->entry_count,
-                            .parts = 3,
-                            .parts_sent = 3};
+    commit_without_node(run, 3, 3);
+    struct scripted_snapshot stream = {.from = LEADER,
+                                       .term = 3,
+                                       .id = 1,
+                                       .index = run->script->entry_count,
+                                       .parts = 3,
+                                       .parts_sent = 3};
     install(run, &stream);
     script_expect_start(run, stream.index);
     for (size_t i = 0; i < 6; i++) {
         script_entry(run, 3, script_small_size(run));
     }
     script_post(run, LEADER, 3, stream.index, run->script->entry_count, stream.index);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     stream.index += 3;
     stream.id = 2;
     stream.is_compressed = true;
@@ -346,37 +346,37 @@ static void run_snapshot_again(struct crash_run *run)
 {
     script_follow_from_boot(run);
     script_many(run, 1, 2);
-    script_elsewhere(run, 1, 5);
+    commit_without_node(run, 1, 5);
     script_begin(run);
-    struct stream stream = {.from = LEADER,
-                            .term = 1,
-                            .id = 1,
-                            .index = run->script->entry_count,
-                            .parts = 5,
-                            .parts_sent = 3};
-    script_send_stream(run, &stream);
-    script_elsewhere(run, 2, 2);
-    stream = (struct stream){.from = RIVAL,
-                             .term = 2,
-                             .id = 7,
-                             .index = run->script->entry_count,
-                             .parts = 2,
-                             .parts_sent = 2};
+    struct scripted_snapshot stream = {.from = LEADER,
+                                       .term = 1,
+                                       .id = 1,
+                                       .index = run->script->entry_count,
+                                       .parts = 5,
+                                       .parts_sent = 3};
+    script_send_snapshot(run, &stream);
+    commit_without_node(run, 2, 2);
+    stream = (struct scripted_snapshot){.from = RIVAL,
+                                        .term = 2,
+                                        .id = 7,
+                                        .index = run->script->entry_count,
+                                        .parts = 2,
+                                        .parts_sent = 2};
     install(run, &stream);
     script_expect_start(run, stream.index);
-    script_elsewhere(run, 2, 3);
+    commit_without_node(run, 2, 3);
     stream.id = 8;
     stream.index = run->script->entry_count;
-    script_send_stream(run, &stream);
+    script_send_snapshot(run, &stream);
     /* While it is being installed the log stands still, whatever is sent. */
     script_entry(run, 2, script_small_size(run));
     script_post(run, RIVAL, 2, stream.index, run->script->entry_count, stream.index);
     script_post(run, RIVAL, 2, stream.index - 3, stream.index - 1, stream.index - 1);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     rig_advance(&run->rig, 50);
     script_expect_start(run, stream.index);
     script_post(run, RIVAL, 2, stream.index, run->script->entry_count, run->script->entry_count);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     script_expect_end(run, run->script->entry_count);
 }
 
@@ -392,7 +392,7 @@ static bool lead_from_boot(struct crash_run *run)
     return !run->rig.violation.found;
 }
 
-static void submit(struct crash_run *run, size_t count, size_t size)
+static void submit_writes(struct crash_run *run, size_t count, size_t size)
 {
     uint8_t value[VALUE_MAX];
     memset(value, 'v', sizeof value);
@@ -401,7 +401,7 @@ static void submit(struct crash_run *run, size_t count, size_t size)
         (void)snprintf(key, sizeof key, "key%zu", i % 5);
         rig_submit_set(&run->rig, key, bytes_of(value, size));
     }
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
 }
 
 /* Its own candidacies: some are not answered. */
@@ -414,11 +414,12 @@ static void run_election(struct crash_run *run)
     script_begin(run);
     rig_elect(&run->rig);
     for (int i = 0; i < 2; i++) {
-        submit(run, 1, script_small_size(run));
+        submit_writes(run, 1, script_small_size(run));
         for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
             run->rig.peers[peer].is_mute = true;
         }
-        submit(run, 2, script_small_size(run)); /* Is not committed while it leads this time. */
+        submit_writes(run, 2,
+                      script_small_size(run)); /* Is not committed while it leads this time. */
         rig_advance(&run->rig, 2000);
         for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
             run->rig.peers[peer].is_mute = false;
@@ -435,7 +436,7 @@ static void run_group_commit(struct crash_run *run)
     }
     script_begin(run);
     for (size_t i = 0; i < 5; i++) {
-        submit(run, 2 + 2 * i, 20 + script_small_size(run));
+        submit_writes(run, 2 + 2 * i, 20 + script_small_size(run));
     }
     script_expect_end(run, 31);
 }
@@ -454,12 +455,12 @@ static void run_snapshot_send(struct crash_run *run)
     run->rig.peers[RIVAL].is_mute = true;
     script_begin(run);
     for (size_t i = 0; i < 8; i++) {
-        submit(run, 1, 300 + script_small_size(run));
+        submit_writes(run, 1, 300 + script_small_size(run));
         rig_advance(&run->rig, 101);
     }
     run->rig.peers[RIVAL].is_mute = false;
     rig_advance(&run->rig, 500);
-    submit(run, 2, script_small_size(run));
+    submit_writes(run, 2, script_small_size(run));
     script_expect(run, rig_group(&run->rig)->held[RIVAL].index > 8,
                   "the follower was not caught up");
 }
@@ -496,7 +497,7 @@ static void run_groups(struct crash_run *run)
         script_entry(run, 2 + i, script_small_size(run));
         script_post(run, i % 2 == 0 ? RIVAL : LEADER, 2 + i, committed, run->script->entry_count,
                     i == 2 ? committed + 1 : committed);
-        rig_settle(&run->rig);
+        rig_run_until_idle(&run->rig);
     }
     script_expect_end(run, run->script->entry_count);
     script_turn_to(run, 0);
@@ -533,19 +534,19 @@ static void run_groups_snapshot(struct crash_run *run)
     follow_both_from_boot(run);
     script_turn_to(run, 1);
     script_many(run, 1, 2);
-    script_elsewhere(run, 1, 6);
+    commit_without_node(run, 1, 6);
     script_turn_to(run, 0);
     script_many(run, 1, 1);
     script_begin(run);
     script_turn_to(run, 1);
-    const struct stream stream = {.from = LEADER,
-                                  .term = 1,
-                                  .id = 1,
-                                  .index = run->script->entry_count,
-                                  .parts = 3,
-                                  .parts_sent = 3,
-                                  .is_compressed = true};
-    script_send_stream(run, &stream);
+    const struct scripted_snapshot stream = {.from = LEADER,
+                                             .term = 1,
+                                             .id = 1,
+                                             .index = run->script->entry_count,
+                                             .parts = 3,
+                                             .parts_sent = 3,
+                                             .is_compressed = true};
+    script_send_snapshot(run, &stream);
     script_turn_to(run, 0);
     script_many(run, 1, 3);
     rig_advance(&run->rig, 50);
@@ -575,10 +576,10 @@ static void retire(struct crash_run *run)
     script_expect(run, groups_replica(node->groups, group) == NULL, "the replica has not gone");
 }
 
-static void start_anew(struct crash_run *run)
+static void restart_replica(struct crash_run *run)
 {
     const int err = groups_start_replica_now(run->rig.node->control, rig_group_id(&run->rig));
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     script_expect(run, err == Q_OK && rig_raft(&run->rig)->promised_index > 0,
                   "the replica has not come back, or is bound by nothing");
 }
@@ -602,18 +603,18 @@ static void run_groups_retire(struct crash_run *run)
     script_turn_to(run, 0);
     script_many(run, 1, 2);
     script_turn_to(run, 1);
-    start_anew(run);
+    restart_replica(run);
     ask_for_vote(run, RAFT_MSG_VOTE, RIVAL, 2);
     script_send(run, 2, 0, 0);
     script_many(run, 2, 3);
     script_expect_end(run, run->script->entry_count);
     script_expect(run, rig_raft(&run->rig)->promised_index == 0, "it is still bound");
     retire(run);
-    start_anew(run);
+    restart_replica(run);
     script_post(run, RIVAL, 3, 0, 2, 2);
-    rig_settle(&run->rig);
+    rig_run_until_idle(&run->rig);
     retire(run);
-    start_anew(run);
+    restart_replica(run);
     script_send(run, 3, 0, 0);
     script_many(run, 3, 1);
     script_expect_end(run, run->script->entry_count);

@@ -43,8 +43,8 @@ static node_id pick_coordinator(struct testbed *bed)
 {
     uint32_t hosts = hosts_in_cluster(bed);
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
-        hosts &=
-            bed->ward.places[place].paused_until_ms > testbed_now(bed) ? ~host_bit(place) : hosts;
+        hosts &= bed->testnet.places[place].paused_until_ms > testbed_now(bed) ? ~host_bit(place)
+                                                                               : hosts;
     }
     return testbed_pick(bed, hosts);
 }

@@ -48,7 +48,7 @@ static const char *examine_shard(const struct testbed *bed,
     for (size_t i = 0; i < shard->replicas.count && cluster_shard_is_leaderless(map, shard); i++) {
         const node_id place = hosts_place_of(cluster_map_node(map, shard->replicas.nodes[i]));
         const uint64_t hash =
-            node_leaderless_hash(ward_node(&bed->ward, place)->leaderless, shard->group);
+            node_leaderless_hash(testnet_node(&bed->testnet, place)->leaderless, shard->group);
         if (i > 0 && hash != first) {
             return "the replicas of a shard differ";
         }
@@ -98,8 +98,8 @@ static void report(struct testbed *bed, const char *problem)
     }
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         struct node_status status = {0};
-        if (ward_node(&bed->ward, place) != NULL) {
-            node_status(ward_node(&bed->ward, place), &status);
+        if (testnet_node(&bed->testnet, place) != NULL) {
+            node_status(testnet_node(&bed->testnet, place), &status);
         }
         if (status.waiting_for[0] != '\0') {
             buf_append_format(&text, "; host %u: %s", place, status.waiting_for);

@@ -40,15 +40,15 @@ static const struct node_options SERVER_DEFAULTS = {
     .rejoin = true,
 };
 
-static struct rescue_disk open_storage(struct testbed *bed, node_id place)
+static struct recover_disk open_storage(struct testbed *bed, node_id place)
 {
-    struct ward_storage *storage = &bed->hosts[place].storage;
+    struct testnet_storage *storage = &bed->hosts[place].storage;
     if (storage->disk == NULL) {
-        ward_storage_init(storage, &bed->prng);
+        testnet_storage_init(storage, &bed->prng);
     }
     disk_boot(storage->disk);
     sim_engine_power_on(storage->engine);
-    return (struct rescue_disk){disk_files(storage->disk), storage->engine, WAL_SEGMENT_SIZE};
+    return (struct recover_disk){disk_files(storage->disk), storage->engine, WAL_SEGMENT_SIZE};
 }
 
 static void set_data_aside(struct testbed *bed, node_id place)
@@ -73,37 +73,37 @@ static int copy_directory(struct testbed *bed, node_id place, struct files *file
 
 static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE])
 {
-    const struct rescue_disk disk = open_storage(bed, place);
-    hosts_configure(bed, place, &bed->ward.options);
-    bed->ward.options.seed = prng_next(&bed->prng);
+    const struct recover_disk disk = open_storage(bed, place);
+    hosts_configure(bed, place, &bed->testnet.options);
+    bed->testnet.options.seed = prng_next(&bed->prng);
     int err = removal_find_next_map(disk.files);
     err = err == Q_OK ? copy_directory(bed, place, disk.files) : err == Q_ENOTFOUND ? Q_OK : err;
-    err = err == Q_OK ? rescue_alone_finish(&disk, error, ERROR_SIZE) : err;
+    err = err == Q_OK ? force_single_node_finish(&disk, error, ERROR_SIZE) : err;
     if (err == Q_OK) {
-        err = ward_start(&bed->ward, place, disk.files, disk.engine, error, ERROR_SIZE);
+        err = testnet_start(&bed->testnet, place, disk.files, disk.engine, error, ERROR_SIZE);
     }
     if (err != Q_OK) {
         return err;
     }
-    struct node *node = ward_node(&bed->ward, place);
+    struct node *node = testnet_node(&bed->testnet, place);
     struct client_address address = {.protocol = CLIENT_HTTP, .port = TESTBED_CLIENT_PORT};
     (void)snprintf(address.name, sizeof address.name, "%s", bed->driver->http->name);
     (void)snprintf(address.host, sizeof address.host, "10.0.0.%u", place);
     node_advertise(node->control, &address, bed->driver->kind == SESSION_HTTP ? 1 : 0);
     removal_enable_copies(node->control);
-    ward_watch_links(&bed->ward, place);
+    testnet_watch_links(&bed->testnet, place);
     bed->hosts[place].front.node = node;
     return Q_OK;
 }
 
 static void stop_node(struct testbed *bed, node_id place)
 {
-    struct ward_place *process = &bed->ward.places[place];
+    struct testnet_place *process = &bed->testnet.places[place];
     front_stop(&bed->hosts[place].front);
     if (wal_in_flight(node_wal(process->node->ctx))) {
         wal_job_end(node_wal(process->node->ctx), Q_EIO);
     }
-    ward_stop(&bed->ward, place);
+    testnet_stop(&bed->testnet, place);
     process->has_job = false;
     process->paused_until_ms = 0;
     bed->hosts[place].is_ending = false;
@@ -121,14 +121,14 @@ static bool start_over(struct testbed *bed, node_id place)
     if (keeps_data) {
         set_data_aside(bed, place);
     }
-    ward_storage_deinit(&host->storage);
+    testnet_storage_deinit(&host->storage);
     host->was_removed = true;
-    host->is_installed = bed->ward.options.starts_over;
+    host->is_installed = bed->testnet.options.starts_over;
     if (!host->is_installed) {
         return false;
     }
     host->must_idle =
-        bed->ward.options.invited_only || removal.awaits_invite || bed->round.impaired == 0;
+        bed->testnet.options.invited_only || removal.awaits_invite || bed->round.impaired == 0;
     if (!is_stored || removal_store(open_storage(bed, place).files, &removal) != Q_OK) {
         violation_report(&bed->violation, "removal", "host %u stops without a stored removal",
                          place);
@@ -136,29 +136,29 @@ static bool start_over(struct testbed *bed, node_id place)
     return true;
 }
 
-static void go_on_alone(struct testbed *bed, node_id place)
+static void force_single_host(struct testbed *bed, node_id place)
 {
     char error[ERROR_SIZE] = "";
     testbed_trace(bed, "host %u goes on alone", place);
     bed->has_gone_alone = true;
     stop_node(bed, place);
-    struct rescue_disk disk = open_storage(bed, place);
+    struct recover_disk disk = open_storage(bed, place);
     disk.engine = sim_engine_copy(disk.engine);
     sim_engine_power_on(disk.engine);
-    const int decided = rescue_alone_decide(&disk, error, sizeof error);
+    const int decided = force_single_node_decide(&disk, error, sizeof error);
     sim_engine_free(disk.engine);
     const int err = start_node(bed, place, error);
     Q_CHECK(err == Q_OK);
-    going_alone_restarted(&bed->hosts[place].front, decided == Q_OK);
+    force_single_node_restarted(&bed->hosts[place].front, decided == Q_OK);
 }
 
 static void end_process(struct testbed *bed, node_id place)
 {
-    const struct node *node = ward_node(&bed->ward, place);
+    const struct node *node = testnet_node(&bed->testnet, place);
     const char *reason = NULL;
     const int health = node_health(node->ctx, &reason);
     if (health == Q_OK) {
-        go_on_alone(bed, place);
+        force_single_host(bed, place);
         return;
     }
     if (health != Q_EGONE && health != Q_EAGAIN) {
@@ -193,13 +193,14 @@ void hosts_configure(const struct testbed *bed, node_id place, struct node_optio
     const struct testbed_host *host = &bed->hosts[place];
     *out_options = SERVER_DEFAULTS;
     out_options->await_invite = host->awaits_invite;
-    ward_address(&bed->ward, place, out_options->self);
+    testnet_address(&bed->testnet, place, out_options->self);
     if (!host->is_founder) {
-        ward_address(&bed->ward, place, out_options->addresses[out_options->address_count++]);
+        testnet_address(&bed->testnet, place, out_options->addresses[out_options->address_count++]);
     }
     for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
         if ((host->listed & host_bit(other)) != 0) {
-            ward_address(&bed->ward, other, out_options->addresses[out_options->address_count++]);
+            testnet_address(&bed->testnet, other,
+                            out_options->addresses[out_options->address_count++]);
         }
     }
     profiles_tune(bed->driver->name, out_options);
@@ -240,12 +241,12 @@ node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, boo
 void hosts_start(struct testbed *bed, node_id place)
 {
     struct testbed_host *host = &bed->hosts[place];
-    if (!host->is_installed || ward_node(&bed->ward, place) != NULL) {
+    if (!host->is_installed || testnet_node(&bed->testnet, place) != NULL) {
         return;
     }
     testbed_trace(bed, "host %u starts%s", place,
                   host->storage.disk == NULL ? " on an empty disk" : "");
-    host->front = (struct front){.env = &bed->ward.places[place].env,
+    host->front = (struct front){.env = &bed->testnet.places[place].env,
                                  .started_at_ms = testbed_now(bed),
                                  .value_size_max = VALUE_SIZE_MAX,
                                  .next_session_id = 1,
@@ -266,31 +267,31 @@ void hosts_start(struct testbed *bed, node_id place)
 
 void hosts_crash(struct testbed *bed, node_id place, bool loses_power)
 {
-    const struct ward_storage *storage = &bed->hosts[place].storage;
-    if (ward_node(&bed->ward, place) == NULL) {
+    const struct testnet_storage *storage = &bed->hosts[place].storage;
+    if (testnet_node(&bed->testnet, place) == NULL) {
         return;
     }
     testbed_trace(bed, "host %u %s", place, loses_power ? "loses power" : "exits");
     (loses_power ? disk_power_loss : disk_kill)(storage->disk);
     sim_engine_power_off(storage->engine);
-    bed->ward.places[place].is_isolated = true; /* A dead process cancels no requests. */
+    bed->testnet.places[place].is_isolated = true; /* A dead process cancels no requests. */
     sockets_reset(bed, place);
-    if (bed->hosts[place].front.going_alone != NULL) {
-        going_alone_restarted(&bed->hosts[place].front, false); /* Frees its view change. */
+    if (bed->hosts[place].front.force_single_node != NULL) {
+        force_single_node_restarted(&bed->hosts[place].front, false); /* Frees its view change. */
     }
     stop_node(bed, place);
-    bed->ward.places[place].is_isolated = false;
+    bed->testnet.places[place].is_isolated = false;
     for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
-        ward_drop_mail(&bed->ward, other, place);
+        testnet_drop_mail(&bed->testnet, other, place);
         if (loses_power) {
-            ward_drop_mail(&bed->ward, place, other);
+            testnet_drop_mail(&bed->testnet, place, other);
         }
     }
 }
 
 const struct cluster_map *hosts_map(const struct testbed *bed, node_id place)
 {
-    const struct node *node = ward_node(&bed->ward, place);
+    const struct node *node = testnet_node(&bed->testnet, place);
     return node != NULL ? node_map(node->ctx) : NULL;
 }
 
@@ -359,9 +360,9 @@ uint64_t hosts_after_turn(void *context, node_id place)
         losses_note_map(bed, place);
     }
     host->is_ending = node_health(node->ctx, &reason) != Q_OK ||
-                      (going_alone_turn(&host->front) && !bed->ward.places[place].has_job);
+                      (force_single_node_turn(&host->front) && !bed->testnet.places[place].has_job);
     const uint64_t front_ms = front_deadline(&host->front);
-    const uint64_t alone_ms = going_alone_deadline(&host->front);
+    const uint64_t alone_ms = force_single_node_deadline(&host->front);
     return front_ms < alone_ms ? front_ms : alone_ms;
 }
 

@@ -11,35 +11,37 @@
 
 #define ERROR_SIZE 512
 
-static int recover(const struct rescue_disk *disk, char error[ERROR_SIZE])
+static int recover(const struct recover_disk *disk, char error[ERROR_SIZE])
 {
-    struct rescue_survey survey;
-    struct rescue_plan plan;
-    int err = rescue_survey_take(disk, &survey, error, ERROR_SIZE);
+    struct recover_survey survey;
+    struct recover_plan plan;
+    int err = recover_survey_take(disk, &survey, error, ERROR_SIZE);
     if (err != Q_OK) {
         return err;
     }
-    err = rescue_plan_make(&survey, 1, &plan, error, ERROR_SIZE);
+    err = recover_plan_make(&survey, 1, &plan, error, ERROR_SIZE);
     if (err == Q_OK) {
-        err = rescue_apply(disk, &plan, error, ERROR_SIZE);
-        rescue_plan_deinit(&plan);
+        err = recover_apply(disk, &plan, error, ERROR_SIZE);
+        recover_plan_deinit(&plan);
     }
-    rescue_survey_deinit(&survey);
+    recover_survey_deinit(&survey);
     return err;
 }
 
 /* A node in a jar does not apply its leaderless logs, so an ordinary one takes its place. */
-static int start_offline(struct jar *jar, const struct rescue_disk *disk, char error[ERROR_SIZE])
+static int start_offline(struct offline_node *jar,
+                         const struct recover_disk *disk,
+                         char error[ERROR_SIZE])
 {
     struct identity identity;
     int err = identity_load(disk->files, &identity);
-    err = err == Q_OK ? jar_open(jar, disk, &identity, error, ERROR_SIZE) : err;
+    err = err == Q_OK ? offline_node_open(jar, disk, &identity, error, ERROR_SIZE) : err;
     if (err != Q_OK) {
         return err;
     }
-    struct node_options *options = jar_options_new(&identity, disk->wal_segment_size);
+    struct node_options *options = offline_node_options_new(&identity, disk->wal_segment_size);
     options->is_in_jar = false;
-    jar_close(jar);
+    offline_node_close(jar);
     err = node_start(options, &jar->env, &jar->node, error, ERROR_SIZE);
     heap_free(options);
     return err;
@@ -77,15 +79,15 @@ static void read_key(struct testbed *bed, const struct node *node, uint32_t key)
 
 void kept_data_read(struct testbed *bed, node_id place)
 {
-    const struct ward_storage *storage = &bed->hosts[place].storage;
-    struct ward_storage copy = {.disk = disk_copy(storage->disk)};
+    const struct testnet_storage *storage = &bed->hosts[place].storage;
+    struct testnet_storage copy = {.disk = disk_copy(storage->disk)};
     copy.engine = sim_engine_copy(storage->engine);
     disk_boot(copy.disk);
     sim_engine_power_on(copy.engine);
-    const struct rescue_disk disk = {disk_files(copy.disk), copy.engine,
-                                     bed->ward.options.wal_segment_size};
+    const struct recover_disk disk = {disk_files(copy.disk), copy.engine,
+                                      bed->testnet.options.wal_segment_size};
     char error[ERROR_SIZE] = "";
-    struct jar jar;
+    struct offline_node jar;
     int err = removal_find_next_map(disk.files);
     err = err == Q_OK ? removal_mark_copy(disk.files) : err == Q_ENOTFOUND ? Q_OK : err;
     err = err == Q_OK ? recover(&disk, error) : err;
@@ -94,13 +96,13 @@ void kept_data_read(struct testbed *bed, node_id place)
         for (uint32_t key = 0; key < ROUND_KEYS; key++) {
             read_key(bed, jar.node, key);
         }
-        jar_close(&jar);
+        offline_node_close(&jar);
     } else {
         violation_report(&bed->violation, "set_aside",
                          "the data of host %u cannot be recovered: %s: %s", place, err_text(err),
                          error);
     }
-    ward_storage_deinit(&copy);
+    testnet_storage_deinit(&copy);
 }
 
 void kept_data_check(struct testbed *bed, const uint32_t values[ROUND_KEYS])

@@ -80,7 +80,7 @@ const struct cluster_shard *losses_find_shard(const struct testbed *bed,
 
 void losses_note_map(struct testbed *bed, node_id place)
 {
-    const struct node_context *ctx = ward_node(&bed->ward, place)->ctx;
+    const struct node_context *ctx = testnet_node(&bed->testnet, place)->ctx;
     const struct cluster_map *map = node_map(ctx);
     struct losses_view *view = &bed->losses.views[place];
     if (view->cluster_id == map->cluster_id && view->version == map->version) {

@@ -75,7 +75,7 @@ static void crash(struct testbed *bed, const struct outage *outage)
         bed->round.wiped |= host_bit(place);
         losses_forfeit(bed, place);
         losses_note_lost_disk(bed, place);
-        ward_storage_deinit(&bed->hosts[place].storage);
+        testnet_storage_deinit(&bed->hosts[place].storage);
     }
     testbed_sleep(bed, outage->length_ms);
     bed->round.held_down &= ~host_bit(place);
@@ -86,7 +86,7 @@ static void crash(struct testbed *bed, const struct outage *outage)
 
 static void pause_host(struct testbed *bed, const struct outage *outage)
 {
-    struct ward_place *process = &bed->ward.places[outage->place];
+    struct testnet_place *process = &bed->testnet.places[outage->place];
     if (process->node == NULL || process->paused_until_ms > testbed_now(bed)) {
         return;
     }
@@ -99,16 +99,16 @@ static void pause_host(struct testbed *bed, const struct outage *outage)
 
 enum link_state { LINK_HELD, LINK_BROKEN, LINK_UP };
 
-static void set_link(struct ward *ward, node_id from, node_id to, enum link_state state)
+static void set_link(struct testnet *testnet, node_id from, node_id to, enum link_state state)
 {
-    ward->places[from].delayed_until_ms[to] = state == LINK_HELD ? WARD_PARKED : 0;
-    if (ward->places[from].is_cut[to] != (state == LINK_BROKEN)) {
-        ward_cut(ward, from, to, state == LINK_BROKEN);
+    testnet->places[from].delayed_until_ms[to] = state == LINK_HELD ? TESTNET_PARKED : 0;
+    if (testnet->places[from].is_cut[to] != (state == LINK_BROKEN)) {
+        testnet_cut(testnet, from, to, state == LINK_BROKEN);
     }
     if (state == LINK_BROKEN) {
-        ward_drop_mail(ward, from, to);
+        testnet_drop_mail(testnet, from, to);
     } else if (state == LINK_UP) {
-        ward_release(ward, to);
+        testnet_release(testnet, to);
     }
 }
 
@@ -123,8 +123,8 @@ static void set_links(struct testbed *bed,
     for (node_id a = 1; a <= TESTBED_HOSTS; a++) {
         for (node_id b = 1; b <= TESTBED_HOSTS; b++) {
             if ((side & host_bit(a)) != 0 && (other_side & host_bit(b)) != 0) {
-                set_link(&bed->ward, a, b, state);
-                set_link(&bed->ward, b, a, state);
+                set_link(&bed->testnet, a, b, state);
+                set_link(&bed->testnet, b, a, state);
             }
         }
     }

@@ -22,7 +22,7 @@ static void draw_hosts(struct testbed *bed)
 {
     const bool is_uneven = prng_chance(&bed->prng, 2, 3);
     for (node_id place = 1; place <= TESTBED_HOSTS && is_uneven; place++) {
-        struct ward_place *host = &bed->ward.places[place];
+        struct testnet_place *host = &bed->testnet.places[place];
         host->sync_ms = prng_below(&bed->prng, 8);
         host->latency_ms = prng_below(&bed->prng, 4);
         host->wall_ahead_ms = prng_below(&bed->prng, 100);
@@ -44,7 +44,7 @@ static void begin_round(struct testbed *bed, const uint32_t values[ROUND_KEYS])
     }
 }
 
-static void disturb(struct testbed *bed, struct dialect_clients *clients)
+static void inject_faults(struct testbed *bed, struct dialect_clients *clients)
 {
     struct admin_call unfinished = {0};
     outages_draw(bed);
@@ -75,7 +75,7 @@ static void run_rounds(struct testbed *bed, void *argument)
             write_fault_run(bed, clients);
             bed->round.is_healed = true;
         } else if (round > 0) {
-            disturb(bed, clients);
+            inject_faults(bed, clients);
         }
         convergence_await(bed);
         dialect_clients_read_all(bed, clients, values);

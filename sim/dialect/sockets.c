@@ -32,7 +32,7 @@ static void move_bytes(struct testbed *bed, struct testbed_socket *socket)
         memcpy(session_input_reserve(socket->session, size), buf_bytes(&socket->out).data, size);
         session_input_added(socket->session, size);
         buf_clear(&socket->out);
-        ward_touch(&bed->ward, socket->place);
+        testnet_touch(&bed->testnet, socket->place);
     }
     struct buf *output = session_output(socket->session);
     if (buf_size(output) > 0) {
@@ -77,7 +77,7 @@ static bool parse_answer(struct bytes in, struct http_trip *trip)
 
 struct testbed_socket *sockets_open(struct testbed *bed, node_id place, enum session_kind kind)
 {
-    if (place != TESTBED_MANAGER && ward_node(&bed->ward, place) == NULL) {
+    if (place != TESTBED_MANAGER && testnet_node(&bed->testnet, place) == NULL) {
         return NULL;
     }
     struct testbed_socket *socket = heap_alloc(sizeof *socket);
@@ -126,7 +126,7 @@ void sockets_step(struct testbed *bed)
     while (link != &bed->sockets) {
         struct testbed_socket *socket = LIST_ITEM(link, struct testbed_socket, link);
         link = link->next;
-        if (testbed_now(bed) < bed->ward.places[socket->place].paused_until_ms) {
+        if (testbed_now(bed) < bed->testnet.places[socket->place].paused_until_ms) {
             continue;
         }
         if (socket->is_closed && (socket->session == NULL || buf_size(&socket->out) == 0)) {
@@ -181,7 +181,7 @@ int http_trip_send(struct testbed *bed, node_id place, struct http_trip *trip)
     return trip->status;
 }
 
-bool http_trip_says(const struct http_trip *trip, const char *text)
+bool http_trip_contains(const struct http_trip *trip, const char *text)
 {
     return find_after(buf_bytes(&trip->answer), text).data != NULL;
 }

@@ -47,7 +47,7 @@ void http_trip_deinit(struct http_trip *trip);
 /* Blocks, and returns the status. A trip may be sent again. */
 int http_trip_send(struct testbed *bed, node_id place, struct http_trip *trip);
 /* Whether the answer's body contains the text. */
-bool http_trip_says(const struct http_trip *trip, const char *text);
+bool http_trip_contains(const struct http_trip *trip, const char *text);
 /* A header of the answer; empty if it is absent. */
 struct bytes http_trip_header(const struct http_trip *trip, const char *name);
 /* The JSON text of a member of the answer; empty if it is absent. */

@@ -61,12 +61,13 @@ struct testbed *testbed_new(const struct dialect_driver *driver, uint64_t seed, 
     prng_init(&bed->prng, seed);
     list_init(&bed->tasks);
     list_init(&bed->sockets);
-    ward_init(&bed->ward, &(struct node_options){.seed = prng_next(&bed->prng)}, SIM_WALL_BASE_MS);
-    bed->ward.is_event_driven = true;
-    bed->ward.has_silent_cuts = true;
-    bed->ward.redial_ms = REDIAL_MS;
-    bed->ward.peer_port = TESTBED_PEER_PORT;
-    bed->ward.hooks = (struct ward_hooks){bed, hosts_after_turn, before_message};
+    testnet_init(&bed->testnet, &(struct node_options){.seed = prng_next(&bed->prng)},
+                 SIM_WALL_BASE_MS);
+    bed->testnet.is_event_driven = true;
+    bed->testnet.has_silent_cuts = true;
+    bed->testnet.redial_ms = REDIAL_MS;
+    bed->testnet.peer_port = TESTBED_PEER_PORT;
+    bed->testnet.hooks = (struct testnet_hooks){bed, hosts_after_turn, before_message};
     return bed;
 }
 
@@ -74,10 +75,10 @@ void testbed_free(struct testbed *bed)
 {
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         hosts_crash(bed, place, false);
-        ward_storage_deinit(&bed->hosts[place].storage);
+        testnet_storage_deinit(&bed->hosts[place].storage);
     }
     sockets_step(bed);
-    ward_deinit(&bed->ward);
+    testnet_deinit(&bed->testnet);
     heap_free(bed);
 }
 
@@ -88,7 +89,7 @@ void testbed_run(struct testbed *bed)
             bed->violation.at_us = testbed_now(bed) * 1000;
         }
         run_due_tasks(bed);
-        ward_step(&bed->ward);
+        testnet_step(&bed->testnet);
         sockets_step(bed);
         hosts_step(bed);
     }

@@ -22,7 +22,7 @@
 struct testbed;
 
 struct testbed_host {
-    struct ward_storage storage;
+    struct testnet_storage storage;
     struct front front;
     bool is_installed;
     uint32_t listed;     /* The hosts that its command line names. */
@@ -68,7 +68,7 @@ struct testbed_round {
 
 struct testbed {
     const struct dialect_driver *driver;
-    struct ward ward;
+    struct testnet testnet;
     struct prng prng;
     struct violation violation;
     bool is_verbose;
@@ -105,7 +105,7 @@ static inline uint32_t hosts_count(uint32_t hosts)
 
 static inline uint64_t testbed_now(const struct testbed *bed)
 {
-    return bed->ward.now_ms;
+    return bed->testnet.now_ms;
 }
 
 static inline bool testbed_has_failed(const struct testbed *bed)

@@ -18,7 +18,7 @@
 
 struct write_fault {
     struct testbed *bed;
-    struct ward_hooks hooks; /* The testbed's own. */
+    struct testnet_hooks hooks; /* The testbed's own. */
     struct dialect_client *rival;
     uint32_t key;
     node_id forwarder;
@@ -105,7 +105,8 @@ bool write_fault_applies(const struct testbed *bed)
 
 void write_fault_run(struct testbed *bed, struct dialect_clients *clients)
 {
-    struct write_fault fault = {.bed = bed, .hooks = bed->ward.hooks, .rival = &clients->each[1]};
+    struct write_fault fault = {
+        .bed = bed, .hooks = bed->testnet.hooks, .rival = &clients->each[1]};
     fault.key = (uint32_t)prng_below(&bed->prng, ROUND_KEYS);
     fault.isolates = prng_chance(&bed->prng, 1, 2);
     const uint32_t holders = bed->losses.holders[fault.key];
@@ -119,11 +120,11 @@ void write_fault_run(struct testbed *bed, struct dialect_clients *clients)
     (void)dialect_client_send(bed, client, first, fault.key, fault.forwarder); /* It may fail. */
     testbed_sleep(bed, SETTLE_MS);
 
-    bed->ward.hooks = (struct ward_hooks){&fault, after_turn, before_message};
+    bed->testnet.hooks = (struct testnet_hooks){&fault, after_turn, before_message};
     const uint64_t began_ms = testbed_now(bed);
     const enum history_outcome outcome =
         dialect_client_send(bed, client, verb, fault.key, fault.forwarder);
-    bed->ward.hooks = fault.hooks;
+    bed->testnet.hooks = fault.hooks;
     if (fault.replica != NODE_NONE) {
         const bool finds_no_key = verb == ORDER_DELETE && outcome == HISTORY_FAILED;
         check_answer(&fault, outcome == HISTORY_OK || finds_no_key, began_ms);

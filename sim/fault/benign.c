@@ -86,7 +86,7 @@ static void begin(struct world *world, enum benign_fault fault, struct prng *prn
     }
 }
 
-static void judge_stuck(struct world *world)
+static void check_stuck(struct world *world)
 {
     struct benign *benign = &world->benign;
     if (!network_is_half_open(&world->network, benign->stuck_from, benign->stuck_to)) {
@@ -101,7 +101,7 @@ static void judge_stuck(struct world *world)
 void benign_step(struct world *world, struct prng *prng)
 {
     if (world->benign.stuck_from != NODE_NONE) {
-        judge_stuck(world);
+        check_stuck(world);
     }
     /* Seldom enough that the canaries which start a fault of their own get their turn. */
     if (benign_is_calm(world) && prng_chance(prng, 1, 100)) {

@@ -5,7 +5,7 @@
 #include "sim/fault/silent_corruption.h"
 #include "sim/world/world.h"
 
-size_t atlas_damaged_count(const struct world *world)
+size_t budget_damaged_count(const struct world *world)
 {
     size_t count = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -67,7 +67,7 @@ static bool may_lose(const struct world *world, uint32_t lost)
     return true;
 }
 
-bool atlas_is_sound(const struct world *world)
+bool budget_is_sound(const struct world *world)
 {
     bool found = false;
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -93,7 +93,7 @@ static bool is_settled(const struct world *world)
             return false;
         }
     }
-    bool is_settled = map->version > 0 && steward_is_idle(world) && judge_is_placed(world);
+    bool is_settled = map->version > 0 && admin_client_is_idle(world) && final_is_placed(world);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         is_settled = is_settled && root->mirrors[id].last_index <= root->committed_last;
     }
@@ -112,7 +112,7 @@ static bool is_settled(const struct world *world)
 }
 
 /* Others cannot count on a replica whose state was wrong before it has another one. */
-static bool is_fenced_anywhere(const struct world *world, const struct host *host)
+static bool is_quarantined_anywhere(const struct world *world, const struct host *host)
 {
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         const uint64_t since_us = host->groups[group].fenced_since_us;
@@ -123,56 +123,56 @@ static bool is_fenced_anywhere(const struct world *world, const struct host *hos
     return false;
 }
 
-bool atlas_may_damage(const struct world *world, const struct host *host)
+bool budget_may_damage(const struct world *world, const struct host *host)
 {
     uint32_t lost = node_bit(host->id);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *other = &world->hosts[id];
-        lost |= other->is_damaged || is_fenced_anywhere(world, other) ? node_bit(id) : 0;
+        lost |= other->is_damaged || is_quarantined_anywhere(world, other) ? node_bit(id) : 0;
     }
     /* What a machine that joined owes with an empty disk is to join anew: that is not judged. And
      * who has founded the cluster alone would found another one with it. */
     const bool is_founder =
         world->founder_count == 0 || (host->id <= world->founder_count && world->founder_count > 1);
-    return is_founder && !host->is_absent && !silent_is_in_copy(world) && may_lose(world, lost) &&
-           is_settled(world);
+    return is_founder && !host->is_absent && !corruption_is_in_copy(world) &&
+           may_lose(world, lost) && is_settled(world);
 }
 
-void atlas_damaged(struct host *host)
+void budget_damaged(struct host *host)
 {
     host->is_damaged = true;
 }
 
-void atlas_repaired(struct host *host)
+void budget_repaired(struct host *host)
 {
     host->is_damaged = false;
 }
 
-bool atlas_may_stay_broken(const struct world *world, const struct host *host)
+bool budget_may_stay_broken(const struct world *world, const struct host *host)
 {
     uint32_t lost = node_bit(host->id);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *other = &world->hosts[id];
         const bool is_lost =
-            other->is_damaged || other->is_outside || is_fenced_anywhere(world, other);
+            other->is_damaged || other->is_outside || is_quarantined_anywhere(world, other);
         lost |= is_lost ? node_bit(id) : 0;
     }
-    return !host->is_absent && !silent_is_in_copy(world) && may_lose(world, lost) &&
+    return !host->is_absent && !corruption_is_in_copy(world) && may_lose(world, lost) &&
            is_settled(world);
 }
 
-bool atlas_is_in_core(const struct world *world, node_id id)
+bool budget_is_in_core(const struct world *world, node_id id)
 {
     const struct host *host = &world->hosts[id];
     return !host->is_outside && !host->is_condemned && !host->is_absent;
 }
 
-node_id atlas_choose_host(const struct world *world, struct prng *prng)
+node_id budget_choose_host(const struct world *world, struct prng *prng)
 {
     node_id up[SIM_NODES_MAX];
     size_t count = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        const bool is_fit = world->phase == PHASE_FIRE || atlas_is_in_core(world, id);
+        const bool is_fit = world->phase == PHASE_FIRE || budget_is_in_core(world, id);
         if (world->hosts[id].node != NULL && is_fit) {
             up[count++] = id;
         }

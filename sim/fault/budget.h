@@ -31,21 +31,21 @@ struct prng;
 struct world;
 
 /* True when what this machine has on its disk may be damaged now; it may be one that is damaged
- * already. Whoever does so calls atlas_damaged. */
-bool atlas_may_damage(const struct world *world, const struct host *host);
+ * already. Whoever does so calls budget_damaged. */
+bool budget_may_damage(const struct world *world, const struct host *host);
 /* True when no machine is damaged, about to be, or broken for ever. */
-bool atlas_is_sound(const struct world *world);
-/* Its disk is not what it was. Until atlas_repaired it counts as lost to the cluster. */
-void atlas_damaged(struct host *host);
+bool budget_is_sound(const struct world *world);
+/* Its disk is not what it was. Until budget_repaired it counts as lost to the cluster. */
+void budget_damaged(struct host *host);
 /* It holds everything again that a machine like it must, as judged by the fault that damaged it. */
-void atlas_repaired(struct host *host);
-size_t atlas_damaged_count(const struct world *world);
+void budget_repaired(struct host *host);
+size_t budget_damaged_count(const struct world *world);
 /* True when this node may stay broken for ever, besides those that do so already. */
-bool atlas_may_stay_broken(const struct world *world, const struct host *host);
+bool budget_may_stay_broken(const struct world *world, const struct host *host);
 /* True for each node that has to be well after the faults: not those that stay broken, nor those
  * that have rightly refused to start. */
-bool atlas_is_in_core(const struct world *world, node_id id);
+bool budget_is_in_core(const struct world *world, node_id id);
 /* A running node for a client to connect to, after the faults one of the core; or NODE_NONE. */
-node_id atlas_choose_host(const struct world *world, struct prng *prng);
+node_id budget_choose_host(const struct world *world, struct prng *prng);
 
 #endif

@@ -188,7 +188,7 @@ static void isolate_receiver(struct world *world, uint64_t takes_us)
     faults_partition_begin(world, partition, takes_us);
 }
 
-static void hand_over(struct world *world)
+static void transfer_leadership(struct world *world)
 {
     const node_id leader = find_leader(world);
     if (leader != NODE_NONE) {
@@ -218,7 +218,7 @@ static void interrupt(struct world *world)
     if (kind == INTERRUPT_CUT) {
         isolate_receiver(world, takes_us);
     } else if (kind == INTERRUPT_LEADER) {
-        hand_over(world);
+        transfer_leadership(world);
     } else {
         host_crash(&world->hosts[run->receiver], false, takes_us);
     }
@@ -246,7 +246,7 @@ static void stall_disks(struct world *world)
 static const char *const STAGES[] = {"forming",   "loading",       "settling",   "absent",
                                      "refilling", "setting large", "resharding", "draining"};
 
-static void enter(struct world *world, enum catch_up_stage stage)
+static void enter_stage(struct world *world, enum catch_up_stage stage)
 {
     struct catch_up *run = &world->catch_up;
     const uint64_t capacity = catch_up_capacity(&world->options);
@@ -260,11 +260,11 @@ static void enter(struct world *world, enum catch_up_stage stage)
                                                       : capacity / 3);
 }
 
-static void form(struct world *world)
+static void form_cluster(struct world *world)
 {
     struct catch_up *run = &world->catch_up;
     const struct cluster_map *map = world->maps.map;
-    if (world->now_us < run->next_step_us || map->version == 0 || !judge_has_converged(world)) {
+    if (world->now_us < run->next_step_us || map->version == 0 || !final_has_converged(world)) {
         return;
     }
     if (keyspace_of(world) == NULL) {
@@ -286,10 +286,10 @@ static void form(struct world *world)
     }
     run->bulk.avoided = run->receiver;
     run->audit.load_began_us = world->now_us;
-    enter(world, CATCH_UP_LOADING);
+    enter_stage(world, CATCH_UP_LOADING);
 }
 
-static void settle(struct world *world)
+static void await_current(struct world *world)
 {
     struct catch_up *run = &world->catch_up;
     const struct cluster_members *replicas = &shard_of(world)->replicas;
@@ -302,16 +302,16 @@ static void settle(struct world *world)
     if (world->options.catch_up == CATCH_UP_RESTART) {
         catch_up_audit_disturb(world, 0);
         host_crash(&world->hosts[run->receiver], prng_chance(&run->prng, 1, 2), FOREVER);
-        enter(world, CATCH_UP_ABSENT);
+        enter_stage(world, CATCH_UP_ABSENT);
     } else if (world->options.catch_up == CATCH_UP_REPLACE) {
         catch_up_audit_begin_refill(world, world->options.data_size);
         move_replica(world);
-        enter(world, CATCH_UP_REFILLING);
+        enter_stage(world, CATCH_UP_REFILLING);
     } else if (world->options.catch_up == CATCH_UP_RESHARD) {
         split_shard(world);
-        enter(world, CATCH_UP_RESHARDING);
+        enter_stage(world, CATCH_UP_RESHARDING);
     } else {
-        enter(world, CATCH_UP_SETTING_LARGE);
+        enter_stage(world, CATCH_UP_SETTING_LARGE);
     }
 }
 
@@ -322,7 +322,7 @@ static void stay_absent(struct world *world)
     if (missed >= world->options.data_size * world->options.missed_percent / 100) {
         catch_up_audit_begin_refill(world, missed);
         host_start(&world->hosts[run->receiver]);
-        enter(world, CATCH_UP_REFILLING);
+        enter_stage(world, CATCH_UP_REFILLING);
     }
 }
 
@@ -334,7 +334,7 @@ static void refill(struct world *world)
                          catch_up_audit_is_current(world, run->receiver);
     catch_up_audit_refill(world, is_done);
     if (is_done) {
-        enter(world, CATCH_UP_DRAINING);
+        enter_stage(world, CATCH_UP_DRAINING);
     } else {
         interrupt(world);
     }
@@ -347,7 +347,7 @@ static void set_large(struct world *world)
         return;
     }
     if (run->step_count++ == LARGE_VALUES) {
-        enter(world, CATCH_UP_DRAINING);
+        enter_stage(world, CATCH_UP_DRAINING);
         return;
     }
     const uint64_t takes_ms =
@@ -393,19 +393,19 @@ void catch_up_step(struct world *world)
     check_stage_ends(world);
     stall_disks(world);
     switch (run->stage) {
-    case CATCH_UP_FORMING: form(world); return;
+    case CATCH_UP_FORMING: form_cluster(world); return;
     case CATCH_UP_LOADING:
         if (run->bulk.sent_bytes >= world->options.data_size) {
-            enter(world, CATCH_UP_SETTLING);
+            enter_stage(world, CATCH_UP_SETTLING);
         }
         return;
-    case CATCH_UP_SETTLING: settle(world); return;
+    case CATCH_UP_SETTLING: await_current(world); return;
     case CATCH_UP_ABSENT: stay_absent(world); return;
     case CATCH_UP_REFILLING: refill(world); return;
     case CATCH_UP_SETTING_LARGE: set_large(world); return;
     case CATCH_UP_RESHARDING:
-        if (keyspace_of(world)->shard_count == 2 && judge_is_placed(world)) {
-            enter(world, CATCH_UP_DRAINING);
+        if (keyspace_of(world)->shard_count == 2 && final_is_placed(world)) {
+            enter_stage(world, CATCH_UP_DRAINING);
         }
         return;
     case CATCH_UP_DRAINING:

@@ -9,14 +9,14 @@
 
 #include <stdio.h>
 
-#define JUDGED_AFTER_US (2 * SECOND)
-#define PATIENCE        5   /* Times 200 ms until whatever is wrong with the others is ended. */
-#define PUT_OFF_MAX     100 /* Times 200 ms; then the fault does not happen. */
-#define STOPS_MAX       3   /* A node that stops as an old copy is started again until then. */
-#define ENGINE_PARTS    8   /* One of so many parts of the keys cannot be read. */
-#define PATHS_MAX       64
-#define PATH_SIZE       128
-#define BACK_MAX        4
+#define CHECKED_AFTER_US (2 * SECOND)
+#define PATIENCE         5   /* Times 200 ms until whatever is wrong with the others is ended. */
+#define PUT_OFF_MAX      100 /* Times 200 ms; then the fault does not happen. */
+#define STOPS_MAX        3   /* A node that stops as an old copy is started again until then. */
+#define ENGINE_PARTS     8   /* One of so many parts of the keys cannot be read. */
+#define PATHS_MAX        64
+#define PATH_SIZE        128
+#define BACK_MAX         4
 
 static const char *const KINDS[] = {
     "nothing", "rot",      "a lost write",  "a misdirected write", "missing files",
@@ -32,7 +32,7 @@ static void drop(struct disk **disk, struct engine **engine)
     *engine = NULL;
 }
 
-static void settle(struct host *host)
+static void mark_repaired(struct host *host)
 {
     struct damage *damage = &host->damage;
     drop(&damage->own_disk, &damage->own_engine);
@@ -40,7 +40,7 @@ static void settle(struct host *host)
     damage->watch = WATCH_NOTHING;
     damage->stops = 0;
     damage->has_taken_part = false;
-    atlas_repaired(host);
+    budget_repaired(host);
 }
 
 void damage_undo(struct host *host)
@@ -52,7 +52,7 @@ void damage_undo(struct host *host)
     host->engine = damage->own_engine;
     damage->own_disk = NULL;
     damage->own_engine = NULL;
-    settle(host);
+    mark_repaired(host);
     host->map_least = 0;
     host->said_incarnation = 0; /* Of the wrong disk. */
 }
@@ -104,23 +104,23 @@ void damage_begin(struct host *host, enum damage_kind kind)
     damage->put_off = 0;
     prng_init(&damage->prng, prng_next(&world->prng));
     if (kind != DAMAGE_SWAP) {
-        atlas_damaged(host);
+        budget_damaged(host);
     }
     host_crash(host, true, prng_between(&world->prng, 10, 2000) * MILLISECOND);
 }
 
 /* It has rightly refused. What must not be refused is its own disk. */
-static void condemn(struct host *host)
+static void schedule_replacement(struct host *host)
 {
     struct damage *damage = &host->damage;
     host->is_condemned = true;
     const bool can_mend = damage->done == DAMAGE_ENGINE || !damage->has_taken_part;
     if (can_mend && !prng_chance(&damage->prng, 1, 4)) {
-        faults_mend_later(host, prng_between(&damage->prng, 500, 8000) * MILLISECOND);
+        faults_repair_later(host, prng_between(&damage->prng, 500, 8000) * MILLISECOND);
     }
 }
 
-void damage_mend(struct host *host)
+void damage_repair(struct host *host)
 {
     if (!host->is_condemned) {
         return;
@@ -129,7 +129,7 @@ void damage_mend(struct host *host)
     host->is_condemned = false;
     if (host->damage.done == DAMAGE_ENGINE) {
         sim_engine_rot(host->engine, 0, 0);
-        settle(host);
+        mark_repaired(host);
     } else {
         damage_undo(host);
     }
@@ -169,7 +169,7 @@ static bool is_ready(const struct host *other)
     const bool may_stop = other->log_is_busy && disk_has_failed(other->disk);
     return other->is_condemned ||
            (other->node != NULL && !may_stop && !host_is_paused(other) &&
-            node_takes_part(other->node->groups) && other->stop.stage == STOP_NONE &&
+            node_is_active(other->node->groups) && other->stop.stage == STOP_NONE &&
             other->crashes_left == 0 && other->starved_until_us <= other->world->now_us &&
             other->hung_until_us <= other->world->now_us && other->damage.watch == WATCH_NOTHING);
 }
@@ -202,16 +202,16 @@ static void make_calm(struct world *world, uint64_t for_us)
     }
 }
 
-static void give_up(struct host *host)
+static void abandon_disk(struct host *host)
 {
     struct damage *damage = &host->damage;
     if (damage->next == DAMAGE_NONE) {
-        condemn(host); /* It has stopped itself; nobody starts it any more. */
+        schedule_replacement(host); /* It has stopped itself; nobody starts it any more. */
         return;
     }
     damage->next = DAMAGE_NONE;
     damage->put_off = 0;
-    atlas_repaired(host);
+    budget_repaired(host);
 }
 
 bool damage_may_start(struct host *host)
@@ -222,12 +222,12 @@ bool damage_may_start(struct host *host)
         return true;
     }
     if (others_are_ready(host)) {
-        make_calm(world, JUDGED_AFTER_US + SECOND / 2);
+        make_calm(world, CHECKED_AFTER_US + SECOND / 2);
         return true;
     }
     if (++damage->put_off > PUT_OFF_MAX ||
         (damage->next != DAMAGE_NONE && world->phase != PHASE_FIRE)) {
-        give_up(host);
+        abandon_disk(host);
         return !host->is_condemned;
     }
     if (damage->put_off == PATIENCE) {
@@ -270,7 +270,7 @@ static const char *pick_path(struct host *host, struct paths *paths)
     return path;
 }
 
-static void spoil_files(struct host *host, const char *path)
+static void corrupt_files(struct host *host, const char *path)
 {
     struct damage *damage = &host->damage;
     struct prng *prng = &damage->prng;
@@ -296,7 +296,7 @@ static void spoil_files(struct host *host, const char *path)
 }
 
 /* Changes the disk in its place; the machine's own is a copy then. */
-static bool spoil(struct host *host, enum damage_kind kind)
+static bool corrupt_disk(struct host *host, enum damage_kind kind)
 {
     struct damage *damage = &host->damage;
     struct prng *prng = &damage->prng;
@@ -311,7 +311,7 @@ static bool spoil(struct host *host, enum damage_kind kind)
     case DAMAGE_LOST: return disk_lose_write(host->disk, path, prng_below(prng, BACK_MAX));
     case DAMAGE_MISDIRECT:
         return disk_misdirect_write(host->disk, path, prng_below(prng, BACK_MAX), prng);
-    case DAMAGE_FILES: spoil_files(host, path); return true;
+    case DAMAGE_FILES: corrupt_files(host, path); return true;
     case DAMAGE_ENGINE:
         sim_engine_rot(host->engine, prng_below(prng, ENGINE_PARTS), ENGINE_PARTS);
         return true;
@@ -383,8 +383,8 @@ void damage_before_start(struct host *host)
         damage->own_disk = disk_copy(host->disk);
         damage->own_engine = sim_engine_copy(host->engine);
     }
-    if (!(replaces ? replace(host, kind) : spoil(host, kind))) {
-        settle(host);
+    if (!(replaces ? replace(host, kind) : corrupt_disk(host, kind))) {
+        mark_repaired(host);
         return;
     }
     damage->done = kind;
@@ -431,7 +431,7 @@ bool damage_start_failed(struct host *host, int err, const char *error)
         if ((err != Q_ECORRUPT || !names_a_file(error)) && !is_version_flipped(host, err, error)) {
             return false;
         }
-        condemn(host);
+        schedule_replacement(host);
         return true;
     case DAMAGE_NONE:
     case DAMAGE_BACKUP:
@@ -545,7 +545,7 @@ bool damage_started(struct host *host)
     if (damage->done == DAMAGE_NONE) {
         return true;
     }
-    damage->judged_at_us = host->world->now_us + JUDGED_AFTER_US;
+    damage->check_due_us = host->world->now_us + CHECKED_AFTER_US;
     if (damage->done == DAMAGE_SWAP || (damage->done == DAMAGE_WIPE && is_member)) {
         violation_report(violation, "disks", "node %u starts from %s as if it were its own",
                          host->id, KINDS[damage->done]);
@@ -581,14 +581,14 @@ static bool can_be_told(const struct host *host)
 {
     const struct world *world = host->world;
     for (node_id id = 1; id <= world->founder_count; id++) {
-        if (id != host->id && atlas_is_in_core(world, id)) {
+        if (id != host->id && budget_is_in_core(world, id)) {
             return true;
         }
     }
     return false;
 }
 
-static void look_at_nonmember(struct host *host)
+static void check_nonmember(struct host *host)
 {
     struct violation *violation = &host->world->violation;
     if (host_has_booted(host)) {
@@ -596,10 +596,10 @@ static void look_at_nonmember(struct host *host)
                          host->id);
         return;
     }
-    if (host->world->now_us < host->damage.judged_at_us || host->is_condemned) {
+    if (host->world->now_us < host->damage.check_due_us || host->is_condemned) {
         return;
     }
-    if (!atlas_is_in_core(host->world, host->id)) {
+    if (!budget_is_in_core(host->world, host->id)) {
         return; /* Broken for ever meanwhile: perhaps nobody can tell it. */
     }
     struct node_status status;
@@ -609,20 +609,20 @@ static void look_at_nonmember(struct host *host)
                          "node %u has an empty disk and does not say what to do: \"%.200s\"",
                          host->id, status.waiting_for);
     }
-    condemn(host); /* It stays up, and out. */
+    schedule_replacement(host); /* It stays up, and out. */
 }
 
-void damage_look(struct host *host)
+void damage_observe(struct host *host)
 {
     struct damage *damage = &host->damage;
     if (damage->done == DAMAGE_NONE) {
         return;
     }
-    const bool is_late = host->world->now_us >= damage->judged_at_us;
+    const bool is_late = host->world->now_us >= damage->check_due_us;
     /* Others remember that start: the disk as it was before is an old copy from now on. */
-    damage->has_taken_part |= host->node != NULL && node_takes_part(host->node->groups);
+    damage->has_taken_part |= host->node != NULL && node_is_active(host->node->groups);
     switch (damage->watch) {
-    case WATCH_NONMEMBER: look_at_nonmember(host); return;
+    case WATCH_NONMEMBER: check_nonmember(host); return;
     case WATCH_STALE:
         if (is_late) {
             violation_report(&host->world->violation, "stale",
@@ -632,7 +632,7 @@ void damage_look(struct host *host)
         return;
     case WATCH_NOTHING:
         if (is_late && damage->done != DAMAGE_ENGINE) {
-            settle(host); /* No harm was done. */
+            mark_repaired(host); /* No harm was done. */
         }
         return;
     }
@@ -641,7 +641,7 @@ void damage_look(struct host *host)
 void damage_sends_raft(struct host *host, group_id group)
 {
     struct damage *damage = &host->damage;
-    if (damage_is_judged_here(host, group) || damage->watch == WATCH_NONMEMBER) {
+    if (damage_is_checked_here(host, group) || damage->watch == WATCH_NONMEMBER) {
         violation_report(&host->world->violation, "stale",
                          "node %u came back with %s and takes part in group %u", host->id,
                          KINDS[damage->done], group);
@@ -681,7 +681,7 @@ bool damage_stopped(struct host *host, int err, const char *error)
 {
     struct damage *damage = &host->damage;
     if (err == Q_ECORRUPT && damage->done == DAMAGE_ENGINE) {
-        condemn(host);
+        schedule_replacement(host);
         return true;
     }
     if (err != Q_ESTALE) {
@@ -698,12 +698,12 @@ bool damage_stopped(struct host *host, int err, const char *error)
     damage->put_off = 0;
     /* What others have of it since is on this disk alone. */
     if (++damage->stops >= STOPS_MAX || damage->has_taken_part) {
-        condemn(host);
+        schedule_replacement(host);
     }
     return true;
 }
 
-bool damage_is_judged_here(const struct host *host, group_id group)
+bool damage_is_checked_here(const struct host *host, group_id group)
 {
     return host->damage.watch == WATCH_STALE && host->damage.forgot[group];
 }

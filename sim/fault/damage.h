@@ -71,7 +71,7 @@ struct damage {
     node_id other;         /* SWAP: whose. */
     uint32_t put_off;      /* How often the start waited for the others. */
     enum damage_watch watch;
-    uint64_t judged_at_us;       /* WATCH_*: by then it has stopped, or says what is wrong. */
+    uint64_t check_due_us;       /* WATCH_*: by then it has stopped, or says what is wrong. */
     uint32_t stops;              /* How often it has stopped itself as an old copy. */
     bool forgot[SIM_GROUPS_MAX]; /* STALE: of these groups; the others may take part. */
     bool has_taken_part;         /* Its own disk is behind by now: it cannot have that back. */
@@ -92,7 +92,7 @@ void damage_take_copy(struct host *host);
 /* True when the node has promised something since. */
 bool damage_copy_is_old(const struct host *host);
 /* The operator comes and puts the right disk back, if the machine was found to have a wrong one. */
-void damage_mend(struct host *host);
+void damage_repair(struct host *host);
 /* What has been condemned and runs all the same is taken away. */
 void damage_clear_away(struct world *world);
 /* True while a machine is being judged: no fault begins. */
@@ -114,7 +114,7 @@ bool damage_started(struct host *host);
 /* The machine, with no process on it, gets back the disk that it should have had. */
 void damage_undo(struct host *host);
 /* After a turn. */
-void damage_look(struct host *host);
+void damage_observe(struct host *host);
 /* A message of Raft about that group leaves. */
 void damage_sends_raft(struct host *host, group_id group);
 /* A message of Raft about that group has arrived and counts. */
@@ -125,7 +125,7 @@ void damage_heard(struct host *host,
 /* The process stops itself. True when its disk had it coming. */
 bool damage_stopped(struct host *host, int err, const char *error);
 /* True when the ordinary checks cannot be asked of its replica of that group. */
-bool damage_is_judged_here(const struct host *host, group_id group);
+bool damage_is_checked_here(const struct host *host, group_id group);
 void damage_deinit(struct host *host);
 
 #endif

@@ -6,7 +6,7 @@
 
 static bool may_damage(const struct world *world, const struct host *host, enum damage_kind kind)
 {
-    return !world->has_damage[kind] && host_has_booted(host) && atlas_may_damage(world, host) &&
+    return !world->has_damage[kind] && host_has_booted(host) && budget_may_damage(world, host) &&
            !host->is_damaged && !host->is_condemned && host->damage.next == DAMAGE_NONE &&
            host->damage.done == DAMAGE_NONE && host->crashes_left == 0;
 }
@@ -90,7 +90,7 @@ void fault_backup_end(struct world *world, uint64_t node)
         return;
     }
     if (host_has_booted(host) && !host_is_paused(host) && !host->is_damaged &&
-        atlas_may_damage(world, host) && host->damage.next == DAMAGE_NONE &&
+        budget_may_damage(world, host) && host->damage.next == DAMAGE_NONE &&
         host->damage.done == DAMAGE_NONE) {
         damage_begin(host, DAMAGE_BACKUP);
     }
@@ -121,7 +121,7 @@ void fault_swap(struct world *world)
     }
 }
 
-void faults_mend_later(struct host *host, uint64_t after_us)
+void faults_repair_later(struct host *host, uint64_t after_us)
 {
     fault_ends_after(host->world, FAULT_WIPE, after_us, host->id);
 }
@@ -129,6 +129,6 @@ void faults_mend_later(struct host *host, uint64_t after_us)
 void fault_damage_end(struct world *world, uint64_t node)
 {
     if (world->phase == PHASE_FIRE) {
-        damage_mend(&world->hosts[node]);
+        damage_repair(&world->hosts[node]);
     }
 }

@@ -64,7 +64,7 @@ void fault_half_open_end(struct world *world, uint64_t what)
 
 /* ---- frames ---- */
 
-static void spoil(struct world *world, enum network_spoil first, enum network_spoil last)
+static void corrupt_link(struct world *world, enum network_corrupt first, enum network_corrupt last)
 {
     node_id from = NODE_NONE;
     node_id to = NODE_NONE;
@@ -77,21 +77,21 @@ static void spoil(struct world *world, enum network_spoil first, enum network_sp
                                                    "of another cluster",
                                                    "for another node",
                                                    "from nobody here"};
-    const enum network_spoil kind = (enum network_spoil)prng_between(&world->prng, first, last);
+    const enum network_corrupt kind = (enum network_corrupt)prng_between(&world->prng, first, last);
     const uint32_t after = (uint32_t)prng_below(&world->prng, 20);
     world_trace(world, "after %u frames from %u to %u one will be %s", after, from, to,
                 NAMES[kind]);
-    network_spoil(&world->network, from, to, kind, after);
+    network_corrupt(&world->network, from, to, kind, after);
 }
 
 void fault_cut(struct world *world)
 {
-    spoil(world, SPOIL_CUT, SPOIL_SPLICE);
+    corrupt_link(world, SPOIL_CUT, SPOIL_SPLICE);
 }
 
 void fault_foreign(struct world *world)
 {
-    spoil(world, SPOIL_CLUSTER, SPOIL_FROM);
+    corrupt_link(world, SPOIL_CLUSTER, SPOIL_FROM);
 }
 
 /* ---- bandwidth ---- */

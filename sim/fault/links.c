@@ -6,7 +6,7 @@ enum bridge_form { BRIDGE_ONE, BRIDGE_CHAIN, BRIDGE_RING };
 
 /* ---- connections ---- */
 
-static void tell(struct world *world, node_id id, node_id peer, bool connected)
+static void notify_link_change(struct world *world, node_id id, node_id peer, bool connected)
 {
     struct host *host = &world->hosts[id];
     host_note_sent(host, peer);
@@ -33,7 +33,7 @@ static void break_one(struct world *world, node_id from, node_id to)
 {
     if (network_is_connected(&world->network, from, to)) {
         network_break(&world->network, from, to);
-        tell(world, from, to, false);
+        notify_link_change(world, from, to, false);
         dial_later(world, from, to);
     }
 }
@@ -66,7 +66,7 @@ void faults_reconnect(struct world *world, const struct event *event)
         return;
     }
     network_connect(&world->network, from, to);
-    tell(world, from, to, true);
+    notify_link_change(world, from, to, true);
 }
 
 /* ---- partitions ---- */
@@ -116,7 +116,7 @@ struct partition *faults_partition_new(struct world *world)
     return NULL;
 }
 
-static void look_again_after(struct world *world, const struct partition *partition)
+static void schedule_partition_check(struct world *world, const struct partition *partition)
 {
     uint64_t takes_us = partition->until_us - world->now_us;
     if (partition->period_us > 0) {
@@ -133,7 +133,7 @@ void faults_partition_begin(struct world *world, struct partition *partition, ui
 {
     partition->until_us = takes_us == FOREVER ? FOREVER : world->now_us + takes_us;
     set_open(world, partition, false);
-    look_again_after(world, partition);
+    schedule_partition_check(world, partition);
 }
 
 void fault_partition_end(struct world *world, uint64_t number)
@@ -153,7 +153,7 @@ void fault_partition_end(struct world *world, uint64_t number)
         return;
     }
     set_open(world, partition, !partition->is_open);
-    look_again_after(world, partition);
+    schedule_partition_check(world, partition);
 }
 
 /* One that lasts for a while, with nothing blocked yet; NULL when there are too many. */

@@ -31,14 +31,17 @@ struct rest {
     struct prng prng;
     struct disk *disks[SIM_NODES_MAX + 1]; /* Owned, as are the engines. By place; NULL = lost. */
     struct engine *engines[SIM_NODES_MAX + 1];
-    struct rescue_survey surveys[SIM_NODES_MAX];
+    struct recover_survey surveys[SIM_NODES_MAX];
     node_id places[SIM_NODES_MAX]; /* Of the surveys, before they were sorted. */
     size_t count;
-    struct rescue_plan plan;
-    struct ward ward;
+    struct recover_plan plan;
+    struct testnet testnet;
 };
 
-static void report(const struct rest *rest, const char *what, group_id group, uint64_t entry)
+static void report_violation(const struct rest *rest,
+                             const char *what,
+                             group_id group,
+                             uint64_t entry)
 {
     violation_report(rest->violation, "rescue",
                      "%s: group %u, entry %llu (a majority lost at %llu us, %zu of %u nodes left)",
@@ -65,14 +68,14 @@ static void stop_all(struct world *world, struct prng *prng)
     }
 }
 
-static struct rescue_disk disk_of(const struct rest *rest, node_id id)
+static struct recover_disk disk_of(const struct rest *rest, node_id id)
 {
-    return (struct rescue_disk){.files = disk_files(rest->disks[id]),
-                                .engine = rest->engines[id],
-                                .wal_segment_size = rest->world->options.wal_segment_size};
+    return (struct recover_disk){.files = disk_files(rest->disks[id]),
+                                 .engine = rest->engines[id],
+                                 .wal_segment_size = rest->world->options.wal_segment_size};
 }
 
-static void survey(struct rest *rest, node_id id)
+static void survey_disk(struct rest *rest, node_id id)
 {
     char error[512] = "";
     const struct host *host = &rest->world->hosts[id];
@@ -80,12 +83,12 @@ static void survey(struct rest *rest, node_id id)
     rest->engines[id] = sim_engine_copy(host->engine);
     disk_boot(rest->disks[id]);
     sim_engine_power_on(rest->engines[id]);
-    struct rescue_disk disk = disk_of(rest, id);
+    struct recover_disk disk = disk_of(rest, id);
     disk.engine = sim_engine_copy(disk.engine);
     sim_engine_power_on(disk.engine);
-    const int err = rescue_survey_take(&disk, &rest->surveys[rest->count], error, sizeof error);
+    const int err = recover_survey_take(&disk, &rest->surveys[rest->count], error, sizeof error);
     if (err == Q_OK && rest->surveys[rest->count].is_removed) {
-        rescue_survey_deinit(&rest->surveys[rest->count]);
+        recover_survey_deinit(&rest->surveys[rest->count]);
     } else if (err == Q_OK) {
         rest->places[rest->count++] = id;
     } else if (err != Q_ENOTFOUND && err != Q_EGONE) {
@@ -105,7 +108,7 @@ static void choose_survivors(struct rest *rest)
         /* Nobody would take the disk of one that has left. */
         if (is_sound(&rest->world->hosts[id]) &&
             cluster_map_node(rest->world->maps.map, id) != NULL) {
-            survey(rest, id);
+            survey_disk(rest, id);
         }
         id = id % count + 1;
     }
@@ -119,8 +122,8 @@ static void interrupt(struct rest *rest, node_id id)
     struct disk *platter = rest->disks[id];
     char error[512] = "";
     disk_die_after(platter, prng_between(&rest->prng, 1, 60));
-    const struct rescue_disk disk = disk_of(rest, id);
-    (void)rescue_apply(&disk, &rest->plan, error, sizeof error);
+    const struct recover_disk disk = disk_of(rest, id);
+    (void)recover_apply(&disk, &rest->plan, error, sizeof error);
     const bool has_died = disk_is_down(platter);
     disk_die_after(platter, 0);
     if (has_died) {
@@ -137,8 +140,8 @@ static void apply(struct rest *rest, node_id id)
     if (prng_chance(&rest->prng, 1, INTERRUPTED)) {
         interrupt(rest, id);
     }
-    const struct rescue_disk disk = disk_of(rest, id);
-    if (rescue_apply(&disk, &rest->plan, error, sizeof error) != Q_OK) {
+    const struct recover_disk disk = disk_of(rest, id);
+    if (recover_apply(&disk, &rest->plan, error, sizeof error) != Q_OK) {
         violation_report(rest->violation, "rescue", "the plan cannot be applied at node %u: %s", id,
                          error);
     }
@@ -147,7 +150,7 @@ static void apply(struct rest *rest, node_id id)
 static struct node_options ward_options(const struct rest *rest)
 {
     const struct sim_options *options = &rest->world->options;
-    struct node_options out = ward_default_options();
+    struct node_options out = testnet_default_options();
     out.log_keep_bytes = options->log_keep_bytes;
     out.wal_segment_size = options->wal_segment_size;
     out.purge_max = options->purge_max;
@@ -155,18 +158,18 @@ static struct node_options ward_options(const struct rest *rest)
     return out;
 }
 
-static void start(struct rest *rest, node_id id)
+static void start_node(struct rest *rest, node_id id)
 {
     char error[512] = "";
-    const struct rescue_disk disk = disk_of(rest, id);
-    if (ward_start(&rest->ward, id, disk.files, disk.engine, error, sizeof error) != Q_OK) {
+    const struct recover_disk disk = disk_of(rest, id);
+    if (testnet_start(&rest->testnet, id, disk.files, disk.engine, error, sizeof error) != Q_OK) {
         violation_report(rest->violation, "rescue", "node %u does not start: %s", id, error);
     }
 }
 
 static const struct raft *raft_of(const struct rest *rest, node_id place, group_id group)
 {
-    const struct node *node = rest->ward.places[place].node;
+    const struct node *node = rest->testnet.places[place].node;
     for (size_t i = 0; i < node_group_count(node->groups); i++) {
         if (node_group_at(node->groups, i) == group) {
             return node_raft(node->groups, group);
@@ -181,7 +184,7 @@ static const struct raft *raft_of(const struct rest *rest, node_id place, group_
 static bool has_gone(const struct rest *rest, group_id group)
 {
     for (size_t i = 0; i < rest->count; i++) {
-        const struct cluster_map *map = node_map(rest->ward.places[rest->places[i]].node->ctx);
+        const struct cluster_map *map = node_map(rest->testnet.places[rest->places[i]].node->ctx);
         if (map == NULL || !cluster_map_is_gone(map, CLUSTER_GONE_SHARD, group)) {
             return false;
         }
@@ -190,20 +193,20 @@ static bool has_gone(const struct rest *rest, group_id group)
 }
 
 /* Entries that were committed are there, and no other was ever in nobody's log. */
-static void judge_log(const struct rest *rest, const struct rescue_group *group, node_id place)
+static void check_log(const struct rest *rest, const struct recover_group *group, node_id place)
 {
     struct oracle *oracle = &rest->world->oracles[group->group];
     const struct raft *raft = raft_of(rest, place, group->group);
-    const struct rescue_row *row = NULL;
+    const struct recover_row *row = NULL;
     for (size_t i = 0; i < rest->count; i++) {
         if (rest->surveys[i].self == group->source) {
-            row = rescue_survey_row(&rest->surveys[i], group->group);
+            row = recover_survey_row(&rest->surveys[i], group->group);
         }
     }
     const raft_index safe =
-        group->fate == RESCUE_WHOLE ? oracle->committed_last : group->certain_index;
+        group->fate == RECOVER_WHOLE ? oracle->committed_last : group->certain_index;
     if (raft == NULL || row == NULL || raft->log.last_index < safe) {
-        report(rest, "what is called safe is not there", group->group, safe);
+        report_violation(rest, "what is called safe is not there", group->group, safe);
         return;
     }
     for (raft_index i = raft->log.start_index + 1; i <= row->last_index; i++) {
@@ -214,11 +217,11 @@ static void judge_log(const struct rest *rest, const struct rescue_group *group,
             is_known = is_known || record->seen[s].term == term;
         }
         if (!is_known) {
-            report(rest, "an entry appears that nobody has written", group->group, i);
+            report_violation(rest, "an entry appears that nobody has written", group->group, i);
             return;
         }
         if (i <= safe && record->committed.term != 0 && record->committed.term != term) {
-            report(rest, "another entry is where a safe one was", group->group, i);
+            report_violation(rest, "another entry is where a safe one was", group->group, i);
             return;
         }
     }
@@ -227,32 +230,32 @@ static void judge_log(const struct rest *rest, const struct rescue_group *group,
 static node_id place_of(const struct rest *rest, node_id node)
 {
     for (size_t i = 0; i < rest->count; i++) {
-        if (node_self(rest->ward.places[rest->places[i]].node->ctx) == node) {
+        if (node_self(rest->testnet.places[rest->places[i]].node->ctx) == node) {
             return rest->places[i];
         }
     }
     return NODE_NONE;
 }
 
-static void judge_logs(const struct rest *rest)
+static void check_logs(const struct rest *rest)
 {
     for (size_t i = 0; i < rest->plan.group_count && !rest->violation->found; i++) {
-        const struct rescue_group *group = &rest->plan.groups[i];
-        if (group->group != CLUSTER_GROUP_ROOT && group->fate != RESCUE_EMPTY &&
+        const struct recover_group *group = &rest->plan.groups[i];
+        if (group->group != CLUSTER_GROUP_ROOT && group->fate != RECOVER_EMPTY &&
             !group->is_leaderless && !has_gone(rest, group->group)) {
-            judge_log(rest, group, place_of(rest, group->source));
+            check_log(rest, group, place_of(rest, group->source));
         }
     }
 }
 
 /* A cluster map that was committed by a majority of which enough is left is not lost. */
-static void judge_map(const struct rest *rest)
+static void check_recovered_map(const struct rest *rest)
 {
     const struct cluster_map *committed = rest->world->maps.map;
-    if (rest->plan.groups[0].fate == RESCUE_WHOLE &&
+    if (rest->plan.groups[0].fate == RECOVER_WHOLE &&
         rest->plan.old_map->version < committed->version) {
-        report(rest, "a committed cluster map is not there", CLUSTER_GROUP_ROOT,
-               committed->version);
+        report_violation(rest, "a committed cluster map is not there", CLUSTER_GROUP_ROOT,
+                         committed->version);
     }
 }
 
@@ -269,7 +272,7 @@ static bool copies_agree(const struct rest *rest, group_id group)
     uint64_t hash = 0;
     bool has_any = false;
     for (size_t i = 0; i < rest->count; i++) {
-        struct node *node = rest->ward.places[rest->places[i]].node;
+        struct node *node = rest->testnet.places[rest->places[i]].node;
         const struct cluster_shard *shard = cluster_map_shard(node_map(node->ctx), group);
         if (shard == NULL || !cluster_members_have(&shard->replicas, node_self(node->ctx))) {
             continue;
@@ -305,7 +308,7 @@ static bool has_settled(const struct rest *rest, group_id group)
             continue;
         }
         const uint64_t here =
-            node_state_hash(rest->ward.places[rest->places[i]].node->groups, group);
+            node_state_hash(rest->testnet.places[rest->places[i]].node->groups, group);
         if (raft->applied_index != leader->log.last_index || here == 0 ||
             (hash != 0 && hash != here)) {
             return false;
@@ -319,7 +322,7 @@ static void report_unsettled(const struct rest *rest, group_id group)
 {
     struct buf text = {0};
     for (size_t i = 0; i < rest->count; i++) {
-        struct node *node = rest->ward.places[rest->places[i]].node;
+        struct node *node = rest->testnet.places[rest->places[i]].node;
         trace_copies_of(node, &text);
         trace_moves(node_map(node->ctx), &text);
     }
@@ -340,7 +343,7 @@ static uint64_t times_apart_ms(const struct rest *rest)
     uint64_t last_ms = 0;
     for (size_t i = 0; i < rest->count; i++) {
         struct node_clock_status clock;
-        node_clock_status(rest->ward.places[rest->places[i]].node, &clock);
+        node_clock_status(rest->testnet.places[rest->places[i]].node, &clock);
         if (clock.has_leaderless) {
             const uint64_t ms =
                 clock.now_ms + (uint64_t)clock.leaderless_ahead_ms + clock.leaderless_lead_ms;
@@ -351,18 +354,18 @@ static uint64_t times_apart_ms(const struct rest *rest)
     return last_ms > first_ms ? last_ms - first_ms : 0;
 }
 
-static void run(struct rest *rest)
+static void run_until_settled(struct rest *rest)
 {
-    uint64_t until_ms = rest->ward.now_ms + RECOVERS_MS;
+    uint64_t until_ms = rest->testnet.now_ms + RECOVERS_MS;
     bool is_extended = false;
     size_t settled = 0;
     while (settled < rest->plan.group_count && !rest->violation->found) {
         for (int i = 0; i < 100; i++) {
-            ward_step(&rest->ward);
+            testnet_step(&rest->testnet);
         }
         for (size_t i = 0; i < rest->count; i++) {
             const char *error = "";
-            if (node_health(rest->ward.places[rest->places[i]].node->ctx, &error) != Q_OK) {
+            if (node_health(rest->testnet.places[rest->places[i]].node->ctx, &error) != Q_OK) {
                 violation_report(rest->violation, "rescue", "node %u stops: %s", rest->places[i],
                                  error);
             }
@@ -372,7 +375,7 @@ static void run(struct rest *rest)
                has_settled(rest, rest->plan.groups[settled].group)) {
             settled++;
         }
-        if (settled == rest->plan.group_count || rest->ward.now_ms < until_ms) {
+        if (settled == rest->plan.group_count || rest->testnet.now_ms < until_ms) {
             continue;
         }
         const group_id group = rest->plan.groups[settled].group;
@@ -405,27 +408,27 @@ static bool is_refused_as_leaving(const struct rest *rest, const char *error)
 static void recover(struct rest *rest)
 {
     char error[512] = "";
-    if (rescue_plan_make(rest->surveys, rest->count, &rest->plan, error, sizeof error) != Q_OK) {
+    if (recover_plan_make(rest->surveys, rest->count, &rest->plan, error, sizeof error) != Q_OK) {
         if (!is_refused_as_leaving(rest, error)) {
             violation_report(rest->violation, "rescue", "there is no plan: %s", error);
         }
         return;
     }
     const struct node_options options = ward_options(rest);
-    ward_init(&rest->ward, &options, SIM_WALL_BASE_MS + rest->world->now_us / MILLISECOND);
+    testnet_init(&rest->testnet, &options, SIM_WALL_BASE_MS + rest->world->now_us / MILLISECOND);
     for (size_t i = 0; i < rest->count && !rest->violation->found; i++) {
         apply(rest, rest->places[i]);
     }
     for (size_t i = 0; i < rest->count && !rest->violation->found; i++) {
-        start(rest, rest->places[i]);
+        start_node(rest, rest->places[i]);
     }
     if (!rest->violation->found) {
-        judge_map(rest);
-        judge_logs(rest);
-        run(rest);
+        check_recovered_map(rest);
+        check_logs(rest);
+        run_until_settled(rest);
     }
-    ward_deinit(&rest->ward);
-    rescue_plan_deinit(&rest->plan);
+    testnet_deinit(&rest->testnet);
+    recover_plan_deinit(&rest->plan);
 }
 
 /* Some machines are left, others than at the last trial. */
@@ -440,7 +443,7 @@ static void try_once(struct world *world, struct violation *violation, uint64_t 
         recover(rest);
     }
     for (size_t i = 0; i < rest->count; i++) {
-        rescue_survey_deinit(&rest->surveys[i]);
+        recover_survey_deinit(&rest->surveys[i]);
     }
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         if (rest->disks[id] != NULL) {
@@ -452,7 +455,7 @@ static void try_once(struct world *world, struct violation *violation, uint64_t 
     heap_free(rest);
 }
 
-void rescue_judge(struct world *world)
+void majority_loss_check(struct world *world)
 {
     struct prng prng;
     prng_init(&prng, world->options.seed ^ UINT64_C(0x5245534355450001));
@@ -466,7 +469,7 @@ void rescue_judge(struct world *world)
     options.verbose = false;
     struct world *again = world_new(&options);
     world_run_until(again, moment_us);
-    if (!silent_is_anywhere(again)) {
+    if (!corruption_is_anywhere(again)) {
         stop_all(again, &prng);
         for (int i = 0; i < TRIALS && !world->violation.found; i++) {
             try_once(again, &world->violation, prng_next(&prng));

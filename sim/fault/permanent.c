@@ -124,7 +124,7 @@ static node_id choose(struct world *world)
     node_id chosen = 0;
     for (uint64_t tries = 0; chosen < wanted && tries < 4 * (uint64_t)count; tries++) {
         struct host *host = &world->hosts[prng_between(&world->prng, 1, count)];
-        if (!host->is_outside && !host->is_condemned && atlas_may_stay_broken(world, host)) {
+        if (!host->is_outside && !host->is_condemned && budget_may_stay_broken(world, host)) {
             host->is_outside = true;
             chosen++;
         }
@@ -148,7 +148,7 @@ void faults_stay(struct world *world)
     if (!world->options.permanent || world->options.node_count < 3 || !has_formed(world)) {
         return;
     }
-    const node_id origin = stranding_victim(world);
+    const node_id origin = stranded_writes_victim(world);
     if (origin != NODE_NONE && !world->hosts[origin].is_condemned) {
         world_trace(world, "for ever: node %u is cut off, which strands a write", origin);
         world->hosts[origin].is_outside = true;

@@ -6,30 +6,31 @@
 
 #define RESTART_MAX_US (300 * MILLISECOND)
 
-uint16_t rollout_version_max(const struct host *host)
+uint16_t rolling_upgrade_version_max(const struct host *host)
 {
     const struct world *world = host->world;
-    const bool is_old = world->options.upgrades && !world->steward.rollout.is_upgraded[host->id];
+    const bool is_old =
+        world->options.upgrades && !world->admin.rolling_upgrade.is_upgraded[host->id];
     return is_old ? (uint16_t)world->options.upgrades_from : CLUSTER_VERSION_MAX;
 }
 
 static void install(struct world *world, node_id id, bool is_upgraded)
 {
-    struct rollout *rollout = &world->steward.rollout;
+    struct rolling_upgrade *rolling_upgrade = &world->admin.rolling_upgrade;
     world_trace(world, "operator %s node %u", is_upgraded ? "upgrades" : "rolls back", id);
-    rollout->is_upgraded[id] = is_upgraded;
-    rollout->was_upgraded[id] = rollout->was_upgraded[id] || is_upgraded;
+    rolling_upgrade->is_upgraded[id] = is_upgraded;
+    rolling_upgrade->was_upgraded[id] = rolling_upgrade->was_upgraded[id] || is_upgraded;
     if (world->hosts[id].node != NULL) {
         sim_crash_process(&world->hosts[id], false, prng_below(&world->prng, RESTART_MAX_US));
     }
 }
 
-void rollout_step(struct world *world)
+void rolling_upgrade_step(struct world *world)
 {
-    const struct rollout *rollout = &world->steward.rollout;
+    const struct rolling_upgrade *rolling_upgrade = &world->admin.rolling_upgrade;
     /* Founders that are all upgraded before their first start would form a finalized cluster. */
     const bool is_founded = world->maps.map->version > 0;
-    if (!world->options.upgrades || !is_founded || rollout->is_finalizing) {
+    if (!world->options.upgrades || !is_founded || rolling_upgrade->is_finalizing) {
         return;
     }
     /* Slowly and with rollbacks at first; then straight on, so that most runs finalize. */
@@ -42,7 +43,7 @@ void rollout_step(struct world *world)
     const bool upgrades = !is_early || prng_chance(&world->prng, 7, 8);
     for (node_id i = 0; i < count; i++) {
         const node_id id = (first + i) % count + 1;
-        if (rollout->is_upgraded[id] != upgrades) {
+        if (rolling_upgrade->is_upgraded[id] != upgrades) {
             install(world, id, upgrades);
             return;
         }
@@ -54,7 +55,7 @@ static void check_members(struct world *world, const struct host *asked)
     const struct cluster_map *map = node_map(asked->node->ctx);
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
-        if (id <= world->options.node_count && !world->steward.rollout.was_upgraded[id]) {
+        if (id <= world->options.node_count && !world->admin.rolling_upgrade.was_upgraded[id]) {
             violation_report(&world->violation, "upgrade",
                              "node %u agrees to finalize, but node %u has never been upgraded",
                              asked->id, id);
@@ -62,11 +63,11 @@ static void check_members(struct world *world, const struct host *asked)
     }
 }
 
-bool rollout_draw_finalize(struct host *host, struct cluster_command *out_command)
+bool rolling_upgrade_draw_finalize(struct host *host, struct cluster_command *out_command)
 {
     struct world *world = host->world;
-    struct rollout *rollout = &world->steward.rollout;
-    if (!world->options.upgrades || !rollout->is_upgraded[host->id] ||
+    struct rolling_upgrade *rolling_upgrade = &world->admin.rolling_upgrade;
+    if (!world->options.upgrades || !rolling_upgrade->is_upgraded[host->id] ||
         node_has_version(host->node->ctx, CLUSTER_VERSION_MAX) || prng_chance(&world->prng, 1, 5)) {
         return false;
     }
@@ -79,10 +80,10 @@ bool rollout_draw_finalize(struct host *host, struct cluster_command *out_comman
         return false;
     }
     check_members(world, host);
-    rollout->is_finalizing = true;
+    rolling_upgrade->is_finalizing = true;
     /* Machines that are no members yet, or were rolled back a moment ago, would be refused. */
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        if (!rollout->is_upgraded[id]) {
+        if (!rolling_upgrade->is_upgraded[id]) {
             install(world, id, true);
         }
     }

@@ -14,17 +14,17 @@
 struct host;
 struct world;
 
-struct rollout {
+struct rolling_upgrade {
     bool is_upgraded[SIM_NODES_MAX + 1];  /* By machine: what it runs, or will at its next start. */
     bool was_upgraded[SIM_NODES_MAX + 1]; /* At any time. */
     bool is_finalizing;                   /* A node has agreed to: no rollback from here on. */
 };
 
 /* For node_options.version_max of the machine's next start. */
-uint16_t rollout_version_max(const struct host *host);
+uint16_t rolling_upgrade_version_max(const struct host *host);
 /* Maybe upgrades a machine or rolls one back. */
-void rollout_step(struct world *world);
+void rolling_upgrade_step(struct world *world);
 /* Sometimes asks the running node of `host` to finalize. True when it agrees: send the command. */
-bool rollout_draw_finalize(struct host *host, struct cluster_command *out_command);
+bool rolling_upgrade_draw_finalize(struct host *host, struct cluster_command *out_command);
 
 #endif

@@ -19,38 +19,38 @@
 /* Of the value header: type and flags; then the version. */
 #define VERSION_AT 2
 
-void silent_deinit(struct silent *silent)
+void corruption_deinit(struct silent_corruption *silent)
 {
-    for (size_t i = 0; i < SILENT_MAX; i++) {
+    for (size_t i = 0; i < CORRUPTION_MAX; i++) {
         buf_deinit(&silent->rows[i].key);
         buf_deinit(&silent->rows[i].right);
         buf_deinit(&silent->rows[i].wrong);
     }
 }
 
-bool silent_is_anywhere(const struct world *world)
+bool corruption_is_anywhere(const struct world *world)
 {
     return world->silent.node != NODE_NONE;
 }
 
-bool silent_is_in_copy(const struct world *world)
+bool corruption_is_in_copy(const struct world *world)
 {
-    return silent_is_anywhere(world) && world_is_leaderless(world, world->silent.group);
+    return corruption_is_anywhere(world) && world_is_leaderless(world, world->silent.group);
 }
 
-bool silent_is_on(const struct world *world, const struct host *host, group_id group)
+bool corruption_is_on(const struct world *world, const struct host *host, group_id group)
 {
     return world->silent.node == host->id && world->silent.group == group;
 }
 
 static bool may_strike(const struct world *world, const struct host *host)
 {
-    return world->options.checksum_every_ms > 0 && world->silent.row_count < SILENT_MAX &&
+    return world->options.checksum_every_ms > 0 && world->silent.row_count < CORRUPTION_MAX &&
            world->silent.node == NODE_NONE && host_has_booted(host) &&
-           node_takes_part(host->node->groups) && !host->is_damaged && !host->is_condemned &&
-           !host->is_outside && atlas_may_damage(world, host) && host->damage.next == DAMAGE_NONE &&
-           host->damage.done == DAMAGE_NONE && host->damage.old_disk == NULL &&
-           host->crashes_left == 0;
+           node_is_active(host->node->groups) && !host->is_damaged && !host->is_condemned &&
+           !host->is_outside && budget_may_damage(world, host) &&
+           host->damage.next == DAMAGE_NONE && host->damage.done == DAMAGE_NONE &&
+           host->damage.old_disk == NULL && host->crashes_left == 0;
 }
 
 /* The group is the beginning of a row's key. */
@@ -94,14 +94,17 @@ static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
     }
     const group_id group = group_of(row);
     if (of_copy || world_is_leaderless(host->world, group)) {
-        return of_copy && world_is_leaderless(host->world, group) && key.data[0] == SILENT_SHELF &&
-               has_majority_without(host, group);
+        return of_copy && world_is_leaderless(host->world, group) &&
+               key.data[0] == CORRUPTION_UNREAD_KEYS && has_majority_without(host, group);
     }
-    return host_raft(host, group) != NULL && !node_is_fenced(host->node->groups, group);
+    return host_raft(host, group) != NULL && !node_is_quarantined(host->node->groups, group);
 }
 
 /* Copies the `which`-th row there is for it; with `which` 0 only counts them. */
-static uint64_t walk(const struct host *host, bool of_copy, uint64_t which, struct silent_row *out)
+static uint64_t find_row(const struct host *host,
+                         bool of_copy,
+                         uint64_t which,
+                         struct corruption_row *out)
 {
     const struct engine_ops *ops = host->engine->ops;
     struct engine_iterator *iterator =
@@ -120,7 +123,7 @@ static uint64_t walk(const struct host *host, bool of_copy, uint64_t which, stru
 }
 
 /* One bit of the version, which nobody looks at. */
-static void spoil_replica(struct world *world, struct silent_row *row)
+static void corrupt_replica(struct world *world, struct corruption_row *row)
 {
     const struct bytes right = buf_bytes(&row->right);
     const size_t at = VERSION_AT + (size_t)prng_below(&world->prng, 8);
@@ -130,7 +133,7 @@ static void spoil_replica(struct world *world, struct silent_row *row)
     buf_append(&row->wrong, bytes_of(right.data + at + 1, right.size - at - 1));
 }
 
-static void spoil_copy(struct world *world, struct silent_row *row, group_id group)
+static void corrupt_copy(struct world *world, struct corruption_row *row, group_id group)
 {
     const struct bytes right = buf_bytes(&row->right);
     struct storage_key deleted;
@@ -159,32 +162,32 @@ static void spoil_copy(struct world *world, struct silent_row *row, group_id gro
 
 void fault_silent(struct world *world)
 {
-    struct silent *silent = &world->silent;
+    struct silent_corruption *silent = &world->silent;
     struct host *host = fault_pick_host(world);
     const bool of_copy = world->options.rover_count > 0 &&
                          (world->options.rover_strings || prng_chance(&world->prng, 2, 3));
     const uint64_t count =
-        host != NULL && may_strike(world, host) && (!of_copy || atlas_is_sound(world))
-            ? walk(host, of_copy, 0, NULL)
+        host != NULL && may_strike(world, host) && (!of_copy || budget_is_sound(world))
+            ? find_row(host, of_copy, 0, NULL)
             : 0;
     if (count == 0) {
         fault_found_nothing(world);
         return;
     }
-    struct silent_row *row = &silent->rows[silent->row_count];
-    (void)walk(host, of_copy, prng_between(&world->prng, 1, count), row);
+    struct corruption_row *row = &silent->rows[silent->row_count];
+    (void)find_row(host, of_copy, prng_between(&world->prng, 1, count), row);
     silent->row_count++;
     silent->node = host->id;
     silent->group = group_of(buf_bytes(&row->key));
     if (world_is_leaderless(world, silent->group)) {
-        spoil_copy(world, row, silent->group);
+        corrupt_copy(world, row, silent->group);
         host->copy_was_wrong = true;
     } else {
-        spoil_replica(world, row);
+        corrupt_replica(world, row);
         host->groups[silent->group].was_wrong = true;
     }
-    atlas_damaged(host);
-    sim_engine_spoil(host->engine, buf_bytes(&row->key), buf_bytes(&row->wrong));
+    budget_damaged(host);
+    sim_engine_corrupt(host->engine, buf_bytes(&row->key), buf_bytes(&row->wrong));
     uint64_t place = 0;
     struct bytes key = {0};
     (void)storage_key_split(buf_bytes(&row->key), &place, &key);
@@ -200,7 +203,7 @@ void fault_silent_end(struct world *world, uint64_t node)
     }
 }
 
-static bool holds_wrong(const struct host *host, const struct silent_row *row)
+static bool holds_wrong(const struct host *host, const struct corruption_row *row)
 {
     struct engine_value value;
     if (engine_get(host->engine, buf_bytes(&row->key), &value) != Q_OK) {
@@ -223,7 +226,7 @@ static struct value_header header_of(struct bytes row, struct dot *out_dot)
 
 /* The copy counts the lost version as received and still holds an older one: it has taken the state
  * of the copy that lost it. */
-static bool has_inherited_loss(const struct host *host, const struct silent_row *row)
+static bool has_inherited_loss(const struct host *host, const struct corruption_row *row)
 {
     const struct bytes key = buf_bytes(&row->key);
     struct leaderless_status status;
@@ -241,31 +244,31 @@ static bool has_inherited_loss(const struct host *host, const struct silent_row 
     return is_same_kind && dot_compare(held, lost) < 0 && vector_covers(&status.applied, lost);
 }
 
-static void end(struct world *world, const char *how)
+static void end_corruption(struct world *world, const char *how)
 {
     struct host *host = &world->hosts[world->silent.node];
     world_trace(world, "node %u: the value that had changed %s", host->id, how);
     world->silent.node = NODE_NONE;
     (void)host->engine->ops->flush(host->engine, true); /* No power failure brings it back. */
-    atlas_repaired(host);
+    budget_repaired(host);
 }
 
-static void put_right(struct host *host, const struct silent_row *row)
+static void put_right(struct host *host, const struct corruption_row *row)
 {
     const struct bytes key = buf_bytes(&row->key);
     const group_id group = group_of(key);
     host->groups[group].was_wrong = true;
     host->copy_was_wrong = true;
-    sim_engine_spoil(host->engine, key, buf_bytes(&row->right));
+    sim_engine_corrupt(host->engine, key, buf_bytes(&row->right));
     world_trace(host->world, "node %u: a value that was wrong elsewhere is put right", host->id);
 }
 
-void silent_look(struct host *host)
+void corruption_observe(struct host *host)
 {
     struct world *world = host->world;
-    struct silent *silent = &world->silent;
+    struct silent_corruption *silent = &world->silent;
     for (size_t i = 0; i < silent->row_count; i++) {
-        const struct silent_row *row = &silent->rows[i];
+        const struct corruption_row *row = &silent->rows[i];
         const bool is_its_own = host->id == silent->node && i + 1 == silent->row_count;
         const bool is_wrong = holds_wrong(host, row);
         if (buf_size(&row->wrong) == 0) {
@@ -276,12 +279,12 @@ void silent_look(struct host *host)
             continue; /* What is there tells nothing: it may be a part of a value. */
         }
         if (is_its_own && !is_wrong) {
-            end(world, "is right again");
+            end_corruption(world, "is right again");
         } else if (!is_its_own && is_wrong) {
             put_right(host, row);
             if (silent->node != NODE_NONE && i + 1 == silent->row_count) {
                 put_right(&world->hosts[silent->node], row);
-                end(world, "has spread and is put right");
+                end_corruption(world, "has spread and is put right");
             }
         }
     }
@@ -290,7 +293,7 @@ void silent_look(struct host *host)
 /* Gives the other replicas this one's version of the damaged key, if it has one. */
 static bool overwrite_from(struct world *world, struct leaderless_replica *source)
 {
-    const struct silent *silent = &world->silent;
+    const struct silent_corruption *silent = &world->silent;
     uint64_t place = 0;
     struct bytes key;
     struct stored_version stored;
@@ -334,19 +337,20 @@ static void overwrite_if_reported(struct world *world)
     }
 }
 
-void silent_compare(struct world *world)
+void corruption_compare(struct world *world)
 {
-    const struct silent *silent = &world->silent;
-    if (!silent_is_anywhere(world) || buf_size(&silent->rows[silent->row_count - 1].wrong) > 0) {
+    const struct silent_corruption *silent = &world->silent;
+    if (!corruption_is_anywhere(world) ||
+        buf_size(&silent->rows[silent->row_count - 1].wrong) > 0) {
         return;
     }
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, silent->group);
-    if (shard == NULL || judge_copies_agree(world, shard)) {
-        end(world, "is right again");
+    if (shard == NULL || final_copies_agree(world, shard)) {
+        end_corruption(world, "is right again");
     }
 }
 
-void silent_check_copies(struct host *host)
+void corruption_check_copies(struct host *host)
 {
     const uint64_t findings = node_leaderless_findings(host->node->leaderless);
     if (findings > 0 && !host->copy_was_wrong) {
@@ -375,13 +379,13 @@ static void probe_done(struct node_request *request, struct bytes reply)
 
 static void probe(struct host *host)
 {
-    const struct silent *silent = &host->world->silent;
+    const struct silent_corruption *silent = &host->world->silent;
     uint64_t place = 0;
     struct bytes key;
     if (silent->row_count == 0 ||
         !storage_key_split(buf_bytes(&silent->rows[silent->row_count - 1].key), &place, &key) ||
-        !node_is_fenced(host->node->groups,
-                        node_group_of_key(host->node->ctx, KEYSPACE_NONE, key))) {
+        !node_is_quarantined(host->node->groups,
+                             node_group_of_key(host->node->ctx, KEYSPACE_NONE, key))) {
         return;
     }
     struct probe asked = {
@@ -395,7 +399,7 @@ static void probe(struct host *host)
     }
 }
 
-void silent_check_fence(struct host *host, const struct replica *replica)
+void corruption_check_quarantine(struct host *host, const struct replica *replica)
 {
     const group_id group = replica->group;
     struct world *world = host->world;
@@ -426,9 +430,9 @@ void silent_check_fence(struct host *host, const struct replica *replica)
     probe(host);
 }
 
-void silent_hurry(struct world *world)
+void corruption_speed_up_repair(struct world *world)
 {
-    struct silent *silent = &world->silent;
+    struct silent_corruption *silent = &world->silent;
     if (silent->node == NODE_NONE || world->now_us < silent->asked_at_us + HURRY_US) {
         return;
     }

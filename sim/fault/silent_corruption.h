@@ -29,45 +29,45 @@ struct host;
 struct replica;
 
 /* Keys of leaderless keyspaces that no client reads begin with this. */
-#define SILENT_SHELF 'x'
+#define CORRUPTION_UNREAD_KEYS 'x'
 /* One more on the same replica and its node would stop, as it should. */
-#define SILENT_MAX 2
+#define CORRUPTION_MAX 2
 
 /* What has changed; an empty value is none. Owned. */
-struct silent_row {
+struct corruption_row {
     struct buf key; /* Of the storage engine. */
     struct buf right;
     struct buf wrong;
 };
 
-struct silent {
-    struct silent_row rows[SILENT_MAX];
+struct silent_corruption {
+    struct corruption_row rows[CORRUPTION_MAX];
     size_t row_count; /* The last one is that of `node`. */
     node_id node;     /* NODE_NONE = it is over, or has not begun. */
     group_id group;
     uint64_t asked_at_us; /* When a leader was asked last to hand over. */
 };
 
-void silent_deinit(struct silent *silent);
+void corruption_deinit(struct silent_corruption *silent);
 /* The fault; a machine whose replica is fenced may lose power soon after. */
 void fault_silent(struct world *world);
 void fault_silent_end(struct world *world, uint64_t node);
 /* True while the state of that replica is not what it should be, and may be so. */
-bool silent_is_on(const struct world *world, const struct host *host, group_id group);
-bool silent_is_anywhere(const struct world *world);
+bool corruption_is_on(const struct world *world, const struct host *host, group_id group);
+bool corruption_is_anywhere(const struct world *world);
 /* In a replica of a leaderless keyspace. Those are compared only while all are there, so that none
  * may be lost meanwhile. */
-bool silent_is_in_copy(const struct world *world);
+bool corruption_is_in_copy(const struct world *world);
 /* After a turn, before the state is looked at. */
-void silent_look(struct host *host);
+void corruption_observe(struct host *host);
 /* Now and then: is what a copy had lost there again? */
-void silent_compare(struct world *world);
+void corruption_compare(struct world *world);
 /* A copy has found something to be set right: rightly so? */
-void silent_check_copies(struct host *host);
+void corruption_check_copies(struct host *host);
 /* A replica is fenced: rightly so? */
-void silent_check_fence(struct host *host, const struct replica *replica);
+void corruption_check_quarantine(struct host *host, const struct replica *replica);
 /* Without writes nobody compares. When nothing has been found for a while leaders hand over, and
  * the new ones begin a round. */
-void silent_hurry(struct world *world);
+void corruption_speed_up_repair(struct world *world);
 
 #endif

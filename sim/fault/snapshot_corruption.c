@@ -16,7 +16,7 @@ static void check_sound(const struct host *host, const char *path)
     }
 }
 
-void staged_rot_turn(struct host *host)
+void snapshot_corruption_turn(struct host *host)
 {
     struct world *world = host->world;
     if (!world->options.staged_rot) {

@@ -8,6 +8,6 @@
 struct host;
 
 /* Runs the checker, and sometimes the fault. Call it after each turn of the host's node. */
-void staged_rot_turn(struct host *host);
+void snapshot_corruption_turn(struct host *host);
 
 #endif

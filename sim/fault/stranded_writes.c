@@ -52,7 +52,7 @@ static bool may_advance_vector(struct reader *r)
     return false;
 }
 
-bool stranding_drops(const struct world *world, node_id from, node_id to, struct bytes body)
+bool stranded_writes_drops(const struct world *world, node_id from, node_id to, struct bytes body)
 {
     const struct cluster_shard *shard = find_shard(world, 1);
     if (shard == NULL) {
@@ -73,7 +73,7 @@ bool stranding_drops(const struct world *world, node_id from, node_id to, struct
            (!gets_repairs || may_advance_vector(&r));
 }
 
-void stranding_step(struct world *world)
+void stranded_writes_step(struct world *world)
 {
     const struct cluster_shard *shard = find_shard(world, 1);
     for (node_id id = 1; shard != NULL && id <= world->options.node_count; id++) {
@@ -83,7 +83,7 @@ void stranding_step(struct world *world)
             host_crash(host, false, 10 * MILLISECOND);
         }
     }
-    if (stranding_victim(world) != NODE_NONE) {
+    if (stranded_writes_victim(world) != NODE_NONE) {
         world->phase_until_us = world->now_us;
     }
 }
@@ -118,7 +118,7 @@ static bool visit_uncovered(void *context, const struct leaderless_record *recor
     return !search->has_found;
 }
 
-node_id stranding_victim(const struct world *world)
+node_id stranded_writes_victim(const struct world *world)
 {
     struct search search = {.world = world, .shard = find_shard(world, 2)};
     struct leaderless_replica *holder = search.shard != NULL ? replica_at(&search, HOLDER) : NULL;
@@ -129,7 +129,7 @@ node_id stranding_victim(const struct world *world)
     uint64_t place = 0;
     const int err = stored_walk(holder->machine.engine, holder->group, &place, SIZE_MAX,
                                 visit_uncovered, &search);
-    return err == Q_OK && search.has_found && atlas_may_stay_broken(world, &world->hosts[origin])
+    return err == Q_OK && search.has_found && budget_may_stay_broken(world, &world->hosts[origin])
                ? origin
                : NODE_NONE;
 }

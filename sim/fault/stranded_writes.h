@@ -14,10 +14,10 @@
 struct world;
 
 /* Whether that frame is lost. */
-bool stranding_drops(const struct world *world, node_id from, node_id to, struct bytes body);
+bool stranded_writes_drops(const struct world *world, node_id from, node_id to, struct bytes body);
 /* Restarts the nodes that hold hints now and then, and ends the faults when the time has come. */
-void stranding_step(struct world *world);
+void stranded_writes_step(struct world *world);
 /* The origin, if it is to fail now; otherwise NODE_NONE. */
-node_id stranding_victim(const struct world *world);
+node_id stranded_writes_victim(const struct world *world);
 
 #endif

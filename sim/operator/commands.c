@@ -13,12 +13,12 @@
 
 /* ---- changes of the map ---- */
 
-static void changed(struct map_change *change)
+static void on_changed(struct map_change *change)
 {
     ((struct session *)change->owner)->is_answered = true;
 }
 
-static void invited(struct node_invitation *invitation)
+static void on_invited(struct node_invitation *invitation)
 {
     ((struct session *)invitation->owner)->is_answered = true;
 }
@@ -26,7 +26,7 @@ static void invited(struct node_invitation *invitation)
 /* A node that is stopped answers what waits in it. */
 static void await_answer(struct session *session, node_id via)
 {
-    ward_touch(&session->fleet.ward, via);
+    testnet_touch(&session->fleet.testnet, via);
     while (!session->is_answered && !session_is_over(session)) {
         session_wait(session, 1);
     }
@@ -34,7 +34,7 @@ static void await_answer(struct session *session, node_id via)
 
 bool command_send(struct session *session, node_id via, struct cluster_command *command)
 {
-    struct node *node = ward_node(&session->fleet.ward, via);
+    struct node *node = testnet_node(&session->fleet.testnet, via);
     if (!node_sees_majority(node->control)) {
         node_ask_silent(node->control);
         fleet_trace(&session->fleet, "  no majority");
@@ -44,7 +44,7 @@ bool command_send(struct session *session, node_id via, struct cluster_command *
         dead_nodes_name(node->control, node_map(node->ctx), command);
     }
     session->is_answered = false;
-    session->change = (struct map_change){.done = changed, .owner = session};
+    session->change = (struct map_change){.done = on_changed, .owner = session};
     router_change_map(node->router, &session->change, command, 0);
     await_answer(session, via);
     fleet_trace(&session->fleet, "  %s %s", err_text(session->change.result), session->change.text);
@@ -60,7 +60,8 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
     }
     fleet_trace(fleet, "operator: node %u is to be %s", number, cluster_node_state_text(state));
     struct cluster_command command;
-    cluster_command_for_state(node_map(ward_node(&fleet->ward, via)->ctx), number, state, &command);
+    cluster_command_for_state(node_map(testnet_node(&fleet->testnet, via)->ctx), number, state,
+                              &command);
     return command_send(session, via, &command);
 }
 
@@ -85,16 +86,16 @@ bool command_invite(struct session *session, node_id place, node_id old)
     struct fleet *fleet = &session->fleet;
     const node_id via = fleet_draw_reachable(fleet);
     if (via == NODE_NONE || place == NODE_NONE || place == via ||
-        !node_sees_majority(ward_node(&fleet->ward, via)->control)) {
+        !node_sees_majority(testnet_node(&fleet->testnet, via)->control)) {
         return false;
     }
     fleet_trace(fleet, "operator: machine %u is invited, to replace node %u", place, old);
     set_up(session, place, MACHINE_AWAITS, NODE_NONE);
     session->is_answered = false;
     session->invitation =
-        (struct node_invitation){.replaces = old, .done = invited, .owner = session};
-    node_invite(ward_node(&fleet->ward, via)->control, &session->invitation,
-                fleet->ward.places[place].address);
+        (struct node_invitation){.replaces = old, .done = on_invited, .owner = session};
+    node_invite(testnet_node(&fleet->testnet, via)->control, &session->invitation,
+                fleet->testnet.places[place].address);
     await_answer(session, via);
     fleet_trace(fleet, "  %s %s", err_text(session->invitation.result), session->invitation.text);
     return session->is_answered && session->invitation.result == Q_OK;
@@ -114,17 +115,17 @@ void command_join(struct session *session, node_id place)
 struct survivors {
     size_t count;
     node_id places[SIM_NODES_MAX];
-    struct rescue_survey surveys[SIM_NODES_MAX];
+    struct recover_survey surveys[SIM_NODES_MAX];
 };
 
-static struct rescue_disk open_disk(struct fleet *fleet, node_id place)
+static struct recover_disk open_disk(struct fleet *fleet, node_id place)
 {
-    const struct ward_storage *storage = &fleet->machines[place].storage;
+    const struct testnet_storage *storage = &fleet->machines[place].storage;
     disk_boot(storage->disk);
     sim_engine_power_on(storage->engine);
-    return (struct rescue_disk){.files = disk_files(storage->disk),
-                                .engine = storage->engine,
-                                .wal_segment_size = fleet->options.wal_segment_size};
+    return (struct recover_disk){.files = disk_files(storage->disk),
+                                 .engine = storage->engine,
+                                 .wal_segment_size = fleet->options.wal_segment_size};
 }
 
 static void close_disk(struct fleet *fleet, node_id place)
@@ -133,14 +134,14 @@ static void close_disk(struct fleet *fleet, node_id place)
     sim_engine_power_off(fleet->machines[place].storage.engine);
 }
 
-static void survey(struct fleet *fleet, node_id place, struct survivors *survivors)
+static void survey_disk(struct fleet *fleet, node_id place, struct survivors *survivors)
 {
     char error[512] = "";
-    struct rescue_disk disk = open_disk(fleet, place);
+    struct recover_disk disk = open_disk(fleet, place);
     disk.engine = sim_engine_copy(disk.engine);
     sim_engine_power_on(disk.engine);
     const int err =
-        rescue_survey_take(&disk, &survivors->surveys[survivors->count], error, sizeof error);
+        recover_survey_take(&disk, &survivors->surveys[survivors->count], error, sizeof error);
     if (err == Q_OK) {
         survivors->places[survivors->count++] = place;
     } else {
@@ -153,13 +154,13 @@ static void survey(struct fleet *fleet, node_id place, struct survivors *survivo
 
 static void apply(struct session *session,
                   const struct survivors *survivors,
-                  const struct rescue_plan *plan)
+                  const struct recover_plan *plan)
 {
     struct fleet *fleet = &session->fleet;
     for (size_t i = 0; i < survivors->count; i++) {
         char error[512] = "";
-        const struct rescue_disk disk = open_disk(fleet, survivors->places[i]);
-        if (rescue_apply(&disk, plan, error, sizeof error) != Q_OK) {
+        const struct recover_disk disk = open_disk(fleet, survivors->places[i]);
+        if (recover_apply(&disk, plan, error, sizeof error) != Q_OK) {
             violation_report(fleet->violation, FLEET_CHECKER, "recover fails on machine %u: %s",
                              survivors->places[i], error);
         }
@@ -180,18 +181,18 @@ void command_recover(struct session *session, node_id abandoned)
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         if (fleet_is_member(fleet, place)) {
             fleet_stop(fleet, place);
-            session->mend_at_ms[place] = fleet->ward.now_ms + 1;
+            session->mend_at_ms[place] = fleet->testnet.now_ms + 1;
             if (place != abandoned) {
-                survey(fleet, place, &survivors);
+                survey_disk(fleet, place, &survivors);
             }
         }
     }
     char error[512] = "";
-    struct rescue_plan plan;
+    struct recover_plan plan;
     if (survivors.count > 0 &&
-        rescue_plan_make(survivors.surveys, survivors.count, &plan, error, sizeof error) == Q_OK) {
+        recover_plan_make(survivors.surveys, survivors.count, &plan, error, sizeof error) == Q_OK) {
         apply(session, &survivors, &plan);
-        rescue_plan_deinit(&plan);
+        recover_plan_deinit(&plan);
     } else {
         fleet_trace(fleet, "  refused: %s", error);
     }
@@ -202,6 +203,6 @@ void command_recover(struct session *session, node_id abandoned)
         if (strstr(error, text) != NULL) {
             (void)failures_lose_disk(session, survivors.places[i]); /* Left out next time. */
         }
-        rescue_survey_deinit(&survivors.surveys[i]);
+        recover_survey_deinit(&survivors.surveys[i]);
     }
 }

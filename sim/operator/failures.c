@@ -13,7 +13,7 @@ void failures_plan(struct session *session)
         session->failures[i] = (struct failure){
             .is_pending = i < count,
             .after_changes = fleet->map_changes + prng_between(&fleet->prng, 1, CHANGES_MAX)};
-        session->failures[i].latest_ms = fleet->ward.now_ms + prng_below(&fleet->prng, DELAY_MS);
+        session->failures[i].latest_ms = fleet->testnet.now_ms + prng_below(&fleet->prng, DELAY_MS);
     }
 }
 
@@ -34,11 +34,11 @@ bool failures_lose_disk(struct session *session, node_id place)
 }
 
 /* Short, or around the time after which a node counts as dead, or until the failures end. */
-static uint64_t draw_mend_time(struct fleet *fleet)
+static uint64_t draw_repair_time(struct fleet *fleet)
 {
     static const uint64_t LONGEST_MS[] = {500, 4000, 15000, 1000000};
     const uint64_t longest_ms = LONGEST_MS[prng_below(&fleet->prng, 4)];
-    return fleet->ward.now_ms + prng_between(&fleet->prng, 1, longest_ms);
+    return fleet->testnet.now_ms + prng_between(&fleet->prng, 1, longest_ms);
 }
 
 void failures_strike(struct session *session)
@@ -46,7 +46,7 @@ void failures_strike(struct session *session)
     struct fleet *fleet = &session->fleet;
     const bool hits_newest = prng_chance(&fleet->prng, 2, 5);
     const node_id place = hits_newest ? session->newest_place : fleet_draw_reachable(fleet);
-    if (ward_node(&fleet->ward, place) == NULL) {
+    if (testnet_node(&fleet->testnet, place) == NULL) {
         return;
     }
     session->failure_count++;
@@ -58,7 +58,7 @@ void failures_strike(struct session *session)
         break;
     case 2:
         fleet_trace(fleet, "machine %u is isolated", place);
-        fleet->ward.places[place].is_isolated = true;
+        fleet->testnet.places[place].is_isolated = true;
         break;
     case 3:
         if (!failures_lose_disk(session, place)) {
@@ -67,16 +67,16 @@ void failures_strike(struct session *session)
         break; /* It restarts empty. */
     default: (void)failures_lose_disk(session, place); return;
     }
-    session->mend_at_ms[place] = draw_mend_time(fleet);
+    session->mend_at_ms[place] = draw_repair_time(fleet);
 }
 
-static void mend(struct session *session, node_id place)
+static void restart_machine(struct session *session, node_id place)
 {
     struct fleet *fleet = &session->fleet;
     fleet_trace(fleet, "machine %u is back%s", place,
                 fleet->machines[place].storage.disk == NULL ? ", empty" : "");
     session->mend_at_ms[place] = 0;
-    fleet->ward.places[place].is_isolated = false;
+    fleet->testnet.places[place].is_isolated = false;
     fleet_start(fleet, place);
 }
 
@@ -86,14 +86,15 @@ void failures_step(struct session *session)
     for (size_t i = 0; i < FAILURES_MAX; i++) {
         struct failure *failure = &session->failures[i];
         if (failure->is_pending && (fleet->map_changes >= failure->after_changes ||
-                                    fleet->ward.now_ms >= failure->latest_ms)) {
+                                    fleet->testnet.now_ms >= failure->latest_ms)) {
             failure->is_pending = false;
             failures_strike(session);
         }
     }
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
-        if (session->mend_at_ms[place] != 0 && fleet->ward.now_ms >= session->mend_at_ms[place]) {
-            mend(session, place);
+        if (session->mend_at_ms[place] != 0 &&
+            fleet->testnet.now_ms >= session->mend_at_ms[place]) {
+            restart_machine(session, place);
         }
     }
 }
@@ -105,7 +106,7 @@ void failures_end(struct session *session)
     }
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         if (session->mend_at_ms[place] != 0) {
-            mend(session, place);
+            restart_machine(session, place);
         }
     }
 }

@@ -24,7 +24,7 @@ void fleet_trace(const struct fleet *fleet, const char *format, ...)
     if (!fleet->is_verbose) {
         return;
     }
-    (void)printf("%9llu ms ", (unsigned long long)fleet->ward.now_ms);
+    (void)printf("%9llu ms ", (unsigned long long)fleet->testnet.now_ms);
     va_list arguments;
     va_start(arguments, format);
     (void)vprintf(format, arguments);
@@ -115,7 +115,7 @@ node_id fleet_place_of(const struct fleet *fleet, node_id number)
 node_id fleet_address_of(const struct fleet *fleet, const struct cluster_node *member)
 {
     node_id place = 1;
-    while (strcmp(fleet->ward.places[place].address, member->peer.text) != 0) {
+    while (strcmp(fleet->testnet.places[place].address, member->peer.text) != 0) {
         place++;
         Q_CHECK(place <= SIM_NODES_MAX);
     }
@@ -124,7 +124,7 @@ node_id fleet_address_of(const struct fleet *fleet, const struct cluster_node *m
 
 bool fleet_is_reachable(const struct fleet *fleet, node_id number)
 {
-    const struct ward_place *place = &fleet->ward.places[fleet_place_of(fleet, number)];
+    const struct testnet_place *place = &fleet->testnet.places[fleet_place_of(fleet, number)];
     return place->node != NULL && !place->is_isolated;
 }
 
@@ -136,7 +136,7 @@ node_id fleet_draw_reachable(struct fleet *fleet)
         const node_id number = fleet->map->nodes[(first + i) % count].id;
         const node_id place = fleet_place_of(fleet, number);
         if (fleet_is_reachable(fleet, number) &&
-            node_map(ward_node(&fleet->ward, place)->ctx) != NULL) {
+            node_map(testnet_node(&fleet->testnet, place)->ctx) != NULL) {
             return place;
         }
     }
@@ -147,7 +147,7 @@ node_id fleet_free_place(const struct fleet *fleet)
 {
     for (node_id place = SIM_NODES_MAX; place > 0; place--) {
         char address[NODE_ADDRESS_SIZE_MAX];
-        ward_address(&fleet->ward, place, address);
+        testnet_address(&fleet->testnet, place, address);
         if (fleet->machines[place].storage.disk == NULL &&
             cluster_map_node_by_peer(fleet->map, bytes_of_text(address)) == NULL) {
             return place;
@@ -169,15 +169,16 @@ size_t fleet_count_lost(const struct fleet *fleet, const struct cluster_members 
 
 static void set_command_line(struct fleet *fleet, const struct fleet_machine *machine)
 {
-    struct node_options *options = &fleet->ward.options;
+    struct node_options *options = &fleet->testnet.options;
     *options = fleet->options;
     options->seed = prng_next(&fleet->prng);
     options->await_invite = machine->command == MACHINE_AWAITS;
     if (machine->command == MACHINE_JOINS) {
-        ward_address(&fleet->ward, machine->contact, options->contacts[options->contact_count++]);
+        testnet_address(&fleet->testnet, machine->contact,
+                        options->contacts[options->contact_count++]);
     }
     for (node_id id = 1; machine->command == MACHINE_LISTED && id <= fleet->founder_count; id++) {
-        ward_address(&fleet->ward, id, options->addresses[options->address_count++]);
+        testnet_address(&fleet->testnet, id, options->addresses[options->address_count++]);
     }
 }
 
@@ -195,20 +196,20 @@ static void handle_exit(struct fleet *fleet, node_id place, int result, const ch
 void fleet_start(struct fleet *fleet, node_id place)
 {
     struct fleet_machine *machine = &fleet->machines[place];
-    if (ward_node(&fleet->ward, place) != NULL) {
+    if (testnet_node(&fleet->testnet, place) != NULL) {
         return;
     }
     Q_CHECK(machine->command != MACHINE_UNUSED);
     if (machine->storage.disk == NULL) {
-        ward_storage_init(&machine->storage, &fleet->prng);
+        testnet_storage_init(&machine->storage, &fleet->prng);
     }
     disk_boot(machine->storage.disk);
     sim_engine_power_on(machine->storage.engine);
     set_command_line(fleet, machine);
-    machine->started_at_ms = fleet->ward.now_ms;
+    machine->started_at_ms = fleet->testnet.now_ms;
     char error[512] = "";
-    const int err = ward_start(&fleet->ward, place, disk_files(machine->storage.disk),
-                               machine->storage.engine, error, sizeof error);
+    const int err = testnet_start(&fleet->testnet, place, disk_files(machine->storage.disk),
+                                  machine->storage.engine, error, sizeof error);
     if (err != Q_OK) {
         disk_power_loss(machine->storage.disk);
         sim_engine_power_off(machine->storage.engine);
@@ -217,20 +218,20 @@ void fleet_start(struct fleet *fleet, node_id place)
     }
     /* As the server does. Nodes that share no group hear of each other only through this list. */
     const struct client_address none = {0};
-    node_advertise(ward_node(&fleet->ward, place)->control, &none, 0);
+    node_advertise(testnet_node(&fleet->testnet, place)->control, &none, 0);
 }
 
 void fleet_stop(struct fleet *fleet, node_id place)
 {
-    ward_power_off(&fleet->ward, place, &fleet->machines[place].storage);
-    fleet->ward.places[place].is_isolated = false;
+    testnet_power_off(&fleet->testnet, place, &fleet->machines[place].storage);
+    fleet->testnet.places[place].is_isolated = false;
 }
 
 void fleet_wipe(struct fleet *fleet, node_id place)
 {
     struct fleet_machine *machine = &fleet->machines[place];
     fleet_stop(fleet, place);
-    ward_storage_deinit(&machine->storage);
+    testnet_storage_deinit(&machine->storage);
     machine->cluster_id = 0;
     machine->number = NODE_NONE;
 }
@@ -258,12 +259,13 @@ static void sample(struct fleet *fleet)
     size_t voters = 0;
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id number = map->nodes[i].id;
-        const struct ward_place *place = &fleet->ward.places[fleet_place_of(fleet, number)];
+        const struct testnet_place *place = &fleet->testnet.places[fleet_place_of(fleet, number)];
         const bool is_reachable = place->node != NULL && !place->is_isolated;
-        const bool takes_part = is_reachable && node_takes_part(place->node->groups);
+        const bool takes_part = is_reachable && node_is_active(place->node->groups);
         /* A newcomer has its number before its disk has. */
         const bool may_answer = is_reachable || map->nodes[i].state == CLUSTER_NODE_JOINING;
-        tolerance_note_node(&fleet->tolerance, number, may_answer, takes_part, fleet->ward.now_ms);
+        tolerance_note_node(&fleet->tolerance, number, may_answer, takes_part,
+                            fleet->testnet.now_ms);
         if (takes_part) {
             const struct raft *raft = node_raft(place->node->groups, CLUSTER_GROUP_ROOT);
             term = raft->role == RAFT_LEADER && raft->hard.term > term ? raft->hard.term : term;
@@ -271,7 +273,7 @@ static void sample(struct fleet *fleet)
         }
     }
     const bool has_majority = 2 * voters > map->root.replicas.count;
-    tolerance_note_leader(&fleet->tolerance, has_majority ? term : 0, fleet->ward.now_ms);
+    tolerance_note_leader(&fleet->tolerance, has_majority ? term : 0, fleet->testnet.now_ms);
 }
 
 static void follow_map(struct fleet *fleet, const struct cluster_map *map)
@@ -281,16 +283,16 @@ static void follow_map(struct fleet *fleet, const struct cluster_map *map)
             return;
         }
         sample(fleet);
-        tolerance_check(&fleet->tolerance, fleet->map, map, fleet->ward.now_ms);
+        tolerance_check(&fleet->tolerance, fleet->map, map, fleet->testnet.now_ms);
     }
     cluster_map_copy(fleet->map, map);
     fleet->map_changes++;
     trace_map(fleet);
 }
 
-static void look_at(struct fleet *fleet, node_id place)
+static void check_machine(struct fleet *fleet, node_id place)
 {
-    const struct node *node = ward_node(&fleet->ward, place);
+    const struct node *node = testnet_node(&fleet->testnet, place);
     const struct cluster_map *map = node_map(node->ctx);
     if (map != NULL) {
         fleet->machines[place].cluster_id = map->cluster_id;
@@ -306,14 +308,14 @@ static void look_at(struct fleet *fleet, node_id place)
 
 void fleet_step(struct fleet *fleet)
 {
-    ward_step(&fleet->ward);
-    one_cluster_check(&fleet->one_cluster, &fleet->ward, fleet->violation);
+    testnet_step(&fleet->testnet);
+    one_cluster_check(&fleet->one_cluster, &fleet->testnet, fleet->violation);
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
-        if (ward_node(&fleet->ward, place) != NULL) {
-            look_at(fleet, place);
+        if (testnet_node(&fleet->testnet, place) != NULL) {
+            check_machine(fleet, place);
         }
     }
-    if (fleet->ward.now_ms % SAMPLE_MS == 0) {
+    if (fleet->testnet.now_ms % SAMPLE_MS == 0) {
         sample(fleet);
     }
 }
@@ -327,9 +329,9 @@ void fleet_prepare(struct fleet *fleet, uint64_t seed, bool is_verbose, struct v
 
 void fleet_found(struct fleet *fleet)
 {
-    ward_init(&fleet->ward, &fleet->options, SIM_WALL_BASE_MS);
-    fleet->ward.is_event_driven = true;
-    fleet->ward.redial_ms = REDIAL_MS;
+    testnet_init(&fleet->testnet, &fleet->options, SIM_WALL_BASE_MS);
+    fleet->testnet.is_event_driven = true;
+    fleet->testnet.redial_ms = REDIAL_MS;
     for (node_id place = 1; place <= fleet->founder_count; place++) {
         fleet->machines[place].command = MACHINE_LISTED;
         fleet_start(fleet, place);
@@ -355,6 +357,6 @@ void fleet_deinit(struct fleet *fleet)
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         fleet_wipe(fleet, place);
     }
-    ward_deinit(&fleet->ward);
+    testnet_deinit(&fleet->testnet);
     heap_free(fleet->map);
 }

@@ -25,7 +25,7 @@ enum machine_command {
 struct fleet_machine {
     enum machine_command command;
     node_id contact; /* A place. */
-    struct ward_storage storage;
+    struct testnet_storage storage;
     /* What its disk says; 0 and NODE_NONE until it belongs to a cluster. */
     uint64_t cluster_id;
     node_id number;
@@ -45,7 +45,7 @@ struct fleet {
     struct tolerance tolerance;
     struct one_cluster one_cluster;
     struct fleet_machine machines[SIM_NODES_MAX + 1]; /* By place, from 1. */
-    struct ward ward;
+    struct testnet testnet;
 };
 
 /* Draws the founders and their profile, and starts them. */

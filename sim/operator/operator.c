@@ -19,7 +19,7 @@ void session_wait(struct session *session, uint64_t ms)
     for (uint64_t i = 0; i < ms && !session_is_over(session); i++) {
         fleet_step(&session->fleet);
         failures_step(session);
-        if (session->keys_judged_at != session->fleet.map_changes) {
+        if (session->keys_checked_at != session->fleet.map_changes) {
             probe_keys_excuse(session);
         }
     }
@@ -28,10 +28,10 @@ void session_wait(struct session *session, uint64_t ms)
 /* As a command without --no-wait, which the operator interrupts at last. */
 static void wait_until_whole(struct session *session, uint64_t most_ms)
 {
-    const uint64_t until_ms = session->fleet.ward.now_ms + most_ms;
+    const uint64_t until_ms = session->fleet.testnet.now_ms + most_ms;
     do {
         session_wait(session, 100);
-    } while (!runbook_is_whole(session) && session->fleet.ward.now_ms < until_ms &&
+    } while (!runbook_is_whole(session) && session->fleet.testnet.now_ms < until_ms &&
              !session_is_over(session));
 }
 
@@ -132,7 +132,7 @@ static void restart_founders_empty(struct session *session)
 static void create(struct session *session, node_id via, enum cluster_engine engine)
 {
     struct fleet *fleet = &session->fleet;
-    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via)->ctx);
+    const struct cluster_map *map = node_map(testnet_node(&fleet->testnet, via)->ctx);
     struct cluster_command command;
     keyspace_draw_create(&fleet->prng, map, engine, (uint16_t)prng_between(&fleet->prng, 1, 3),
                          &command);
@@ -149,7 +149,7 @@ static void change_keyspace(struct session *session, node_id via)
 {
     struct fleet *fleet = &session->fleet;
     struct prng *prng = &fleet->prng;
-    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via)->ctx);
+    const struct cluster_map *map = node_map(testnet_node(&fleet->testnet, via)->ctx);
     struct cluster_command command;
     const uint64_t kind = prng_below(prng, 10);
     if (kind == 0) {
@@ -328,9 +328,9 @@ struct operator_result operator_run(uint64_t seed, bool is_verbose, struct viola
     if (is_whole) {
         probe_keys_verify(session);
     }
-    result.simulated_ms = fleet->ward.now_ms;
+    result.simulated_ms = fleet->testnet.now_ms;
     result.failures = session->failure_count;
-    result.hash = prng_next(&fleet->prng) ^ fleet->map_changes << 32 ^ fleet->ward.now_ms;
+    result.hash = prng_next(&fleet->prng) ^ fleet->map_changes << 32 ^ fleet->testnet.now_ms;
     fleet_deinit(fleet);
     heap_free(session);
     return result;

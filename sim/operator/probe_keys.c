@@ -7,7 +7,7 @@
 
 #define READ_PATIENCE_MS 30000
 
-static void answered(struct node_request *request, struct bytes reply)
+static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct probe_key *key = request->owner;
     struct reader r = reader_of(reply);
@@ -19,7 +19,7 @@ static void answered(struct node_request *request, struct bytes reply)
     key->is_stored = key->is_stored || item.kind == REPLY_STATUS;
 }
 
-static void submit(struct session *session, node_id via, size_t number, enum op op)
+static void submit_probe(struct session *session, node_id via, size_t number, enum op op)
 {
     struct fleet *fleet = &session->fleet;
     struct probe_key *key = &session->keys[number];
@@ -36,10 +36,10 @@ static void submit(struct session *session, node_id via, size_t number, enum op 
                                           .keyspace = key->keyspace,
                                           .args = args,
                                           .arg_count = op == OP_SET ? 2 : 1},
-                              .done = answered,
+                              .done = on_reply,
                               .owner = key};
-    router_submit(ward_node(&fleet->ward, via)->router, &key->request);
-    ward_touch(&fleet->ward, via);
+    router_submit(testnet_node(&fleet->testnet, via)->router, &key->request);
+    testnet_touch(&fleet->testnet, via);
 }
 
 void probe_keys_write(struct session *session)
@@ -54,7 +54,7 @@ void probe_keys_write(struct session *session)
         if (via != NODE_NONE && keyspace->succeeds == KEYSPACE_NONE && !stays_empty &&
             session->key_count < PROBE_KEYS_MAX) {
             session->keys[session->key_count].keyspace = keyspace->id;
-            submit(session, via, session->key_count++, OP_SET);
+            submit_probe(session, via, session->key_count++, OP_SET);
         }
     }
     probe_keys_excuse(session);
@@ -75,7 +75,7 @@ static bool is_quorum_lost(const struct fleet *fleet, const struct cluster_membe
 void probe_keys_excuse(struct session *session)
 {
     const struct cluster_map *map = session->fleet.map;
-    session->keys_judged_at = session->fleet.map_changes;
+    session->keys_checked_at = session->fleet.map_changes;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         if (!cluster_shard_is_leaderless(map, shard) ||
@@ -92,17 +92,17 @@ static void verify(struct session *session, size_t number)
 {
     struct fleet *fleet = &session->fleet;
     struct probe_key *key = &session->keys[number];
-    const uint64_t until_ms = fleet->ward.now_ms + READ_PATIENCE_MS;
+    const uint64_t until_ms = fleet->testnet.now_ms + READ_PATIENCE_MS;
     while (key->is_waiting && !session_is_over(session)) {
         session_wait(session, 1);
     }
     key->is_answered = false;
     while (!key->is_answered && !session_is_over(session)) {
-        submit(session, fleet_draw_reachable(fleet), number, OP_GET);
+        submit_probe(session, fleet_draw_reachable(fleet), number, OP_GET);
         do {
             session_wait(session, 2);
         } while (key->is_waiting && !session_is_over(session));
-        if (fleet->ward.now_ms >= until_ms) {
+        if (fleet->testnet.now_ms >= until_ms) {
             violation_report(fleet->violation, FLEET_CHECKER,
                              "the cluster is whole, and key%zu of keyspace %u cannot be read",
                              number, key->keyspace);

@@ -96,7 +96,7 @@ void profiles_tune(const char *name, struct node_options *options)
 
 const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options)
 {
-    *out_options = ward_default_options();
+    *out_options = testnet_default_options();
     out_options->rejoin = true;
     out_options->replication = 3;
     out_options->quiet_after_ms = 500;

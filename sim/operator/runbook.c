@@ -41,9 +41,9 @@ static size_t replicas_wanted(const struct cluster_map *map, const struct cluste
 
 static bool is_in_service(const struct fleet *fleet, const struct cluster_node *member)
 {
-    const struct node *node = ward_node(&fleet->ward, fleet_place_of(fleet, member->id));
+    const struct node *node = testnet_node(&fleet->testnet, fleet_place_of(fleet, member->id));
     return (member->state == CLUSTER_NODE_NORMAL || member->state == CLUSTER_NODE_DRAINING) &&
-           fleet_is_reachable(fleet, member->id) && node_takes_part(node->groups) &&
+           fleet_is_reachable(fleet, member->id) && node_is_active(node->groups) &&
            node_map(node->ctx)->version == fleet->map->version;
 }
 
@@ -82,7 +82,7 @@ static bool has_lost_raft_quorum(const struct fleet *fleet, const struct cluster
     struct raft_tally survivors[SIM_NODES_MAX];
     size_t count = 0;
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
-        const struct node *node = ward_node(&fleet->ward, place);
+        const struct node *node = testnet_node(&fleet->testnet, place);
         if (node == NULL || !fleet_is_member(fleet, place)) {
             continue;
         }
@@ -126,8 +126,8 @@ static bool clear_strays(struct fleet *fleet)
         if (machine->storage.disk == NULL || fleet_is_member(fleet, place)) {
             continue;
         }
-        if (ward_node(&fleet->ward, place) != NULL &&
-            fleet->ward.now_ms < machine->started_at_ms + SELF_REPAIR_MS) {
+        if (testnet_node(&fleet->testnet, place) != NULL &&
+            fleet->testnet.now_ms < machine->started_at_ms + SELF_REPAIR_MS) {
             is_clear = false;
         } else {
             fleet_trace(fleet, "operator: machine %u is cleared", place);
@@ -203,7 +203,7 @@ static void add_node(struct session *session)
 static bool is_rebuilding(const struct fleet *fleet)
 {
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
-        const struct node *node = ward_node(&fleet->ward, place);
+        const struct node *node = testnet_node(&fleet->testnet, place);
         if (node != NULL && fleet_is_member(fleet, place) &&
             epoch_fence_holds_raft(node->control)) {
             return true;
@@ -219,7 +219,8 @@ static bool start_absent(struct fleet *fleet)
     for (size_t i = 0; i < fleet->map->node_count; i++) {
         const struct cluster_node *member = &fleet->map->nodes[i];
         const node_id place = fleet_address_of(fleet, member);
-        if (member->state != CLUSTER_NODE_REMOVING && ward_node(&fleet->ward, place) == NULL) {
+        if (member->state != CLUSTER_NODE_REMOVING &&
+            testnet_node(&fleet->testnet, place) == NULL) {
             fleet_trace(fleet, "operator: machine %u is started for the rebuild", place);
             fleet_start(fleet, place);
             has_started = true;
@@ -228,7 +229,7 @@ static bool start_absent(struct fleet *fleet)
     return has_started;
 }
 
-static void act(struct session *session, uint64_t idle_ms)
+static void repair_cluster(struct session *session, uint64_t idle_ms)
 {
     struct fleet *fleet = &session->fleet;
     if (!clear_strays(fleet)) {
@@ -268,8 +269,8 @@ static void report_stuck(const struct fleet *fleet)
 bool runbook_repair(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
-    const uint64_t until_ms = fleet->ward.now_ms + PATIENCE_MS;
-    uint64_t changed_at_ms = fleet->ward.now_ms;
+    const uint64_t until_ms = fleet->testnet.now_ms + PATIENCE_MS;
+    uint64_t changed_at_ms = fleet->testnet.now_ms;
     uint64_t changes = fleet->map_changes;
     fleet_trace(fleet, "the failures end");
     failures_end(session);
@@ -277,15 +278,15 @@ bool runbook_repair(struct session *session)
         session_wait(session, LOOK_MS);
         const bool has_changed = changes != fleet->map_changes;
         changes = fleet->map_changes;
-        changed_at_ms = has_changed ? fleet->ward.now_ms : changed_at_ms;
+        changed_at_ms = has_changed ? fleet->testnet.now_ms : changed_at_ms;
         if (!has_changed && runbook_is_whole(session) && clear_strays(fleet)) {
             fleet_trace(fleet, "the cluster is whole");
             return true;
         }
-        if (fleet->ward.now_ms >= until_ms) {
+        if (fleet->testnet.now_ms >= until_ms) {
             report_stuck(fleet);
-        } else if (fleet->ward.now_ms >= changed_at_ms + IDLE_MS) {
-            act(session, fleet->ward.now_ms - changed_at_ms);
+        } else if (fleet->testnet.now_ms >= changed_at_ms + IDLE_MS) {
+            repair_cluster(session, fleet->testnet.now_ms - changed_at_ms);
         }
     }
     return false;

@@ -37,8 +37,8 @@ struct session {
     node_id newest_place;                   /* Of the machine that was set up last. */
     struct probe_key keys[PROBE_KEYS_MAX];
     size_t key_count;
-    uint64_t keys_judged_at; /* fleet.map_changes then. */
-    bool is_answered;        /* The command under way. */
+    uint64_t keys_checked_at; /* fleet.map_changes then. */
+    bool is_answered;         /* The command under way. */
     struct map_change change;
     struct node_invitation invitation;
 };

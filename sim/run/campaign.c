@@ -43,9 +43,9 @@ static uint64_t mix(uint64_t seed, uint64_t hash)
     return value ^ value >> 31;
 }
 
-static void add(const struct campaign_options *options,
-                const struct world_result *one,
-                struct campaign_result *result)
+static void add_result(const struct campaign_options *options,
+                       const struct world_result *one,
+                       struct campaign_result *result)
 {
     result->seeds++;
     result->simulated_us += one->simulated_us;
@@ -169,23 +169,23 @@ static void stop_worker(struct worker *worker)
 }
 
 /* The worker has died of the seed: that is a violation, and a new worker takes its place. */
-static void bury(const struct campaign_options *options,
-                 struct worker *all,
-                 struct worker *worker,
-                 struct campaign_result *result)
+static void replace_dead_worker(const struct campaign_options *options,
+                                struct worker *all,
+                                struct worker *worker,
+                                struct campaign_result *result)
 {
     struct world_result one = {.seed = worker->seed, .hash = UINT64_MAX};
     violation_report(&one.violation, "assertion",
                      "the process died (a failed Q_CHECK or a sanitizer; see stderr above)");
-    add(options, &one, result);
+    add_result(options, &one, result);
     stop_worker(worker);
     start_worker(options, all, worker);
 }
 
-static bool may_go_on(const struct campaign_options *options,
-                      const struct campaign_result *result,
-                      uint64_t given,
-                      uint64_t started_ms)
+static bool may_start_seed(const struct campaign_options *options,
+                           const struct campaign_result *result,
+                           uint64_t given,
+                           uint64_t started_ms)
 {
     if (given == options->seed_count || (options->stop_at_violation && result->violations > 0)) {
         return false;
@@ -203,9 +203,9 @@ static void take_result(const struct campaign_options *options,
     struct world_result one;
     worker->is_busy = false;
     if (transfer(worker->results, &one, sizeof one, false)) {
-        add(options, &one, result);
+        add_result(options, &one, result);
     } else {
-        bury(options, workers, worker, result);
+        replace_dead_worker(options, workers, worker, result);
     }
 }
 
@@ -241,7 +241,7 @@ void campaign_run(const struct campaign_options *options, struct campaign_result
     for (;;) {
         for (uint32_t i = 0; i < options->jobs; i++) {
             struct worker *worker = &workers[i];
-            if (!worker->is_busy && may_go_on(options, result, given, started_ms)) {
+            if (!worker->is_busy && may_start_seed(options, result, given, started_ms)) {
                 worker->seed = options->first_seed + given++;
                 worker->is_busy = transfer(worker->seeds, &worker->seed, sizeof worker->seed, true);
             }

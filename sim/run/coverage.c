@@ -38,7 +38,7 @@ static bool is_rare(const struct coverage *coverage, size_t class)
     return coverage->fault_seeds[class] * 100 < coverage->seeds * percent;
 }
 
-bool coverage_judge(const struct coverage *coverage)
+bool coverage_check(const struct coverage *coverage)
 {
     size_t unreached = 0;
     size_t rare = 0;

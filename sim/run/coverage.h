@@ -38,6 +38,6 @@ void coverage_add(struct coverage *coverage, const struct seed_coverage *seed);
 void coverage_print(const struct coverage *coverage);
 /* Prints a violation of checker `marks` that names every mark not reached and every class that
  * happened in too few seeds. True when there is none. */
-bool coverage_judge(const struct coverage *coverage);
+bool coverage_check(const struct coverage *coverage);
 
 #endif

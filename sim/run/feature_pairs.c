@@ -41,7 +41,7 @@ void pair_counts_print(const struct pair_counts *counts)
     }
 }
 
-bool pair_counts_judge(const struct pair_counts *counts)
+bool pair_counts_check(const struct pair_counts *counts)
 {
     bool is_complete = true;
     for (size_t a = 0; a < FEATURE_COUNT; a++) {

@@ -45,6 +45,6 @@ void pair_counts_add(struct pair_counts *counts, const struct feature_pairs *see
 /* Prints one line for each legal pair. */
 void pair_counts_print(const struct pair_counts *counts);
 /* True if every legal pair was reached. Otherwise prints a violation that names the others. */
-bool pair_counts_judge(const struct pair_counts *counts);
+bool pair_counts_check(const struct pair_counts *counts);
 
 #endif

@@ -25,11 +25,11 @@ void features_draw_clients(struct sim_options *out, uint64_t seed)
         out->idle_connections = (uint32_t)prng_between(&prng, 1, IDLE_MAX);
     }
     if (prng_chance(&prng, 1, 2)) {
-        out->teller_count = (uint32_t)prng_between(&prng, 1, TELLERS_MAX);
+        out->teller_count = (uint32_t)prng_between(&prng, 1, BANK_CLIENTS_MAX);
     }
 }
 
-void features_draw_rovers(struct sim_options *out, uint64_t seed)
+void features_draw_causal(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("rovers"), seed));
@@ -56,7 +56,7 @@ void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed)
     out->expiry_hold = prng_chance(&prng, 1, 8);
     out->cachers = prng_chance(&prng, 1, 6);
     out->swapper =
-        prng_chance(&prng, 2, 3) && out->database != 0 && out->database < SWAPPER_DATABASE;
+        prng_chance(&prng, 2, 3) && out->database != 0 && out->database < SWAP_DB_DATABASE;
     if (prng_chance(&prng, 1, 6)) {
         out->script_slice_steps = (uint32_t)draw_log_uniform(&prng, 200, 2000);
     }
@@ -96,7 +96,7 @@ void features_draw_commands(struct sim_options *out, uint64_t seed)
     }
 }
 
-void features_draw_crossers(struct sim_options *out, uint64_t seed)
+void features_draw_cross_shard(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("crossers"), seed));
@@ -105,7 +105,7 @@ void features_draw_crossers(struct sim_options *out, uint64_t seed)
     }
 }
 
-void features_draw_copier(struct sim_options *out, uint64_t seed)
+void features_draw_backup(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("copier"), seed));
@@ -117,7 +117,7 @@ void features_draw_copier(struct sim_options *out, uint64_t seed)
     }
 }
 
-void features_draw_onlooker(struct sim_options *out, uint64_t seed)
+void features_draw_watch(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("onlooker"), seed));

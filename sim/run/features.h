@@ -10,7 +10,7 @@
 /* Faults at clients, idle connections and tellers. */
 void features_draw_clients(struct sim_options *out, uint64_t seed);
 /* Clients of a leaderless keyspace. */
-void features_draw_rovers(struct sim_options *out, uint64_t seed);
+void features_draw_causal(struct sim_options *out, uint64_t seed);
 /* Functions, MOVE, SWAPDB, client caches and sliced scripts. Needs `database`. */
 void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
 /* Needs the numbers of nodes and replicas, and `steward_every_us`. */
@@ -18,11 +18,11 @@ void features_draw_pipeliners(struct sim_options *out, uint64_t seed);
 /* What cluster version 2 has added to the Redis commands. Sets `database`. */
 void features_draw_commands(struct sim_options *out, uint64_t seed);
 /* Transactions across shards. Needs `shard_count` and `steward_every_us`. */
-void features_draw_crossers(struct sim_options *out, uint64_t seed);
+void features_draw_cross_shard(struct sim_options *out, uint64_t seed);
 /* Backups and the archiver. */
-void features_draw_copier(struct sim_options *out, uint64_t seed);
+void features_draw_backup(struct sim_options *out, uint64_t seed);
 /* A client that watches keys. Some nodes remember few changes. */
-void features_draw_onlooker(struct sim_options *out, uint64_t seed);
+void features_draw_watch(struct sim_options *out, uint64_t seed);
 /* In most runs, idle groups go quiet sooner or later. */
 void features_draw_quiet(struct sim_options *out, uint64_t seed);
 /* As the server runs, with a table so small that it flushes and evicts all the time. */

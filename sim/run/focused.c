@@ -8,7 +8,7 @@
 
 /* Once a shard has one value that merges, its strings are written as such values too. Hints and
  * the code for plain versions then go unused. */
-static void draw_rovers(struct sim_options *out, struct prng *prng, uint32_t count)
+static void draw_causal_clients(struct sim_options *out, struct prng *prng, uint32_t count)
 {
     out->rover_count = count;
     out->rover_replication = 3;
@@ -24,7 +24,7 @@ static void draw_repairs(struct sim_options *out, struct prng *prng)
     out->operation_count = 800;
     out->duration_us = 18 * SECOND;
     out->request_timeout_ms = (uint32_t)prng_between(prng, 250, 400);
-    draw_rovers(out, prng, 4);
+    draw_causal_clients(out, prng, 4);
     out->cache_every_us = 30 * MILLISECOND;
     out->log_keep_bytes = prng_chance(prng, 1, 8) ? 1024 : 65536;
     out->page_keys = (uint32_t)prng_between(prng, 2, 8);
@@ -54,7 +54,7 @@ static void draw_anti_entropy(struct sim_options *out, struct prng *prng)
     out->client_count = 2;
     out->operation_count = 40; /* More would overwrite the damage before it is found. */
     out->duration_us = 20 * SECOND;
-    draw_rovers(out, prng, 2);
+    draw_causal_clients(out, prng, 2);
     out->checksum_every_ms = (uint32_t)prng_between(prng, 30, 100);
     out->checksum_step = 100000;
     out->fault_interval_us[FAULT_SILENT] = SECOND;
@@ -174,7 +174,7 @@ bool focused_draw(struct sim_options *out)
     features_draw_hot_path(out, out->seed);
     features_draw_pipeliners(out, out->seed);
     features_draw_commands(out, out->seed);
-    features_draw_crossers(out, out->seed);
+    features_draw_cross_shard(out, out->seed);
     return true;
 }
 

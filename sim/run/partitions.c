@@ -288,7 +288,7 @@ static void require(struct world *world, const char *what, uint64_t is, uint64_t
     }
 }
 
-static void look_at_pause(struct world *world)
+static void check_pause(struct world *world)
 {
     struct partition_watch *watch = &world->partition_watch;
     const uint64_t pause_us = world->now_us - watch->last_write_us;
@@ -298,7 +298,7 @@ static void look_at_pause(struct world *world)
     require(world, "ms without a write", pause_us / MILLISECOND, limit_us(world) / MILLISECOND);
 }
 
-static void look_at_leaders(struct world *world)
+static void check_leaders(struct world *world)
 {
     struct partition_watch *watch = &world->partition_watch;
     const raft_term newest = newest_term(world);
@@ -324,7 +324,7 @@ void partitions_wrote(struct world *world, uint64_t asked_at_us)
         watch->figures.wrote = true;
         watch->figures.first_write_us = world->now_us - watch->cut_at_us;
     }
-    look_at_pause(world);
+    check_pause(world);
     watch->last_write_us = world->now_us;
 }
 
@@ -335,8 +335,8 @@ void partitions_step(struct world *world)
         make_leader(world);
         return;
     }
-    look_at_pause(world);
-    look_at_leaders(world);
+    check_pause(world);
+    check_leaders(world);
     readiness_audit_step(world);
 }
 
@@ -363,7 +363,7 @@ void partitions_step_healed(struct world *world)
         return;
     }
     watch->figures.heal_us = world->now_us - watch->healed_at_us;
-    watch->is_whole = judge_has_converged(world);
+    watch->is_whole = final_has_converged(world);
     if (!watch->is_whole && watch->figures.heal_us > limit_us(world)) {
         report(world, "ms to become whole again", watch->figures.heal_us / MILLISECOND,
                limit_us(world) / MILLISECOND);

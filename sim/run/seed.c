@@ -30,9 +30,9 @@ struct scenario {
 
 /* The first three choose their seeds themselves, from the generator that also plans their run. */
 static const struct scenario SCENARIOS[] = {
-    {1, 0, .run = split_brain_judge},
-    {1, 0, .run = refounding_judge},
-    {1, 0, .run = new_addresses_judge},
+    {1, 0, .run = split_brain_check},
+    {1, 0, .run = double_bootstrap_check},
+    {1, 0, .run = new_addresses_check},
     {8, UINT64_C(0x454D505459000001), .run_and_count = empty_restarts_run},
     {8, UINT64_C(0x4445504152540001), .run = departures_run},
     {8, UINT64_C(0x4449534B00000001), .run_and_count = disk_pressure_run},

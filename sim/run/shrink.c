@@ -47,7 +47,7 @@ static bool is_late(const struct shrinker *shrinker)
     return elapsed_ms(shrinker) >= shrinker->limits->time_limit_ms;
 }
 
-static void tell(const struct shrinker *shrinker, const char *step)
+static void print_progress(const struct shrinker *shrinker, const char *step)
 {
     const struct sim_options *best = &shrinker->best;
     const struct world_result *result = &shrinker->now.result;
@@ -157,7 +157,7 @@ static void cut_end(struct shrinker *shrinker)
             low = middle;
         }
     }
-    tell(shrinker, "the end cut off");
+    print_progress(shrinker, "the end cut off");
 }
 
 /* ---- what is on ---- */
@@ -192,7 +192,7 @@ static void make_plain(struct shrinker *shrinker)
         }
     }
     (void)ddmin(numbers, count, fails_with, shrinker);
-    tell(shrinker, "plain what may be");
+    print_progress(shrinker, "plain what may be");
 }
 
 /* ---- how much of it ---- */
@@ -234,7 +234,7 @@ static void make_common(struct shrinker *shrinker)
             (void)try_size(shrinker, i, COMMON_PPM);
         }
     }
-    tell(shrinker, "common what is rare");
+    print_progress(shrinker, "common what is rare");
 }
 
 static void cut_sizes(struct shrinker *shrinker)
@@ -242,7 +242,7 @@ static void cut_sizes(struct shrinker *shrinker)
     for (size_t i = 0; i < sizeof SIZES / sizeof SIZES[0]; i++) {
         cut_size(shrinker, option_find(SIZES[i]));
     }
-    tell(shrinker, "less of everything");
+    print_progress(shrinker, "less of everything");
 }
 
 /* ---- single faults ---- */
@@ -284,17 +284,17 @@ static void cut_faults(struct shrinker *shrinker)
     }
     (void)ddmin(faults, count, fails_with_faults, shrinker);
     heap_free(faults);
-    tell(shrinker, "only the faults needed");
+    print_progress(shrinker, "only the faults needed");
 }
 
 /* ---- all of it ---- */
 
-static void tell_numbers(const char *what, uint64_t before, uint64_t after)
+static void print_numbers(const char *what, uint64_t before, uint64_t after)
 {
     (void)printf("  %-11s %8" PRIu64 " -> %" PRIu64 "\n", what, before, after);
 }
 
-static void tell_result(const struct shrinker *shrinker, const struct sim_options *given)
+static void print_result(const struct shrinker *shrinker, const struct sim_options *given)
 {
     const struct world_result *before = &shrinker->first.result;
     const struct world_result *after = &shrinker->now.result;
@@ -302,20 +302,20 @@ static void tell_result(const struct shrinker *shrinker, const struct sim_option
     (void)printf("SHRUNK seed=%" PRIu64 " checker=%s runs=%" PRIu64 " seconds=%.1f%s\n", best->seed,
                  before->violation.checker, shrinker->attempts, (double)elapsed_ms(shrinker) / 1000,
                  is_late(shrinker) ? " (out of time)" : "");
-    tell_numbers("nodes", given->node_count, best->node_count);
-    tell_numbers("clients", given->client_count, best->client_count);
+    print_numbers("nodes", given->node_count, best->node_count);
+    print_numbers("clients", given->client_count, best->client_count);
     if (before->has_ended && after->has_ended) {
-        tell_numbers("operations", before->operations, after->operations);
-        tell_numbers("faults", before->faults, after->faults);
-        tell_numbers("events", before->events, after->events);
-        tell_numbers("time in ms", before->simulated_us / 1000, after->simulated_us / 1000);
+        print_numbers("operations", before->operations, after->operations);
+        print_numbers("faults", before->faults, after->faults);
+        print_numbers("events", before->events, after->events);
+        print_numbers("time in ms", before->simulated_us / 1000, after->simulated_us / 1000);
     } else { /* The dead cannot count; these are upper limits. */
-        tell_numbers("operations", given->operation_count, best->operation_count);
-        tell_numbers("time in ms", given->duration_us / 1000, best->duration_us / 1000);
+        print_numbers("operations", given->operation_count, best->operation_count);
+        print_numbers("time in ms", given->duration_us / 1000, best->duration_us / 1000);
     }
 }
 
-static bool begin(struct shrinker *shrinker)
+static bool reproduce_failure(struct shrinker *shrinker)
 {
     attempt_run(&shrinker->best, 1, shrinker->limits->time_limit_ms, &shrinker->first);
     shrinker->attempts++;
@@ -340,9 +340,9 @@ bool shrink(struct sim_options *options, const struct shrink_limits *limits)
     shrinker->best = *options;
     shrinker->started_ms = clock_monotonic_ms();
     shrinker->variations = VARIATIONS_FIRST;
-    const bool failed = begin(shrinker);
+    const bool failed = reproduce_failure(shrinker);
     if (failed) {
-        tell(shrinker, "given");
+        print_progress(shrinker, "given");
         while ((shrinker->progressed || shrinker->variations <= VARIATIONS_LAST) &&
                !is_late(shrinker)) {
             shrinker->progressed = false;
@@ -355,7 +355,7 @@ bool shrink(struct sim_options *options, const struct shrink_limits *limits)
                 shrinker->variations *= 2;
             }
         }
-        tell_result(shrinker, options);
+        print_result(shrinker, options);
         *options = shrinker->best;
     }
     heap_free(shrinker);

@@ -260,7 +260,7 @@ static bool allow_disk_damage(struct sim_options *out)
 }
 
 /* Who is where changes, too. */
-static void draw_steward(struct sim_options *out, uint64_t seed)
+static void draw_admin_client(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("steward"), seed));
@@ -398,17 +398,17 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     features_draw_quiet(out, seed);
     features_draw_hot_path(out, seed);
     features_draw_budget(out, seed);
-    draw_steward(out, seed);
-    features_draw_copier(out, seed);
-    features_draw_onlooker(out, seed);
+    draw_admin_client(out, seed);
+    features_draw_backup(out, seed);
+    features_draw_watch(out, seed);
     out->odd_more = true;
     out->watch_deletes = true;
-    features_draw_rovers(out, seed);
+    features_draw_causal(out, seed);
     features_draw_leases(out, seed);
     features_draw_pipeliners(out, seed);
     features_draw_commands(out, seed);
     features_draw_functions_and_mover(out, seed);
-    features_draw_crossers(out, seed);
+    features_draw_cross_shard(out, seed);
     features_draw_command_memory(out, seed);
     add_missing_faults(out);
     make_room_for_feeds(out);

@@ -172,8 +172,8 @@ static void describe_ack(struct reader *r, struct buf *out)
 
 static void describe_rows(struct reader *r, struct buf *out)
 {
-    struct resume_row row;
-    while (resume_row_read(r, &row)) {
+    struct rollback_row row;
+    while (rollback_row_read(r, &row)) {
         buf_append_format(out, ", group %u term %" PRIu64 ", log to %" PRIu64, row.group, row.term,
                           row.index);
     }
@@ -187,8 +187,8 @@ static void describe_question(struct reader *r, struct buf *out)
 
 static void describe_answer(struct reader *r, struct buf *out)
 {
-    struct resume_answer answer;
-    resume_answer_read(r, &answer);
+    struct rollback_answer answer;
+    rollback_answer_read(r, &answer);
     buf_append_format(out, "I know of your start %" PRIu64, incarnation_count(answer.incarnation));
     describe_rows(r, out);
 }
@@ -364,12 +364,12 @@ void trace_ends(struct world *world)
 }
 
 /* Something that lasts until a time: its beginning, and its end when that came early. */
-static void say_span(const struct world *world,
-                     uint64_t *said_us,
-                     uint64_t until_us,
-                     node_id id,
-                     const char *begins,
-                     const char *ends)
+static void print_span(const struct world *world,
+                       uint64_t *said_us,
+                       uint64_t until_us,
+                       node_id id,
+                       const char *begins,
+                       const char *ends)
 {
     if (until_us == *said_us) {
         return;
@@ -383,12 +383,12 @@ static void say_span(const struct world *world,
 }
 
 /* Something that is on or off. */
-static void say_flag(const struct world *world,
-                     bool *said,
-                     bool is_on,
-                     node_id id,
-                     const char *begins,
-                     const char *ends)
+static void print_flag(const struct world *world,
+                       bool *said,
+                       bool is_on,
+                       node_id id,
+                       const char *begins,
+                       const char *ends)
 {
     if (is_on != *said) {
         world_trace(world, "node %u: %s", id, is_on ? begins : ends);
@@ -396,31 +396,31 @@ static void say_flag(const struct world *world,
     }
 }
 
-static void say_disk(const struct world *world, const struct host *host, struct trace_host *said)
+static void print_disk(const struct world *world, const struct host *host, struct trace_host *said)
 {
     const struct disk_faults *faults = disk_faults(host->disk);
-    say_flag(world, &said->is_full, faults->full, host->id, "its disk is full",
-             "its disk has space again");
-    say_flag(world, &said->sync_fails, faults->sync_fails, host->id, "its next sync will fail",
-             "no sync will fail any more");
-    say_flag(world, &said->write_fails, faults->write_fails, host->id, "its next write will fail",
-             "no write will fail any more");
-    say_flag(world, &said->read_fails, faults->reads != READ_WORKS, host->id, "a read will fail",
-             "no read will fail any more");
+    print_flag(world, &said->is_full, faults->full, host->id, "its disk is full",
+               "its disk has space again");
+    print_flag(world, &said->sync_fails, faults->sync_fails, host->id, "its next sync will fail",
+               "no sync will fail any more");
+    print_flag(world, &said->write_fails, faults->write_fails, host->id, "its next write will fail",
+               "no write will fail any more");
+    print_flag(world, &said->read_fails, faults->reads != READ_WORKS, host->id, "a read will fail",
+               "no read will fail any more");
 }
 
-static void say_host(const struct world *world, const struct host *host, struct trace_host *said)
+static void print_host(const struct world *world, const struct host *host, struct trace_host *said)
 {
     const uint64_t now_us = world->now_us;
     const uint64_t slow_until_us = host->slow_until_us > now_us ? host->slow_until_us : 0;
     /* One that is starved stands still all the time; that is said once. */
     const bool pauses = host_is_paused(host) && host->starved_until_us <= now_us;
-    say_span(world, &said->paused_until_us, pauses ? host->paused_until_us : 0, host->id,
-             "stands still", PAUSE_ENDS);
-    say_span(world, &said->slow_until_us, slow_until_us, host->id, "its disk is slow", SLOW_ENDS);
-    say_span(world, &said->clogged_until_us, clogged_until(world, host->id), host->id,
-             "its links hold everything back", CLOG_ENDS);
-    say_disk(world, host, said);
+    print_span(world, &said->paused_until_us, pauses ? host->paused_until_us : 0, host->id,
+               "stands still", PAUSE_ENDS);
+    print_span(world, &said->slow_until_us, slow_until_us, host->id, "its disk is slow", SLOW_ENDS);
+    print_span(world, &said->clogged_until_us, clogged_until(world, host->id), host->id,
+               "its links hold everything back", CLOG_ENDS);
+    print_disk(world, host, said);
     const int64_t wall_offset_ms = host->clock.wall_offset_ms + host->clock.wall_hour_ms;
     if (said->is_known && wall_offset_ms != said->wall_offset_ms) {
         world_trace(world, "node %u: its wall clock jumps by %lld ms", host->id,
@@ -436,7 +436,7 @@ void trace_changes(struct world *world)
         return;
     }
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        say_host(world, &world->hosts[id], &world->trace.hosts[id]);
+        print_host(world, &world->hosts[id], &world->trace.hosts[id]);
         for (node_id to = 1; to <= world->options.node_count; to++) {
             bool *said = &world->trace.is_connected[id][to];
             if (to != id && network_is_connected(&world->network, id, to) != *said) {

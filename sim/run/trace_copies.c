@@ -12,7 +12,7 @@
 #define RECORDS_MAX 16384
 
 /* As milliseconds and a counter, short enough to compare by eye. */
-static void say_time(struct buf *out, hlc_time time)
+static void print_time(struct buf *out, hlc_time time)
 {
     buf_append_format(out, "%" PRIu64 ".%u", (time >> HLC_COUNTER_BITS) % 1000000000,
                       (unsigned)(time & ((UINT64_C(1) << HLC_COUNTER_BITS) - 1)));
@@ -22,11 +22,11 @@ void trace_vector(const struct vector *vector, struct buf *out)
 {
     for (size_t i = 0; i < vector->count; i++) {
         buf_append_format(out, " %u:", vector->entries[i].origin);
-        say_time(out, vector->entries[i].hlc);
+        print_time(out, vector->entries[i].hlc);
     }
 }
 
-static void say_record(struct bytes bytes, struct buf *out)
+static void print_record(struct bytes bytes, struct buf *out)
 {
     struct leaderless_record record;
     if (bytes.size == 0 || leaderless_record_decode(bytes, &record) != Q_OK) {
@@ -35,53 +35,52 @@ static void say_record(struct bytes bytes, struct buf *out)
     }
     buf_append_format(out, "%.*s%s ", (int)record.key.size, (const char *)record.key.data,
                       record.version.is_tombstone ? " deleted" : "");
-    say_time(out, record.version.dot.hlc);
+    print_time(out, record.version.dot.hlc);
     buf_append_format(out, " by %u", record.version.dot.origin);
 }
 
-static void say_records(const struct origin_operation *operations, size_t count, struct buf *out)
+static void print_records(const struct origin_operation *operations, size_t count, struct buf *out)
 {
     for (size_t i = 0; i < count && i < 8; i++) {
         buf_append_text(out, i == 0 ? ": " : ", ");
-        say_record(operations[i].payload, out);
+        print_record(operations[i].payload, out);
     }
 }
 
-static void say_question(const struct leaderless_message *m, const char *what, struct buf *out)
+static void print_question(const struct leaderless_message *m, const char *what, struct buf *out)
 {
     buf_append_format(out, "%s %.*s (%" PRIu64 ")", what, (int)m->key.size,
                       (const char *)m->key.data, m->request);
     if (m->record.size > 0) {
         buf_append_text(out, ", take ");
-        say_record(m->record, out);
+        print_record(m->record, out);
     }
 }
 
-static void say_receipts(struct bytes receipts, struct buf *out)
+static void print_receipts(struct bytes receipts, struct buf *out)
 {
     struct reader r = reader_of(receipts);
     struct leaderless_receipt receipt;
     buf_append_text(out, "I have applied");
     while (leaderless_receipt_next(&r, &receipt)) {
         buf_append_text(out, " ");
-        say_time(out, receipt.time);
+        print_time(out, receipt.time);
         buf_append_text(out, receipt.newest.hlc != 0 ? " (the key is newer)" : "");
         buf_append_text(out, receipt.has_parts ? " (the key has parts)" : "");
     }
 }
 
-static void say(const struct leaderless_message *m,
-                const struct origin_operation *operations,
-                struct buf *out)
+static void print_message(const struct leaderless_message *m,
+                          const struct origin_operation *operations,
+                          struct buf *out)
 {
     switch (m->kind) {
-    case LEADERLESS_MSG_STRETCH:
-        buf_append_format(out, "%swrites of %u from ", m->asks ? "confirm " : "",
-                          m->stretch.origin);
-        say_time(out, m->stretch.prev);
+    case LEADERLESS_MSG_RANGE:
+        buf_append_format(out, "%swrites of %u from ", m->asks ? "confirm " : "", m->range.origin);
+        print_time(out, m->range.prev);
         buf_append_text(out, " to ");
-        say_time(out, m->stretch.until);
-        say_records(operations, m->stretch.count, out);
+        print_time(out, m->range.until);
+        print_records(operations, m->range.count, out);
         return;
     case LEADERLESS_MSG_REPORT:
         buf_append_format(out, "I%s have%s", m->is_done ? " am done and" : "",
@@ -90,19 +89,19 @@ static void say(const struct leaderless_message *m,
         return;
     case LEADERLESS_MSG_STABLE:
         buf_append_text(out, "low ");
-        say_time(out, m->low);
+        print_time(out, m->low);
         buf_append_text(out, ", stable ");
-        say_time(out, m->stable);
+        print_time(out, m->stable);
         return;
-    case LEADERLESS_MSG_CONFIRM: say_question(m, "do you have", out); return;
+    case LEADERLESS_MSG_CONFIRM: print_question(m, "do you have", out); return;
     case LEADERLESS_MSG_CONFIRMED:
         buf_append_format(out, "I have it (%" PRIu64 ")", m->request);
         return;
-    case LEADERLESS_MSG_APPLIED: say_receipts(m->receipts, out); return;
-    case LEADERLESS_MSG_ASK: say_question(m, "what is", out); return;
+    case LEADERLESS_MSG_APPLIED: print_receipts(m->receipts, out); return;
+    case LEADERLESS_MSG_ASK: print_question(m, "what is", out); return;
     case LEADERLESS_MSG_ANSWER:
         buf_append_format(out, "it is (%" PRIu64 ") ", m->request);
-        say_record(m->record, out);
+        print_record(m->record, out);
         buf_append_text(out, ", V");
         trace_vector(&m->applied, out);
         return;
@@ -114,7 +113,7 @@ static void say(const struct leaderless_message *m,
     case LEADERLESS_MSG_STATE:
         buf_append_format(out, "state from %" PRIx64 " to %" PRIx64 ", V", m->place, m->next);
         trace_vector(&m->applied, out);
-        say_records(operations, m->record_count, out);
+        print_records(operations, m->record_count, out);
         return;
     case LEADERLESS_MSG_COMPARE:
         buf_append_format(out, "(%u) %s from %" PRIx64 " to %" PRIx64 ": %016" PRIx64, m->number,
@@ -125,7 +124,7 @@ static void say(const struct leaderless_message *m,
         buf_append_format(out, "(%u) %s to %" PRIx64 ", V", m->number,
                           m->is_done ? "the same" : "I have others", m->next);
         trace_vector(&m->applied, out);
-        say_records(operations, m->record_count, out);
+        print_records(operations, m->record_count, out);
         return;
     }
 }
@@ -150,7 +149,7 @@ void trace_copies(struct reader *r, struct buf *out)
             buf_append_text(out, "malformed");
             return;
         }
-        say(&message, operations, out);
+        print_message(&message, operations, out);
     }
 }
 

@@ -25,8 +25,8 @@
 struct slow_machine {
     struct engine_ops ops; /* First, so that an engine's `ops` leads here. */
     const struct engine_ops *plain_ops;
-    struct ward_place *place;
-    struct ward_storage storage;
+    struct testnet_place *place;
+    struct testnet_storage storage;
     uint64_t cost_ms;
 };
 
@@ -42,7 +42,7 @@ struct scenario {
     struct prng prng;
     struct slow_machine machines[NODES + 1];
     struct writer_slot writers[WRITERS];
-    struct ward ward;
+    struct testnet testnet;
     uint64_t cost_ms;
     raft_index applied_max; /* Of any replica so far. */
     node_id preferred;      /* The shard's preferred leader. */
@@ -55,8 +55,8 @@ struct scenario {
 
 static uint64_t busy_monotonic_ms(void *context)
 {
-    const struct ward_place *place = context;
-    const uint64_t now_ms = place->ward->now_ms;
+    const struct testnet_place *place = context;
+    const uint64_t now_ms = place->testnet->now_ms;
     return place->paused_until_ms > now_ms ? place->paused_until_ms : now_ms;
 }
 
@@ -78,10 +78,10 @@ static int costly_get(struct engine *engine, struct bytes key, struct engine_val
 static void power_on(struct scenario *scenario, node_id id)
 {
     struct slow_machine *machine = &scenario->machines[id];
-    machine->place = &scenario->ward.places[id];
+    machine->place = &scenario->testnet.places[id];
     machine->cost_ms = 0;
-    ward_power_on(&scenario->ward, id, &machine->storage, &scenario->prng, scenario->violation,
-                  CHECKER);
+    testnet_power_on(&scenario->testnet, id, &machine->storage, &scenario->prng,
+                     scenario->violation, CHECKER);
     if (machine->plain_ops == NULL) {
         machine->plain_ops = machine->storage.engine->ops;
         machine->ops = *machine->plain_ops;
@@ -92,7 +92,7 @@ static void power_on(struct scenario *scenario, node_id id)
     machine->place->env.monotonic_ms = busy_monotonic_ms;
     machine->place->env.wall_ms = busy_wall_ms;
     if (machine->place->node != NULL) {
-        ward_watch_links(&scenario->ward, id);
+        testnet_watch_links(&scenario->testnet, id);
     }
 }
 
@@ -100,13 +100,13 @@ static void power_on(struct scenario *scenario, node_id id)
 
 static const struct raft *raft_at(const struct scenario *scenario, node_id id)
 {
-    const struct node *node = ward_node(&scenario->ward, id);
+    const struct node *node = testnet_node(&scenario->testnet, id);
     return node != NULL ? node_raft(node->groups, GROUP) : NULL;
 }
 
 static const struct cluster_shard *shard_at(const struct scenario *scenario, node_id id)
 {
-    return cluster_map_shard(node_map(ward_node(&scenario->ward, id)->ctx), GROUP);
+    return cluster_map_shard(node_map(testnet_node(&scenario->testnet, id)->ctx), GROUP);
 }
 
 /* NODE_NONE during an election. */
@@ -139,7 +139,7 @@ static void on_written(struct node_request *request, struct bytes reply)
 
 static void submit_write(struct scenario *scenario, size_t number)
 {
-    const struct node *node = ward_node(&scenario->ward, scenario->gateway);
+    const struct node *node = testnet_node(&scenario->testnet, scenario->gateway);
     struct writer_slot *writer = &scenario->writers[number];
     if (writer->is_busy) {
         return;
@@ -157,16 +157,16 @@ static void submit_write(struct scenario *scenario, size_t number)
                               .done = on_written,
                               .owner = writer};
     router_submit(node->router, &writer->request);
-    ward_touch(&scenario->ward, scenario->gateway);
+    testnet_touch(&scenario->testnet, scenario->gateway);
 }
 
-static void step(struct scenario *scenario)
+static void step_scenario(struct scenario *scenario)
 {
     const uint64_t period_ms = LOAD_DIVISOR * scenario->cost_ms;
-    if (scenario->is_loaded && scenario->ward.now_ms % period_ms == 0) {
-        submit_write(scenario, scenario->ward.now_ms / period_ms % WRITERS);
+    if (scenario->is_loaded && scenario->testnet.now_ms % period_ms == 0) {
+        submit_write(scenario, scenario->testnet.now_ms / period_ms % WRITERS);
     }
-    ward_step(&scenario->ward);
+    testnet_step(&scenario->testnet);
     for (node_id id = 1; id <= NODES; id++) {
         const struct raft *raft = raft_at(scenario, id);
         if (raft != NULL && raft->applied_index > scenario->applied_max) {
@@ -182,17 +182,17 @@ static void step(struct scenario *scenario)
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
-        step(scenario);
+        step_scenario(scenario);
     }
 }
 
 /* False after any violation. */
-static bool await(struct scenario *scenario,
-                  bool (*holds)(const struct scenario *scenario),
-                  const char *failure)
+static bool await_condition(struct scenario *scenario,
+                            bool (*holds)(const struct scenario *scenario),
+                            const char *failure)
 {
     for (unsigned i = 0; !scenario->violation->found && !holds(scenario); i++) {
-        step(scenario);
+        step_scenario(scenario);
         if (i == PATIENCE_MS) {
             violation_report(scenario->violation, CHECKER, "after %u ms, %s", i, failure);
         }
@@ -227,7 +227,7 @@ static bool has_only_the_log(const struct scenario *scenario)
 
 static bool is_current(const struct scenario *scenario)
 {
-    return node_replica_is_current(ward_node(&scenario->ward, scenario->gateway)->control,
+    return node_replica_is_current(testnet_node(&scenario->testnet, scenario->gateway)->control,
                                    shard_at(scenario, scenario->gateway), scenario->returned);
 }
 
@@ -245,7 +245,7 @@ static bool is_voter(const struct scenario *scenario)
 
 static void check_shown_lag(struct scenario *scenario)
 {
-    const struct node *leader = ward_node(&scenario->ward, find_leader(scenario));
+    const struct node *leader = testnet_node(&scenario->testnet, find_leader(scenario));
     uint64_t lag = 0;
     if (leader != NULL &&
         node_group_lag(leader->control, node_group_count(leader->groups) - 1, scenario->returned,
@@ -262,27 +262,27 @@ static bool leave_behind(struct scenario *scenario, node_id id, bool loses_power
 {
     scenario->returned = id;
     if (loses_power) {
-        ward_power_off(&scenario->ward, id, &scenario->machines[id].storage);
+        testnet_power_off(&scenario->testnet, id, &scenario->machines[id].storage);
     } else {
-        scenario->ward.places[id].paused_until_ms = scenario->ward.now_ms + ABSENCE_MS;
+        scenario->testnet.places[id].paused_until_ms = scenario->testnet.now_ms + ABSENCE_MS;
     }
     run_for(scenario, ABSENCE_MS);
     if (loses_power) {
         power_on(scenario, id);
     }
-    return await(scenario, has_only_the_log, "the absence has left no backlog");
+    return await_condition(scenario, has_only_the_log, "the absence has left no backlog");
 }
 
 static void resign(struct scenario *scenario)
 {
-    node_resign(ward_node(&scenario->ward, scenario->preferred)->groups);
-    ward_touch(&scenario->ward, scenario->preferred);
+    node_resign(testnet_node(&scenario->testnet, scenario->preferred)->groups);
+    testnet_touch(&scenario->testnet, scenario->preferred);
 }
 
 static void restart_leader(struct scenario *scenario)
 {
     resign(scenario);
-    (void)await(scenario, another_leads, "the stopping leader still leads");
+    (void)await_condition(scenario, another_leads, "the stopping leader still leads");
     run_for(scenario, 200); /* As in the server, it still answers what was forwarded to it. */
     if (!leave_behind(scenario, scenario->preferred, true)) {
         return;
@@ -290,7 +290,7 @@ static void restart_leader(struct scenario *scenario)
     scenario->is_loaded = prng_chance(&scenario->prng, 1, 2); /* An idle group may go quiet. */
     run_for(scenario, 300);
     check_shown_lag(scenario);
-    (void)await(scenario, is_current, "the restarted replica is not current");
+    (void)await_condition(scenario, is_current, "the restarted replica is not current");
     expect_caught_up(scenario, "counts as current");
 }
 
@@ -305,11 +305,11 @@ static void force_hand_over(struct scenario *scenario)
     if (prng_chance(&scenario->prng, 1, 2)) {
         resign(scenario);
     } else {
-        scenario->ward.places[scenario->preferred].sync_ms = PATIENCE_MS;
+        scenario->testnet.places[scenario->preferred].sync_ms = PATIENCE_MS;
     }
-    (void)await(scenario, another_leads, "the leader has not handed over");
-    scenario->ward.places[scenario->preferred].sync_ms = 1;
-    (void)await(scenario, is_current, "the follower is not current");
+    (void)await_condition(scenario, another_leads, "the leader has not handed over");
+    scenario->testnet.places[scenario->preferred].sync_ms = 1;
+    (void)await_condition(scenario, is_current, "the follower is not current");
 }
 
 static void on_changed(struct map_change *change)
@@ -333,20 +333,20 @@ static void move_replica(struct scenario *scenario)
                                       .group = GROUP,
                                       .members = shard->target};
     command.members.nodes[2] = scenario->returned;
-    struct router *router = ward_node(&scenario->ward, scenario->preferred)->router;
+    struct router *router = testnet_node(&scenario->testnet, scenario->preferred)->router;
     struct map_change change = {.done = on_changed, .owner = scenario->violation};
     router_change_map(router, &change, &command, 0);
-    if (await(scenario, has_state, "the new replica has no snapshot") &&
+    if (await_condition(scenario, has_state, "the new replica has no snapshot") &&
         leave_behind(scenario, scenario->returned, false) &&
-        await(scenario, is_voter, "the new replica is no voter")) {
+        await_condition(scenario, is_voter, "the new replica is no voter")) {
         expect_caught_up(scenario, "replaces a voter");
     }
     router_change_map_cancel(router, &change);
 }
 
-static void form(struct scenario *scenario)
+static void form_cluster(struct scenario *scenario)
 {
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = NODES;
     options.replication = 3;
     options.request_timeout_ms = 5000;
@@ -354,18 +354,18 @@ static void form(struct scenario *scenario)
     options.log_keep_bytes = UINT64_C(16) << 20;
     options.prefer_after_ms = (uint32_t)prng_between(&scenario->prng, 1000, 3000);
     options.quiet_after_ms = prng_chance(&scenario->prng, 1, 2) ? 300 : 0;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_list_addresses(&scenario->ward);
-    scenario->ward.is_event_driven = true;
-    scenario->ward.redial_ms = 50;
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_list_addresses(&scenario->testnet);
+    scenario->testnet.is_event_driven = true;
+    scenario->testnet.redial_ms = 50;
     const uint64_t latency_ms = prng_below(&scenario->prng, 20);
     for (node_id id = 1; id <= NODES; id++) {
-        scenario->ward.places[id].latency_ms = latency_ms;
+        scenario->testnet.places[id].latency_ms = latency_ms;
     }
     for (node_id id = 1; id <= NODES; id++) {
         power_on(scenario, id);
     }
-    if (await(scenario, another_leads, "the shard has no leader")) {
+    if (await_condition(scenario, another_leads, "the shard has no leader")) {
         const struct cluster_members *replicas =
             &shard_at(scenario, find_leader(scenario))->replicas;
         scenario->preferred = replicas->nodes[0];
@@ -384,9 +384,9 @@ void apply_backlog_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x5245414459000002));
     scenario->cost_ms = prng_between(&scenario->prng, 6, 20);
-    form(scenario);
+    form_cluster(scenario);
     for (size_t i = 0; i < sizeof STAGES / sizeof STAGES[0]; i++) {
-        (void)await(scenario, preferred_leads, "the preferred node does not lead");
+        (void)await_condition(scenario, preferred_leads, "the preferred node does not lead");
         scenario->is_loaded = true;
         run_for(scenario, prng_between(&scenario->prng, 500, 1500));
         if (!violation->found) {
@@ -399,9 +399,9 @@ void apply_backlog_run(uint64_t seed, struct violation *violation)
         }
     }
     for (node_id id = 1; id <= NODES; id++) {
-        ward_power_off(&scenario->ward, id, &scenario->machines[id].storage);
-        ward_storage_deinit(&scenario->machines[id].storage);
+        testnet_power_off(&scenario->testnet, id, &scenario->machines[id].storage);
+        testnet_storage_deinit(&scenario->machines[id].storage);
     }
-    ward_deinit(&scenario->ward);
+    testnet_deinit(&scenario->testnet);
     heap_free(scenario);
 }

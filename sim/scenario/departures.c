@@ -19,8 +19,8 @@
 struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
-    struct ward_storage storages[NODES + 1];
-    struct ward ward;
+    struct testnet_storage storages[NODES + 1];
+    struct testnet testnet;
     node_id leaver;  /* The replica that leaves. Its place is also its first id. */
     node_id witness; /* Another replica, which always runs. */
     struct token token;
@@ -33,19 +33,19 @@ struct scenario {
 
 static void power_on(struct scenario *scenario, node_id place)
 {
-    ward_power_on(&scenario->ward, place, &scenario->storages[place], &scenario->prng,
-                  scenario->violation, CHECKER);
+    testnet_power_on(&scenario->testnet, place, &scenario->storages[place], &scenario->prng,
+                     scenario->violation, CHECKER);
 }
 
 static void power_off(struct scenario *scenario, node_id place)
 {
-    ward_power_off(&scenario->ward, place, &scenario->storages[place]);
+    testnet_power_off(&scenario->testnet, place, &scenario->storages[place]);
 }
 
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
-        ward_step(&scenario->ward);
+        testnet_step(&scenario->testnet);
     }
 }
 
@@ -55,7 +55,7 @@ static bool run_until(struct scenario *scenario,
                       const char *what)
 {
     for (int i = 0; !scenario->violation->found && !holds(scenario); i++) {
-        ward_step(&scenario->ward);
+        testnet_step(&scenario->testnet);
         if (i == PATIENCE_MS) {
             violation_report(scenario->violation, CHECKER, "after a minute, %s", what);
         }
@@ -65,7 +65,7 @@ static bool run_until(struct scenario *scenario,
 
 static const struct cluster_map *map_at(const struct scenario *scenario, node_id place)
 {
-    const struct node *node = ward_node(&scenario->ward, place);
+    const struct node *node = testnet_node(&scenario->testnet, place);
     return node != NULL ? node_map(node->ctx) : NULL;
 }
 
@@ -78,7 +78,7 @@ static const struct cluster_shard *shard_at(const struct scenario *scenario, nod
     if (keyspace == NULL) {
         return NULL;
     }
-    const struct node *node = ward_node(&scenario->ward, place);
+    const struct node *node = testnet_node(&scenario->testnet, place);
     return cluster_map_shard(map, node_group_of_key(node->ctx, keyspace->id, bytes_of_text(KEY)));
 }
 
@@ -86,7 +86,7 @@ static bool has_formed(const struct scenario *scenario)
 {
     for (node_id place = 1; place <= NODES; place++) {
         if (map_at(scenario, place) == NULL ||
-            !node_takes_part(ward_node(&scenario->ward, place)->groups)) {
+            !node_is_active(testnet_node(&scenario->testnet, place)->groups)) {
             return false;
         }
     }
@@ -98,7 +98,7 @@ static bool is_at_rest(const struct scenario *scenario)
 {
     for (node_id place = 1; place <= NODES; place++) {
         const struct cluster_shard *shard = shard_at(scenario, place);
-        if (ward_node(&scenario->ward, place) != NULL &&
+        if (testnet_node(&scenario->testnet, place) != NULL &&
             (shard == NULL || cluster_shard_is_moving(shard) ||
              map_at(scenario, place)->version != map_at(scenario, scenario->witness)->version)) {
             return false;
@@ -133,7 +133,7 @@ static void take_change(struct map_change *change)
 /* False when it was not made, as when the planner has changed the same thing meanwhile. */
 static bool change_map(struct scenario *scenario, const struct cluster_command *command)
 {
-    struct node *node = ward_node(&scenario->ward, scenario->witness);
+    struct node *node = testnet_node(&scenario->testnet, scenario->witness);
     struct map_change change = {.done = take_change, .owner = scenario};
     scenario->is_answered = false;
     router_change_map(node->router, &change, command, 0);
@@ -164,9 +164,12 @@ static void take_reply(struct node_request *request, struct bytes reply)
     scenario->is_answered = true;
 }
 
-static enum reply_kind ask(struct scenario *scenario, node_id place, enum op op, enum level level)
+static enum reply_kind run_request(struct scenario *scenario,
+                                   node_id place,
+                                   enum op op,
+                                   enum level level)
 {
-    struct node *node = ward_node(&scenario->ward, place);
+    struct node *node = testnet_node(&scenario->testnet, place);
     const struct bytes args[] = {bytes_of_text(KEY), bytes_of_text("value")};
     scenario->request =
         (struct node_request){.request = {.op = op,
@@ -202,15 +205,15 @@ static void remove_leaver(struct scenario *scenario)
 
 static void lose_a_write(struct scenario *scenario)
 {
-    struct ward_place *leaver = &scenario->ward.places[scenario->leaver];
+    struct testnet_place *leaver = &scenario->testnet.places[scenario->leaver];
     for (node_id to = 1; to <= NODES; to++) {
-        leaver->delayed_until_ms[to] = WARD_PARKED;
+        leaver->delayed_until_ms[to] = TESTNET_PARKED;
     }
-    if (ask(scenario, scenario->leaver, OP_SET, LEVEL_CAUSAL) != REPLY_STATUS) {
+    if (run_request(scenario, scenario->leaver, OP_SET, LEVEL_CAUSAL) != REPLY_STATUS) {
         violation_report(scenario->violation, CHECKER, "a replica takes no causal write alone");
     }
     power_off(scenario, scenario->leaver);
-    ward_storage_deinit(&scenario->storages[scenario->leaver]);
+    testnet_storage_deinit(&scenario->storages[scenario->leaver]);
     memset(leaver->delayed_until_ms, 0, sizeof leaver->delayed_until_ms);
     run_for(scenario, IDLE_MS);
     if (prng_chance(&scenario->prng, 1, 2)) {
@@ -224,7 +227,7 @@ static void lose_a_write(struct scenario *scenario)
     }
     run_for(scenario, IDLE_MS);
     const enum op op = prng_chance(&scenario->prng, 1, 2) ? OP_GET : OP_SET;
-    if (ask(scenario, scenario->witness, op, LEVEL_CAUSAL) == REPLY_ERROR) {
+    if (run_request(scenario, scenario->witness, op, LEVEL_CAUSAL) == REPLY_ERROR) {
         violation_report(scenario->violation, CHECKER,
                          "a client is refused because of a write that was lost with node %u",
                          scenario->leaver);
@@ -243,7 +246,8 @@ static void miss_the_drop(struct scenario *scenario)
     }
     power_off(scenario, scenario->leaver);
     run_for(scenario, IDLE_MS);
-    const bool is_deleted = ask(scenario, scenario->witness, OP_DEL, LEVEL_ALL) == REPLY_INTEGER;
+    const bool is_deleted =
+        run_request(scenario, scenario->witness, OP_DEL, LEVEL_ALL) == REPLY_INTEGER;
     run_for(scenario, IDLE_MS);
     if (!is_deleted || !move_to(scenario, &home)) {
         return;
@@ -252,7 +256,7 @@ static void miss_the_drop(struct scenario *scenario)
     if (!run_until(scenario, is_at_rest, "the shard has not moved back")) {
         return;
     }
-    if (ask(scenario, scenario->leaver, OP_GET, LEVEL_ONE) != REPLY_NIL) {
+    if (run_request(scenario, scenario->leaver, OP_GET, LEVEL_ONE) != REPLY_NIL) {
         violation_report(scenario->violation, CHECKER, "a deleted key is back on node %u",
                          scenario->leaver);
     }
@@ -287,7 +291,7 @@ static bool prepare(struct scenario *scenario)
     }
     scenario->leaver = shard_at(scenario, 1)->replicas.nodes[0];
     scenario->witness = shard_at(scenario, 1)->replicas.nodes[1];
-    if (ask(scenario, scenario->witness, OP_SET, LEVEL_ALL) != REPLY_STATUS) {
+    if (run_request(scenario, scenario->witness, OP_SET, LEVEL_ALL) != REPLY_STATUS) {
         violation_report(scenario->violation, CHECKER, "a healthy shard takes no write");
     }
     run_for(scenario, IDLE_MS);
@@ -300,18 +304,19 @@ void departures_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x4445504152540002));
     const bool loses_a_write = prng_chance(&scenario->prng, 1, 2);
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = NODES;
     options.replication = 3;
     options.rejoin = true;
     options.dead_after_ms = loses_a_write ? IDLE_MS : PATIENCE_MS;
     options.own_replica_ms = prng_chance(&scenario->prng, 3, 4) ? 100 : 0;
     options.seed = prng_next(&scenario->prng);
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_power_on_all(&scenario->testnet, scenario->storages, &scenario->prng, violation,
+                         CHECKER);
     if (prepare(scenario)) {
         (loses_a_write ? lose_a_write : miss_the_drop)(scenario);
     }
-    ward_tear_down(&scenario->ward, scenario->storages);
+    testnet_tear_down(&scenario->testnet, scenario->storages);
     heap_free(scenario);
 }

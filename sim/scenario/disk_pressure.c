@@ -32,7 +32,7 @@ struct key {
 struct machine_disk {
     struct disk *disk; /* Owned, as is the engine. */
     struct engine *engine;
-    const struct ward *ward;
+    const struct testnet *testnet;
     uint64_t free;
     uint64_t data; /* The size that the probe reports. With a large one, flushes are deferred. */
     uint64_t stalled_until_ms;
@@ -47,14 +47,14 @@ struct scenario {
     uint64_t refusals;
     struct key keys[KEYS];
     struct machine_disk machines[SIM_NODES_MAX + 1];
-    struct ward ward;
+    struct testnet testnet;
 };
 
 /* ---- machines ---- */
 
 static struct node *node_at(const struct scenario *scenario, node_id id)
 {
-    return scenario->ward.places[id].node;
+    return scenario->testnet.places[id].node;
 }
 
 static node_id any_node(struct scenario *scenario)
@@ -72,7 +72,7 @@ static struct disk_usage measure(void *context)
 static bool is_stalled(void *context)
 {
     const struct machine_disk *machine = context;
-    return machine->ward->now_ms < machine->stalled_until_ms;
+    return machine->testnet->now_ms < machine->stalled_until_ms;
 }
 
 static void power_on(struct scenario *scenario, node_id id)
@@ -80,10 +80,10 @@ static void power_on(struct scenario *scenario, node_id id)
     struct machine_disk *machine = &scenario->machines[id];
     disk_boot(machine->disk);
     sim_engine_power_on(machine->engine);
-    scenario->ward.options.seed = prng_next(&scenario->prng);
+    scenario->testnet.options.seed = prng_next(&scenario->prng);
     char error[512] = "";
-    if (ward_start(&scenario->ward, id, disk_files(machine->disk), machine->engine, error,
-                   sizeof error) != Q_OK) {
+    if (testnet_start(&scenario->testnet, id, disk_files(machine->disk), machine->engine, error,
+                      sizeof error) != Q_OK) {
         violation_report(scenario->violation, CHECKER, "node %u does not start: %s", id, error);
         return;
     }
@@ -99,18 +99,18 @@ static void cut_power(struct scenario *scenario, node_id id)
 {
     disk_power_loss(scenario->machines[id].disk);
     sim_engine_power_off(scenario->machines[id].engine);
-    ward_stop(&scenario->ward, id);
+    testnet_stop(&scenario->testnet, id);
 }
 
-static bool goes_on(const struct scenario *scenario)
+static bool has_no_violation(const struct scenario *scenario)
 {
     return !scenario->violation->found;
 }
 
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
-    for (uint64_t i = 0; i < ms && goes_on(scenario); i++) {
-        ward_step(&scenario->ward);
+    for (uint64_t i = 0; i < ms && has_no_violation(scenario); i++) {
+        testnet_step(&scenario->testnet);
         for (node_id id = 1; id <= scenario->count; id++) {
             const char *error = "";
             if (node_health(node_at(scenario, id)->ctx, &error) != Q_OK) {
@@ -130,7 +130,7 @@ struct call {
     uint64_t value;
 };
 
-static void answered(struct node_request *request, struct bytes reply)
+static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct call *call = request->owner;
     struct reader r = reader_of(reply);
@@ -150,14 +150,14 @@ static keyspace_id keyspace_of(const struct scenario *scenario, size_t key)
 }
 
 /* One attempt at any node; the model follows it. */
-static enum outcome attempt(struct scenario *scenario, enum op op, size_t key)
+static enum outcome try_request(struct scenario *scenario, enum op op, size_t key)
 {
     const uint8_t name = (uint8_t)('a' + key);
     uint8_t value[VALUE_SIZE] = {0};
     struct writer w = writer_of(value, sizeof value);
     write_u64(&w, ++scenario->writes);
     const struct bytes args[] = {bytes_of(&name, 1), bytes_of(value, sizeof value)};
-    struct call call = {.request = {.done = answered, .owner = &call}};
+    struct call call = {.request = {.done = on_reply, .owner = &call}};
     call.request.request = (struct request){.op = op,
                                             .keyspace = keyspace_of(scenario, key),
                                             .args = args,
@@ -166,7 +166,7 @@ static enum outcome attempt(struct scenario *scenario, enum op op, size_t key)
     router_submit(node->router, &call.request);
     do {
         run_for(scenario, 2);
-    } while (call.outcome == OUTCOME_NONE && goes_on(scenario));
+    } while (call.outcome == OUTCOME_NONE && has_no_violation(scenario));
     router_cancel(node->router, &call.request);
     struct key *model = &scenario->keys[key];
     scenario->refusals += call.outcome == OUTCOME_NO_SPACE;
@@ -183,18 +183,18 @@ static enum outcome attempt(struct scenario *scenario, enum op op, size_t key)
     return call.outcome;
 }
 
-static void insist(struct scenario *scenario, enum op op, size_t key, enum outcome wanted)
+static void retry_until_done(struct scenario *scenario, enum op op, size_t key, enum outcome wanted)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    while (goes_on(scenario)) {
-        const enum outcome outcome = attempt(scenario, op, key);
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
+    while (has_no_violation(scenario)) {
+        const enum outcome outcome = try_request(scenario, op, key);
         if (outcome == wanted) {
             return;
         }
         if (outcome == OUTCOME_DONE) {
             violation_report(scenario->violation, CHECKER,
                              "key %zu was written though no majority of its shard has room", key);
-        } else if (scenario->ward.now_ms >= until_ms) {
+        } else if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "%s of key %zu is not answered as due",
                              op_infos[op].name, key);
         }
@@ -227,7 +227,7 @@ static void ignore(struct map_change *change)
 static void create_leaderless(struct scenario *scenario)
 {
     const struct cluster_keyspace *made = NULL;
-    while (made == NULL && goes_on(scenario)) {
+    while (made == NULL && has_no_violation(scenario)) {
         struct node *node = node_at(scenario, 1);
         const struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
                                                 .made_for = node_map(node->ctx)->version,
@@ -245,7 +245,7 @@ static void create_leaderless(struct scenario *scenario)
         run_for(scenario, SETTLE_MS);
         router_change_map_cancel(node->router, &change);
         made = node_keyspace_by_number(node->ctx, 1);
-        if (scenario->ward.now_ms >= PATIENCE_MS) {
+        if (scenario->testnet.now_ms >= PATIENCE_MS) {
             violation_report(scenario->violation, CHECKER, "the keyspace is not created");
         }
     }
@@ -253,57 +253,58 @@ static void create_leaderless(struct scenario *scenario)
 }
 
 /* Whatever happens to these requests, the model must hold. */
-static void disturb(struct scenario *scenario)
+static void inject_faults(struct scenario *scenario)
 {
     static const uint64_t FREE[] = {FLOOR / 2, RESERVE / 2, 2 * RESERVE, 2 * RESERVE};
     struct prng *prng = &scenario->prng;
-    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 5);
+    scenario->testnet.loss_percent = (uint32_t)prng_below(prng, 5);
     for (node_id id = 1; id <= scenario->count; id++) {
         scenario->machines[id].free = FREE[prng_below(prng, 4)];
         scenario->machines[id].data = prng_chance(prng, 1, 2) ? FLOOR : 0;
     }
-    for (int i = 0; i < 30 && goes_on(scenario); i++) {
+    for (int i = 0; i < 30 && has_no_violation(scenario); i++) {
         const node_id victim = any_node(scenario);
         const size_t key = prng_below(prng, KEYS);
-        (void)attempt(scenario, prng_chance(prng, 3, 4) ? OP_SET : OP_GET, key);
+        (void)try_request(scenario, prng_chance(prng, 3, 4) ? OP_SET : OP_GET, key);
         run_for(scenario, prng_below(prng, 30));
         if (prng_chance(prng, 1, 15)) {
             scenario->machines[victim].stalled_until_ms =
-                scenario->ward.now_ms + prng_below(prng, 400);
-        } else if (prng_chance(prng, 1, 15) && goes_on(scenario)) {
+                scenario->testnet.now_ms + prng_below(prng, 400);
+        } else if (prng_chance(prng, 1, 15) && has_no_violation(scenario)) {
             cut_power(scenario, victim);
             power_on(scenario, victim);
         }
     }
-    scenario->ward.loss_percent = 0;
+    scenario->testnet.loss_percent = 0;
 }
 
-static void judge_room(struct scenario *scenario)
+static void check_room(struct scenario *scenario)
 {
     for (size_t key = 0; key < KEYS; key++) {
-        insist(scenario, OP_GET, key, OUTCOME_DONE);
+        retry_until_done(scenario, OP_GET, key, OUTCOME_DONE);
     }
-    for (node_id id = 1; id <= scenario->count && goes_on(scenario); id++) {
-        for (int i = 0; i < PATIENCE_MS / 10 && !node_takes_part(node_at(scenario, id)->groups);
+    for (node_id id = 1; id <= scenario->count && has_no_violation(scenario); id++) {
+        for (int i = 0; i < PATIENCE_MS / 10 && !node_is_active(node_at(scenario, id)->groups);
              i++) {
             run_for(scenario, 10);
         }
     }
     run_for(scenario, SETTLE_MS);
-    for (size_t key = 0; key < KEYS && goes_on(scenario); key++) {
-        insist(scenario, OP_SET, key, has_room(scenario, key) ? OUTCOME_DONE : OUTCOME_NO_SPACE);
-        insist(scenario, OP_GET, key, OUTCOME_DONE);
+    for (size_t key = 0; key < KEYS && has_no_violation(scenario); key++) {
+        retry_until_done(scenario, OP_SET, key,
+                         has_room(scenario, key) ? OUTCOME_DONE : OUTCOME_NO_SPACE);
+        retry_until_done(scenario, OP_GET, key, OUTCOME_DONE);
         if (prng_chance(&scenario->prng, 1, 3)) {
-            insist(scenario, OP_DEL, key, OUTCOME_DONE);
+            retry_until_done(scenario, OP_DEL, key, OUTCOME_DONE);
         }
     }
 }
 
-static void say_busy(struct scenario *scenario, node_id from)
+static void send_keepalives(struct scenario *scenario, node_id from)
 {
     for (node_id to = 1; to <= scenario->count; to++) {
         struct buf body = {0};
-        if (node_write_busy(node_at(scenario, from)->groups, to, &body)) {
+        if (node_write_stall_keepalive(node_at(scenario, from)->groups, to, &body)) {
             node_receive(node_at(scenario, to), from, node_cluster_id(node_at(scenario, from)->ctx),
                          buf_bytes(&body));
         }
@@ -321,29 +322,29 @@ static void hold_up_leader(struct scenario *scenario)
     }
     const struct raft *raft = node_raft(node_at(scenario, leader)->groups, GROUP_FIRST);
     const raft_term term = raft->hard.term;
-    const uint64_t until_ms = scenario->ward.now_ms + prng_between(&scenario->prng, 700, 2000);
-    scenario->ward.places[leader].paused_until_ms = UINT64_MAX;
-    while (scenario->ward.now_ms < until_ms && goes_on(scenario)) {
-        run_for(scenario, scenario->ward.options.heartbeat_ms);
-        say_busy(scenario, leader);
+    const uint64_t until_ms = scenario->testnet.now_ms + prng_between(&scenario->prng, 700, 2000);
+    scenario->testnet.places[leader].paused_until_ms = UINT64_MAX;
+    while (scenario->testnet.now_ms < until_ms && has_no_violation(scenario)) {
+        run_for(scenario, scenario->testnet.options.heartbeat_ms);
+        send_keepalives(scenario, leader);
     }
-    scenario->ward.places[leader].paused_until_ms = 0;
-    node_was_busy(node_at(scenario, leader)->groups);
+    scenario->testnet.places[leader].paused_until_ms = 0;
+    node_note_stall(node_at(scenario, leader)->groups);
     run_for(scenario, SETTLE_MS);
-    if (goes_on(scenario) && (raft->role != RAFT_LEADER || raft->hard.term != term)) {
+    if (has_no_violation(scenario) && (raft->role != RAFT_LEADER || raft->hard.term != term)) {
         violation_report(scenario->violation, CHECKER, "node %u was busy, and lost its term",
                          leader);
     }
 }
 
-static void judge_logs(struct scenario *scenario)
+static void check_logs(struct scenario *scenario)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     for (node_id id = 1; id <= scenario->count; id++) {
-        while (goes_on(scenario) &&
+        while (has_no_violation(scenario) &&
                wal_stats(node_wal(node_at(scenario, id)->ctx)).disk_bytes > LOG_MIN) {
             run_for(scenario, 100);
-            if (scenario->ward.now_ms >= until_ms) {
+            if (scenario->testnet.now_ms >= until_ms) {
                 violation_report(scenario->violation, CHECKER, "the log of node %u stays large",
                                  id);
             }
@@ -351,24 +352,24 @@ static void judge_logs(struct scenario *scenario)
     }
 }
 
-static void play(struct scenario *scenario)
+static void run_scenario(struct scenario *scenario)
 {
     for (node_id id = 1; id <= scenario->count; id++) {
         power_on(scenario, id);
     }
-    insist(scenario, OP_SET, 0, OUTCOME_DONE);
+    retry_until_done(scenario, OP_SET, 0, OUTCOME_DONE);
     create_leaderless(scenario);
-    for (int round = 0; round < ROUNDS && goes_on(scenario); round++) {
-        disturb(scenario);
-        judge_room(scenario);
+    for (int round = 0; round < ROUNDS && has_no_violation(scenario); round++) {
+        inject_faults(scenario);
+        check_room(scenario);
     }
     for (node_id id = 1; id <= scenario->count; id++) {
         scenario->machines[id].free = 2 * RESERVE;
         scenario->machines[id].data = 0;
     }
-    judge_room(scenario);
-    judge_logs(scenario);
-    if (goes_on(scenario)) {
+    check_room(scenario);
+    check_logs(scenario);
+    if (has_no_violation(scenario)) {
         hold_up_leader(scenario);
     }
 }
@@ -394,17 +395,17 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
                                    .parked_max = 100};
     for (node_id id = 1; id <= scenario->count; id++) {
         scenario->machines[id] = (struct machine_disk){.disk = disk_new(prng_next(&scenario->prng)),
-                                                       .ward = &scenario->ward,
+                                                       .testnet = &scenario->testnet,
                                                        .free = 2 * RESERVE};
         scenario->machines[id].engine = sim_engine_new(prng_next(&scenario->prng), 0, 3, 0);
     }
     for (size_t key = 0; key < KEYS; key++) {
         scenario->keys[key].is_known = true;
     }
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_list_addresses(&scenario->ward);
-    play(scenario);
-    ward_deinit(&scenario->ward);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_list_addresses(&scenario->testnet);
+    run_scenario(scenario);
+    testnet_deinit(&scenario->testnet);
     for (node_id id = 1; id <= scenario->count; id++) {
         disk_free(scenario->machines[id].disk);
         sim_engine_free(scenario->machines[id].engine);

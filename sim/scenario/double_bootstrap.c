@@ -33,9 +33,9 @@ struct scenario {
     node_id count;                   /* Of the first cluster. */
     bool auto_joins;                 /* All nodes have the founders' list, and --auto-join. */
     bool is_gone[SIM_NODES_MAX + 1]; /* Its last process has ended, or not begun, with Q_EGONE. */
-    struct ward_storage storage[SIM_NODES_MAX + 1];
+    struct testnet_storage storage[SIM_NODES_MAX + 1];
     struct one_cluster checker;
-    struct ward ward;
+    struct testnet testnet;
 };
 
 typedef bool (*condition_fn)(const struct scenario *scenario, node_id id);
@@ -47,48 +47,48 @@ static bool has_failed(const struct scenario *scenario)
 
 static struct node *node_at(const struct scenario *scenario, node_id id)
 {
-    return ward_node(&scenario->ward, id);
+    return testnet_node(&scenario->testnet, id);
 }
 
 /* ---- machines ---- */
 
 static void power_off(struct scenario *scenario, node_id id)
 {
-    ward_power_off(&scenario->ward, id, &scenario->storage[id]);
+    testnet_power_off(&scenario->testnet, id, &scenario->storage[id]);
 }
 
 static void wipe(struct scenario *scenario, node_id id)
 {
     power_off(scenario, id);
-    ward_storage_deinit(&scenario->storage[id]);
+    testnet_storage_deinit(&scenario->storage[id]);
 }
 
 /* With the founders' list, or told to join through `contact`. */
-static void start(struct scenario *scenario, node_id id, node_id contact)
+static void start_node(struct scenario *scenario, node_id id, node_id contact)
 {
-    struct ward *ward = &scenario->ward;
-    struct ward_storage *storage = &scenario->storage[id];
-    ward->options = scenario->options;
-    ward->options.seed = prng_next(&scenario->prng);
+    struct testnet *testnet = &scenario->testnet;
+    struct testnet_storage *storage = &scenario->storage[id];
+    testnet->options = scenario->options;
+    testnet->options.seed = prng_next(&scenario->prng);
     if (contact != NODE_NONE && scenario->auto_joins) {
-        ward->options.address_count = 0;
-        ward->options.contact_count = scenario->founders;
+        testnet->options.address_count = 0;
+        testnet->options.contact_count = scenario->founders;
         for (node_id listed = 1; listed <= scenario->founders; listed++) {
-            ward_address(ward, listed, ward->options.contacts[listed - 1]);
+            testnet_address(testnet, listed, testnet->options.contacts[listed - 1]);
         }
     } else if (contact != NODE_NONE) {
-        ward->options.address_count = 0;
-        ward->options.contact_count = 1;
-        ward_address(ward, contact, ward->options.contacts[0]);
+        testnet->options.address_count = 0;
+        testnet->options.contact_count = 1;
+        testnet_address(testnet, contact, testnet->options.contacts[0]);
     }
     if (storage->disk == NULL) {
-        ward_storage_init(storage, &scenario->prng);
+        testnet_storage_init(storage, &scenario->prng);
     }
     disk_boot(storage->disk);
     sim_engine_power_on(storage->engine);
     char error[1024] = "";
     const int err =
-        ward_start(ward, id, disk_files(storage->disk), storage->engine, error, sizeof error);
+        testnet_start(testnet, id, disk_files(storage->disk), storage->engine, error, sizeof error);
     scenario->is_gone[id] = err == Q_EGONE;
     if (err == Q_EGONE) {
         disk_kill(storage->disk);
@@ -102,14 +102,14 @@ static void start(struct scenario *scenario, node_id id, node_id contact)
 static void restart(struct scenario *scenario, node_id id)
 {
     power_off(scenario, id);
-    start(scenario, id, id <= scenario->founders ? NODE_NONE : 1);
+    start_node(scenario, id, id <= scenario->founders ? NODE_NONE : 1);
 }
 
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms && !has_failed(scenario); i++) {
-        ward_step(&scenario->ward);
-        one_cluster_check(&scenario->checker, &scenario->ward, scenario->violation);
+        testnet_step(&scenario->testnet);
+        one_cluster_check(&scenario->checker, &scenario->testnet, scenario->violation);
         for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
             const char *error = "";
             const struct node *node = node_at(scenario, id);
@@ -126,10 +126,10 @@ static void run_for(struct scenario *scenario, uint64_t ms)
 
 static void run_until(struct scenario *scenario, node_id id, condition_fn holds, const char *what)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     while (!has_failed(scenario) && !holds(scenario, id)) {
         run_for(scenario, 20);
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "the node at %u never %s", id, what);
         }
     }
@@ -138,7 +138,7 @@ static void run_until(struct scenario *scenario, node_id id, condition_fn holds,
 static bool is_member(const struct scenario *scenario, node_id id)
 {
     const struct node *node = node_at(scenario, id);
-    return node != NULL && node_takes_part(node->groups) &&
+    return node != NULL && node_is_active(node->groups) &&
            cluster_map_node(node_map(node->ctx), node_self(node->ctx))->state ==
                CLUSTER_NODE_NORMAL;
 }
@@ -158,7 +158,7 @@ static bool knows_cluster(const struct scenario *scenario, node_id id)
 /* ---- keys ---- */
 
 /* SET or GET of the one key, in the profile's own keyspace if it has one. */
-static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
+static enum reply_kind run_request(struct scenario *scenario, node_id id, enum op op)
 {
     struct node *node = node_at(scenario, id);
     const bool is_leaderless = scenario->options.own.keyspace.shard_count > 0;
@@ -180,7 +180,7 @@ static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
                          .args = args,
                          .arg_count = op == OP_SET ? 2 : 1};
     router_submit(node->router, &call.request);
-    ward_touch(&scenario->ward, id);
+    testnet_touch(&scenario->testnet, id);
     while (!call.is_done && !has_failed(scenario)) {
         run_for(scenario, 1);
     }
@@ -192,10 +192,10 @@ static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
 
 static void expect_reply(struct scenario *scenario, node_id id, enum op op, enum reply_kind wanted)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    while (!has_failed(scenario) && ask(scenario, id, op) != wanted) {
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
+    while (!has_failed(scenario) && run_request(scenario, id, op) != wanted) {
         run_for(scenario, 50);
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "the node at %u %s", id,
                              op == OP_SET ? "takes no writes" : "has lost the key");
         }
@@ -215,20 +215,20 @@ static void found(struct scenario *scenario)
     expect_reply(scenario, 1, OP_SET, REPLY_STATUS);
 }
 
-static void invited(struct node_invitation *invitation)
+static void on_invited(struct node_invitation *invitation)
 {
     (void)invitation;
 }
 
-static void add(struct scenario *scenario, node_id id, node_id contact)
+static void add_node(struct scenario *scenario, node_id id, node_id contact)
 {
-    struct node_invitation invitation = {.done = invited};
-    start(scenario, id, contact);
+    struct node_invitation invitation = {.done = on_invited};
+    start_node(scenario, id, contact);
     if (scenario->options.invited_only && !has_failed(scenario)) {
         char address[NODE_ADDRESS_SIZE_MAX];
-        ward_address(&scenario->ward, id, address);
+        testnet_address(&scenario->testnet, id, address);
         node_invite(node_at(scenario, contact)->control, &invitation, address);
-        ward_touch(&scenario->ward, contact);
+        testnet_touch(&scenario->testnet, contact);
     }
     run_until(scenario, id, is_member, "joins");
     node_invite_cancel(&invitation);
@@ -245,7 +245,7 @@ static void isolate_joiners(struct scenario *scenario, bool by_power, bool is_is
         }
         for (node_id other = 1; other <= SIM_NODES_MAX && !by_power; other++) {
             if (other <= scenario->founders || other > scenario->count) {
-                ward_cut(&scenario->ward, id, other, is_isolated);
+                testnet_cut(&scenario->testnet, id, other, is_isolated);
             }
         }
     }
@@ -297,7 +297,7 @@ static void expect_read_only(struct scenario *scenario, const node_id *places, s
 {
     for (size_t i = 0; i < count; i++) {
         expect_reply(scenario, places[i], OP_GET, REPLY_BULK);
-        if (!has_failed(scenario) && ask(scenario, places[i], OP_SET) != REPLY_ERROR) {
+        if (!has_failed(scenario) && run_request(scenario, places[i], OP_SET) != REPLY_ERROR) {
             violation_report(scenario->violation, CHECKER,
                              "the newer cluster has acknowledged a write at %u", places[i]);
         }
@@ -321,7 +321,7 @@ static void resolve(struct scenario *scenario, const node_id *places, size_t cou
                           sizeof error) != Q_OK) {
         violation_report(scenario->violation, CHECKER, "the operator is refused: %s", error);
     }
-    ward_touch(&scenario->ward, asked);
+    testnet_touch(&scenario->testnet, asked);
     run_for(scenario, prng_below(prng, 100));
     restart(scenario, other);
     for (size_t i = 0; i < count; i++) {
@@ -350,7 +350,7 @@ static void play_meeting(struct scenario *scenario)
     }
     if (prng_chance(prng, 1, 2)) {
         places[count++] = SIM_NODES_MAX; /* The older cluster has never had this address. */
-        add(scenario, SIM_NODES_MAX, 1);
+        add_node(scenario, SIM_NODES_MAX, 1);
     }
     isolate_joiners(scenario, by_power, false);
     run_for(scenario, OBSERVE_MS);
@@ -372,25 +372,25 @@ static void play_meeting(struct scenario *scenario)
 
 static void recover(struct scenario *scenario, node_id id)
 {
-    struct ward_storage *storage = &scenario->storage[id];
+    struct testnet_storage *storage = &scenario->storage[id];
     disk_boot(storage->disk);
-    struct rescue_disk disk = {disk_files(storage->disk), sim_engine_copy(storage->engine),
-                               scenario->options.wal_segment_size};
-    struct rescue_survey survey;
-    struct rescue_plan plan;
+    struct recover_disk disk = {disk_files(storage->disk), sim_engine_copy(storage->engine),
+                                scenario->options.wal_segment_size};
+    struct recover_survey survey;
+    struct recover_plan plan;
     char error[512] = "";
     sim_engine_power_on(disk.engine);
-    int err = rescue_survey_take(&disk, &survey, error, sizeof error);
+    int err = recover_survey_take(&disk, &survey, error, sizeof error);
     sim_engine_free(disk.engine);
     disk.engine = storage->engine;
     sim_engine_power_on(disk.engine);
     if (err == Q_OK) {
-        err = rescue_plan_make(&survey, 1, &plan, error, sizeof error);
+        err = recover_plan_make(&survey, 1, &plan, error, sizeof error);
         if (err == Q_OK) {
-            err = rescue_apply(&disk, &plan, error, sizeof error);
-            rescue_plan_deinit(&plan);
+            err = recover_apply(&disk, &plan, error, sizeof error);
+            recover_plan_deinit(&plan);
         }
-        rescue_survey_deinit(&survey);
+        recover_survey_deinit(&survey);
     }
     if (err != Q_OK) {
         violation_report(scenario->violation, CHECKER, "the recovery fails: %s", error);
@@ -413,7 +413,7 @@ static void play_recover(struct scenario *scenario)
     if (successor != survivor) {
         /* A new member at an abandoned address is then the only one to meet the others. */
         wipe(scenario, successor);
-        add(scenario, successor, survivor);
+        add_node(scenario, successor, survivor);
         run_for(scenario, 200);
         power_off(scenario, survivor);
     }
@@ -490,7 +490,7 @@ static void play_absent(struct scenario *scenario)
 {
     struct prng *prng = &scenario->prng;
     if (scenario->count == 2) {
-        add(scenario, ++scenario->count, 1); /* Else the survivor would take node 1 back. */
+        add_node(scenario, ++scenario->count, 1); /* Else the survivor would take node 1 back. */
     }
     const node_id absent = (node_id)prng_between(prng, 2, scenario->count);
     run_for(scenario, 1000); /* Until all know of the last one that joined. */
@@ -502,7 +502,7 @@ static void play_absent(struct scenario *scenario)
     restart(scenario, 1);
     run_until(scenario, 1, knows_cluster, "hears of its cluster");
     for (node_id id = 1; id <= scenario->count; id++) {
-        ward_cut(&scenario->ward, absent, id, id != absent);
+        testnet_cut(&scenario->testnet, absent, id, id != absent);
     }
     if (prng_chance(prng, 1, 2)) {
         power_off(scenario, absent);
@@ -512,19 +512,19 @@ static void play_absent(struct scenario *scenario)
             restart(scenario, id);
         }
     }
-    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 20);
+    scenario->testnet.loss_percent = (uint32_t)prng_below(prng, 20);
     run_for(scenario, OBSERVE_MS);
     const bool may_refound = scenario->options.founds_anew;
     expect_blocked(scenario, absent,
                    may_refound ? "with or without their data" : "quorate recover");
     wipe(scenario, absent);
     for (node_id id = 1; id <= scenario->count; id++) {
-        ward_cut(&scenario->ward, absent, id, false);
+        testnet_cut(&scenario->testnet, absent, id, false);
     }
     restart(scenario, absent);
     run_for(scenario, prng_below(prng, 1000));
     restart(scenario, (node_id)prng_between(prng, 1, scenario->count));
-    scenario->ward.loss_percent = 0;
+    scenario->testnet.loss_percent = 0;
     if (may_refound) {
         expect_one_cluster(scenario);
     } else {
@@ -589,13 +589,13 @@ static void disturb_joining(struct scenario *scenario, node_id survivor)
         }
     }
     await_listed(scenario);
-    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 20);
-    scenario->ward.places[survivor].paused_until_ms =
-        scenario->ward.now_ms + draw_below_or_zero(prng, 1500);
+    scenario->testnet.loss_percent = (uint32_t)prng_below(prng, 20);
+    scenario->testnet.places[survivor].paused_until_ms =
+        scenario->testnet.now_ms + draw_below_or_zero(prng, 1500);
     run_for(scenario, prng_below(prng, 1000));
     restart(scenario, (node_id)prng_between(prng, 1, scenario->count));
     run_for(scenario, prng_below(prng, 500));
-    scenario->ward.loss_percent = 0;
+    scenario->testnet.loss_percent = 0;
 }
 
 static void play_return(struct scenario *scenario)
@@ -641,25 +641,28 @@ static void set_keyspace(struct node_options *out)
     }
 }
 
-static void set_options(struct scenario *scenario, enum refounding_profile profile)
+static void set_options(struct scenario *scenario, enum double_bootstrap_profile profile)
 {
     struct node_options *out = &scenario->options;
-    const bool has_view = profile == REFOUNDING_SHARDED || profile == REFOUNDING_PARTITIONED;
-    *out = ward_default_options();
+    const bool has_view =
+        profile == DOUBLE_BOOTSTRAP_SHARDED || profile == DOUBLE_BOOTSTRAP_PARTITIONED;
+    *out = testnet_default_options();
     out->seed = prng_next(&scenario->prng);
     out->address_count = scenario->founders;
     for (node_id id = 1; id <= scenario->founders; id++) {
         (void)snprintf(out->addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
     }
     out->rejoin = true;
-    out->boots_by_majority = profile != REFOUNDING_PLAIN;
-    out->watch_ms = profile == REFOUNDING_SHARDED ? 100 : profile == REFOUNDING_RAFT_KEYS ? 250 : 0;
+    out->boots_by_majority = profile != DOUBLE_BOOTSTRAP_PLAIN;
+    out->watch_ms = profile == DOUBLE_BOOTSTRAP_SHARDED     ? 100
+                    : profile == DOUBLE_BOOTSTRAP_RAFT_KEYS ? 250
+                                                            : 0;
     out->joins_formed = has_view || scenario->auto_joins;
     out->goes_on_alone = has_view;
     out->dead_after_ms = has_view ? 2000 : 0;
-    out->invited_only = profile == REFOUNDING_PARTITIONED;
-    out->gives_up_lost = profile == REFOUNDING_PARTITIONED;
-    if (has_view || profile == REFOUNDING_RING) {
+    out->invited_only = profile == DOUBLE_BOOTSTRAP_PARTITIONED;
+    out->gives_up_lost = profile == DOUBLE_BOOTSTRAP_PARTITIONED;
+    if (has_view || profile == DOUBLE_BOOTSTRAP_RING) {
         out->founds_anew = true;
         out->rebuilds_map = true;
         out->resume_alone = true;
@@ -667,12 +670,12 @@ static void set_options(struct scenario *scenario, enum refounding_profile profi
     }
 }
 
-void refounding_run(uint64_t seed,
-                    enum refounding_plot plot,
-                    enum refounding_profile profile,
-                    struct violation *violation)
+void double_bootstrap_run(uint64_t seed,
+                          enum double_bootstrap_plot plot,
+                          enum double_bootstrap_profile profile,
+                          struct violation *violation)
 {
-    static void (*const PLOTS[REFOUNDING_PLOTS])(struct scenario *) = {
+    static void (*const PLOTS[DOUBLE_BOOTSTRAP_PLOTS])(struct scenario *) = {
         play_restart,  play_meeting, play_never, play_recover,
         play_recreate, play_absent,  play_return};
     struct scenario *scenario = heap_alloc(sizeof *scenario);
@@ -680,17 +683,17 @@ void refounding_run(uint64_t seed,
     prng_init(&scenario->prng, seed ^ UINT64_C(0x5245464F554E4402));
     scenario->founders = (node_id)prng_between(&scenario->prng, 1, 5);
     scenario->count = scenario->founders + (node_id)prng_between(&scenario->prng, 1, 3);
-    scenario->auto_joins = plot == REFOUNDING_RETURN;
-    if (scenario->auto_joins && profile != REFOUNDING_RAFT_KEYS) {
-        profile = REFOUNDING_PLAIN; /* The leaderless profiles join by their own rules. */
+    scenario->auto_joins = plot == DOUBLE_BOOTSTRAP_RETURN;
+    if (scenario->auto_joins && profile != DOUBLE_BOOTSTRAP_RAFT_KEYS) {
+        profile = DOUBLE_BOOTSTRAP_PLAIN; /* The leaderless profiles join by their own rules. */
     }
     set_options(scenario, profile);
-    ward_init(&scenario->ward, &scenario->options, SIM_WALL_BASE_MS);
-    scenario->ward.redial_ms = REDIAL_MS;
-    scenario->ward.is_event_driven = true;
+    testnet_init(&scenario->testnet, &scenario->options, SIM_WALL_BASE_MS);
+    scenario->testnet.redial_ms = REDIAL_MS;
+    scenario->testnet.is_event_driven = true;
     found(scenario);
     for (node_id id = scenario->founders + 1; id <= scenario->count; id++) {
-        add(scenario, id, 1);
+        add_node(scenario, id, 1);
     }
     run_for(scenario, prng_below(&scenario->prng, 1000));
     if (!has_failed(scenario)) {
@@ -699,24 +702,25 @@ void refounding_run(uint64_t seed,
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         wipe(scenario, id);
     }
-    ward_deinit(&scenario->ward);
+    testnet_deinit(&scenario->testnet);
     heap_free(scenario);
 }
 
-void refounding_judge(uint64_t seed, struct violation *violation)
+void double_bootstrap_check(uint64_t seed, struct violation *violation)
 {
     struct prng prng;
     prng_init(&prng, seed ^ UINT64_C(0x5245464F554E4401));
-    enum refounding_plot plot = REFOUNDING_PLOTS;
+    enum double_bootstrap_plot plot = DOUBLE_BOOTSTRAP_PLOTS;
     if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        plot = (enum refounding_plot)prng_below(&prng, REFOUNDING_RECREATE);
+        plot = (enum double_bootstrap_plot)prng_below(&prng, DOUBLE_BOOTSTRAP_RECREATE);
     } else if (prng_chance(&prng, 1, 2 * (uint64_t)ONE_SEED_IN)) {
-        plot = prng_chance(&prng, 1, 2) ? REFOUNDING_RECREATE : REFOUNDING_ABSENT;
+        plot = prng_chance(&prng, 1, 2) ? DOUBLE_BOOTSTRAP_RECREATE : DOUBLE_BOOTSTRAP_ABSENT;
     } else if (prng_chance(&prng, 1, 2 * (uint64_t)ONE_SEED_IN)) {
-        plot = REFOUNDING_RETURN;
+        plot = DOUBLE_BOOTSTRAP_RETURN;
     } else {
         return;
     }
-    refounding_run(seed, plot, (enum refounding_profile)prng_below(&prng, REFOUNDING_PROFILES),
-                   violation);
+    double_bootstrap_run(
+        seed, plot, (enum double_bootstrap_profile)prng_below(&prng, DOUBLE_BOOTSTRAP_PROFILES),
+        violation);
 }

@@ -20,31 +20,31 @@
 
 #include "sim/check/violation.h"
 
-enum refounding_plot {
-    REFOUNDING_RESTART,
-    REFOUNDING_MEETING,
-    REFOUNDING_NEVER,
-    REFOUNDING_RECOVER,
-    REFOUNDING_RECREATE,
-    REFOUNDING_ABSENT,
-    REFOUNDING_RETURN,
-    REFOUNDING_PLOTS
+enum double_bootstrap_plot {
+    DOUBLE_BOOTSTRAP_RESTART,
+    DOUBLE_BOOTSTRAP_MEETING,
+    DOUBLE_BOOTSTRAP_NEVER,
+    DOUBLE_BOOTSTRAP_RECOVER,
+    DOUBLE_BOOTSTRAP_RECREATE,
+    DOUBLE_BOOTSTRAP_ABSENT,
+    DOUBLE_BOOTSTRAP_RETURN,
+    DOUBLE_BOOTSTRAP_PLOTS
 };
 
-enum refounding_profile {
-    REFOUNDING_PLAIN,
-    REFOUNDING_RAFT_KEYS,
-    REFOUNDING_RING,
-    REFOUNDING_SHARDED,
-    REFOUNDING_PARTITIONED,
-    REFOUNDING_PROFILES
+enum double_bootstrap_profile {
+    DOUBLE_BOOTSTRAP_PLAIN,
+    DOUBLE_BOOTSTRAP_RAFT_KEYS,
+    DOUBLE_BOOTSTRAP_RING,
+    DOUBLE_BOOTSTRAP_SHARDED,
+    DOUBLE_BOOTSTRAP_PARTITIONED,
+    DOUBLE_BOOTSTRAP_PROFILES
 };
 
-void refounding_run(uint64_t seed,
-                    enum refounding_plot plot,
-                    enum refounding_profile profile,
-                    struct violation *violation);
+void double_bootstrap_run(uint64_t seed,
+                          enum double_bootstrap_plot plot,
+                          enum double_bootstrap_profile profile,
+                          struct violation *violation);
 /* Runs one of them for some seeds. */
-void refounding_judge(uint64_t seed, struct violation *violation);
+void double_bootstrap_check(uint64_t seed, struct violation *violation);
 
 #endif

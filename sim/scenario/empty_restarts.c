@@ -26,10 +26,10 @@
 #define REBUILDS_MAX 64
 
 struct machine_state {
-    struct ward_storage storage;
-    struct ward_storage old; /* What it had before this round's first wipe. */
-    bool is_wiped;           /* In this round. */
-    uint64_t map_version;    /* As last seen; 0 = none. */
+    struct testnet_storage storage;
+    struct testnet_storage old; /* What it had before this round's first wipe. */
+    bool is_wiped;              /* In this round. */
+    uint64_t map_version;       /* As last seen; 0 = none. */
     uint64_t map_hash;
 };
 
@@ -49,7 +49,7 @@ struct scenario {
     size_t rebuild_count;
     bool is_kept[ROUNDS * KEYS_PER_ROUND]; /* Written, and a replica of it has survived since. */
     struct map_change change;
-    struct ward ward;
+    struct testnet testnet;
 };
 
 static node_id any_place(struct scenario *scenario)
@@ -61,8 +61,8 @@ static node_id any_place(struct scenario *scenario)
 
 static void power_off(struct scenario *scenario, node_id id)
 {
-    ward_power_off(&scenario->ward, id, &scenario->machines[id].storage);
-    struct ward_place *place = &scenario->ward.places[id];
+    testnet_power_off(&scenario->testnet, id, &scenario->machines[id].storage);
+    struct testnet_place *place = &scenario->testnet.places[id];
     memset(place->delayed_until_ms, 0, sizeof place->delayed_until_ms);
     place->paused_until_ms = 0;
 }
@@ -72,21 +72,21 @@ static void wipe(struct scenario *scenario, node_id id)
     struct machine_state *machine = &scenario->machines[id];
     power_off(scenario, id);
     if (!machine->is_wiped) {
-        ward_storage_deinit(&machine->old);
+        testnet_storage_deinit(&machine->old);
         machine->old = machine->storage;
-        machine->storage = (struct ward_storage){0};
+        machine->storage = (struct testnet_storage){0};
     }
-    ward_storage_deinit(&machine->storage);
+    testnet_storage_deinit(&machine->storage);
     machine->is_wiped = true;
     machine->map_version = 0;
 }
 
 /* Nothing happens when it runs. */
-static void start(struct scenario *scenario, node_id id)
+static void start_node(struct scenario *scenario, node_id id)
 {
-    if (ward_node(&scenario->ward, id) == NULL) {
-        ward_power_on(&scenario->ward, id, &scenario->machines[id].storage, &scenario->prng,
-                      scenario->violation, CHECKER);
+    if (testnet_node(&scenario->testnet, id) == NULL) {
+        testnet_power_on(&scenario->testnet, id, &scenario->machines[id].storage, &scenario->prng,
+                         scenario->violation, CHECKER);
     }
 }
 
@@ -150,14 +150,14 @@ static void check_map(struct scenario *scenario, node_id id, const struct cluste
 
 static void check_node(struct scenario *scenario, node_id id)
 {
-    const struct node *node = ward_node(&scenario->ward, id);
+    const struct node *node = testnet_node(&scenario->testnet, id);
     const char *error = "";
     const int health = node_health(node->ctx, &error);
     if (health == Q_EGONE && scenario->machines[id].is_wiped) {
         /* An old disk, or a new one that only lost nodes had let in: it is told, and starts over.
          */
         wipe(scenario, id);
-        start(scenario, id);
+        start_node(scenario, id);
     } else if (health != Q_OK) {
         violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
     } else if (node_map(node->ctx) != NULL &&
@@ -169,9 +169,9 @@ static void check_node(struct scenario *scenario, node_id id)
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
-        ward_step(&scenario->ward);
+        testnet_step(&scenario->testnet);
         for (node_id id = 1; id <= scenario->count; id++) {
-            if (ward_node(&scenario->ward, id) != NULL) {
+            if (testnet_node(&scenario->testnet, id) != NULL) {
                 check_node(scenario, id);
             }
         }
@@ -187,28 +187,28 @@ static const struct cluster_keyspace *keyspace_of(const struct cluster_map *map)
 
 static bool has_settled(const struct scenario *scenario)
 {
-    const struct cluster_map *map = node_map(ward_node(&scenario->ward, 1)->ctx);
+    const struct cluster_map *map = node_map(testnet_node(&scenario->testnet, 1)->ctx);
     for (node_id id = 1; id <= scenario->count; id++) {
-        const struct node *node = ward_node(&scenario->ward, id);
-        if (map == NULL || !node_takes_part(node->groups) ||
+        const struct node *node = testnet_node(&scenario->testnet, id);
+        if (map == NULL || !node_is_active(node->groups) ||
             node_map(node->ctx)->version != map->version || epoch_fence_holds_raft(node->control)) {
             return false;
         }
     }
     struct node_move_status moves;
-    node_move_status(ward_node(&scenario->ward, 1)->control, &moves);
+    node_move_status(testnet_node(&scenario->testnet, 1)->control, &moves);
     return keyspace_of(map) != NULL && map->node_count == scenario->count &&
            cluster_map_normal_count(map) == scenario->count &&
            map->root.replicas.count == cluster_voters_wanted(scenario->count) &&
            moves.moving + moves.misplaced == 0;
 }
 
-static void settle(struct scenario *scenario)
+static void await_convergence(struct scenario *scenario)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     while (!scenario->violation->found && !has_settled(scenario)) {
         run_for(scenario, 50);
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER,
                              "all %u nodes run, and are no whole cluster after a minute",
                              scenario->count);
@@ -224,14 +224,17 @@ static struct bytes key_of(size_t number, char out[16])
 }
 
 /* At any node, until it is answered without an error. */
-static enum reply_kind ask(struct scenario *scenario, enum op op, enum level level, size_t number)
+static enum reply_kind run_request(struct scenario *scenario,
+                                   enum op op,
+                                   enum level level,
+                                   size_t number)
 {
     char text[16];
     const struct bytes args[] = {key_of(number, text), bytes_of_text("value")};
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     struct awaited_call call = {.kind = REPLY_ERROR};
     while (call.kind == REPLY_ERROR && !scenario->violation->found) {
-        struct node *node = ward_node(&scenario->ward, any_place(scenario));
+        struct node *node = testnet_node(&scenario->testnet, any_place(scenario));
         call = (struct awaited_call){.kind = REPLY_ERROR,
                                      .request = {.done = awaited_call_answered, .owner = &call}};
         call.request.request = (struct request){.op = op,
@@ -245,7 +248,7 @@ static enum reply_kind ask(struct scenario *scenario, enum op op, enum level lev
         } while (!call.is_done && !scenario->violation->found);
         if (!call.is_done) {
             router_cancel(node->router, &call.request);
-        } else if (scenario->ward.now_ms >= until_ms) {
+        } else if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "the shard of %s does not serve", text);
         }
     }
@@ -256,13 +259,13 @@ static enum reply_kind ask(struct scenario *scenario, enum op op, enum level lev
 static uint32_t holders_of(const struct scenario *scenario, size_t number)
 {
     char text[16];
-    const struct node *node = ward_node(&scenario->ward, 1);
+    const struct node *node = testnet_node(&scenario->testnet, 1);
     const struct cluster_map *map = node_map(node->ctx);
     const group_id group = node_group_of_key(node->ctx, keyspace_of(map)->id, key_of(number, text));
     uint32_t places = 0;
     for (node_id id = 1; id <= scenario->count; id++) {
         if (cluster_members_have(&cluster_map_shard(map, group)->replicas,
-                                 node_self(ward_node(&scenario->ward, id)->ctx))) {
+                                 node_self(testnet_node(&scenario->testnet, id)->ctx))) {
             places |= UINT32_C(1) << id;
         }
     }
@@ -280,7 +283,7 @@ static void expect_keys(struct scenario *scenario, const uint32_t *holders, size
         if (holders_of(scenario, i) != holders[i]) {
             violation_report(scenario->violation, CHECKER, "key%zu is on other machines now", i);
         }
-        if (ask(scenario, OP_GET, LEVEL_ONE, i) != REPLY_BULK && scenario->is_kept[i]) {
+        if (run_request(scenario, OP_GET, LEVEL_ONE, i) != REPLY_BULK && scenario->is_kept[i]) {
             violation_report(scenario->violation, CHECKER,
                              "key%zu is lost, though a replica of it has survived", i);
         }
@@ -299,10 +302,11 @@ static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id a
 {
     for (node_id from = 1; from <= scenario->count; from++) {
         for (node_id to = 1; to <= scenario->count && is_doomed[from]; to++) {
-            scenario->ward.places[from].delayed_until_ms[to] = is_doomed[to] ? 0 : WARD_PARKED;
+            scenario->testnet.places[from].delayed_until_ms[to] =
+                is_doomed[to] ? 0 : TESTNET_PARKED;
         }
     }
-    struct node *node = ward_node(&scenario->ward, at);
+    struct node *node = testnet_node(&scenario->testnet, at);
     const struct cluster_keyspace *keyspace = keyspace_of(node_map(node->ctx));
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
@@ -314,26 +318,27 @@ static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id a
 }
 
 /* The parked messages reach a survivor just after its promise, and it is not heard for a while. */
-static void haunt(struct scenario *scenario, node_id survivor)
+static void deliver_stale_messages(struct scenario *scenario, node_id survivor)
 {
-    for (int i = 0; i < AWAY_MS &&
-                    map_rebuild_promise(ward_node(&scenario->ward, survivor)->control)->count == 0;
+    for (int i = 0;
+         i < AWAY_MS &&
+         map_rebuild_promise(testnet_node(&scenario->testnet, survivor)->control)->count == 0;
          i++) {
         run_for(scenario, 1);
     }
     run_for(scenario, prng_below(&scenario->prng, 20));
     for (node_id to = 1; to <= scenario->count; to++) {
-        scenario->ward.places[survivor].delayed_until_ms[to] = scenario->ward.now_ms + 300;
+        scenario->testnet.places[survivor].delayed_until_ms[to] = scenario->testnet.now_ms + 300;
     }
-    ward_release(&scenario->ward, survivor);
+    testnet_release(&scenario->testnet, survivor);
 }
 
-static void keep_away(struct scenario *scenario, node_id survivor)
+static void keep_node_down(struct scenario *scenario, node_id survivor)
 {
     if (prng_chance(&scenario->prng, 1, 2)) {
         power_off(scenario, survivor);
     } else {
-        scenario->ward.places[survivor].paused_until_ms = scenario->ward.now_ms + AWAY_MS;
+        scenario->testnet.places[survivor].paused_until_ms = scenario->testnet.now_ms + AWAY_MS;
     }
     const size_t before = scenario->rebuild_count;
     run_for(scenario, AWAY_MS);
@@ -341,7 +346,7 @@ static void keep_away(struct scenario *scenario, node_id survivor)
         violation_report(scenario->violation, CHECKER,
                          "the map was rebuilt while member %u had not answered", survivor);
     }
-    start(scenario, survivor);
+    start_node(scenario, survivor);
 }
 
 static void bring_old_disk_back(struct scenario *scenario, node_id id)
@@ -350,11 +355,11 @@ static void bring_old_disk_back(struct scenario *scenario, node_id id)
     if (machine->is_wiped && machine->old.disk != NULL) {
         wipe(scenario, id);
         machine->storage = machine->old;
-        machine->old = (struct ward_storage){0};
+        machine->old = (struct testnet_storage){0};
     }
 }
 
-static void disturb(struct scenario *scenario)
+static void inject_faults(struct scenario *scenario)
 {
     struct prng *prng = &scenario->prng;
     const node_id id = any_place(scenario);
@@ -366,14 +371,14 @@ static void disturb(struct scenario *scenario)
         }
         break;
     case 2: bring_old_disk_back(scenario, id); break;
-    case 3: scenario->ward.loss_percent = (uint32_t)prng_below(prng, 30); break;
-    case 4: ward_release(&scenario->ward, id); break;
+    case 3: scenario->testnet.loss_percent = (uint32_t)prng_below(prng, 30); break;
+    case 4: testnet_release(&scenario->testnet, id); break;
     default: {
-        const uint64_t until_ms = scenario->ward.now_ms + prng_below(prng, 1000);
-        scenario->ward.places[id].delayed_until_ms[any_place(scenario)] = until_ms;
+        const uint64_t until_ms = scenario->testnet.now_ms + prng_below(prng, 1000);
+        scenario->testnet.places[id].delayed_until_ms[any_place(scenario)] = until_ms;
     }
     }
-    start(scenario, id);
+    start_node(scenario, id);
     run_for(scenario, prng_below(prng, 400));
 }
 
@@ -395,21 +400,21 @@ static void lose_disks(struct scenario *scenario)
     for (node_id id = 1; id <= scenario->count; id++) {
         if (is_doomed[id]) {
             wipe(scenario, id);
-            start(scenario, id);
+            start_node(scenario, id);
         }
     }
     const bool has_other_survivor = last_survivor != scenario->keeper;
     if (plot < 2) {
-        haunt(scenario, last_survivor);
+        deliver_stale_messages(scenario, last_survivor);
     } else if (plot == 2 && has_other_survivor) {
-        keep_away(scenario, last_survivor);
+        keep_node_down(scenario, last_survivor);
     }
     for (uint64_t left = prng_below(prng, 10); left > 0 && !scenario->violation->found; left--) {
-        disturb(scenario);
+        inject_faults(scenario);
     }
-    scenario->ward.loss_percent = 0;
+    scenario->testnet.loss_percent = 0;
     for (node_id id = 1; id <= scenario->count; id++) {
-        ward_release(&scenario->ward, id);
+        testnet_release(&scenario->testnet, id);
     }
 }
 
@@ -423,13 +428,13 @@ static void play_round(struct scenario *scenario, size_t round)
     for (size_t i = 0; i < count && !scenario->violation->found; i++) {
         holders[i] = holders_of(scenario, i);
         if (!scenario->is_kept[i]) {
-            scenario->is_kept[i] = ask(scenario, OP_SET, LEVEL_ALL, i) != REPLY_ERROR;
+            scenario->is_kept[i] = run_request(scenario, OP_SET, LEVEL_ALL, i) != REPLY_ERROR;
         }
     }
     if (!scenario->violation->found) {
         lose_disks(scenario);
         run_for(scenario, 1000); /* Until nothing is delayed any more. */
-        settle(scenario);
+        await_convergence(scenario);
         expect_keys(scenario, holders, count);
     }
 }
@@ -437,7 +442,7 @@ static void play_round(struct scenario *scenario, size_t round)
 static void set_options(struct scenario *scenario, struct node_options *out)
 {
     const bool is_sharded = prng_chance(&scenario->prng, 1, 2);
-    *out = ward_default_options();
+    *out = testnet_default_options();
     out->address_count = scenario->count;
     out->boots_by_majority = true;
     out->rejoin = true;
@@ -475,21 +480,21 @@ uint64_t empty_restarts_run(uint64_t seed, struct violation *violation)
     prng_init(&scenario->prng, seed ^ UINT64_C(0x454D505459000002));
     scenario->count = (node_id)prng_between(&scenario->prng, 2, 6);
     set_options(scenario, &options);
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_list_addresses(&scenario->ward);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_list_addresses(&scenario->testnet);
     for (node_id id = 1; id <= scenario->count; id++) {
-        start(scenario, id);
+        start_node(scenario, id);
     }
-    settle(scenario);
+    await_convergence(scenario);
     for (size_t round = 0; round < ROUNDS && !violation->found; round++) {
         play_round(scenario, round);
     }
     for (node_id id = 1; id <= scenario->count; id++) {
         power_off(scenario, id);
-        ward_storage_deinit(&scenario->machines[id].storage);
-        ward_storage_deinit(&scenario->machines[id].old);
+        testnet_storage_deinit(&scenario->machines[id].storage);
+        testnet_storage_deinit(&scenario->machines[id].old);
     }
-    ward_deinit(&scenario->ward);
+    testnet_deinit(&scenario->testnet);
     const uint64_t rebuilds = scenario->rebuild_count;
     heap_free(scenario);
     return rebuilds;

@@ -31,8 +31,8 @@ struct call {
 struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
-    struct ward_storage storages[NODES + 1];
-    struct ward ward;
+    struct testnet_storage storages[NODES + 1];
+    struct testnet testnet;
     struct call calls[NODES + 1][KEYS];
     uint8_t values[KEYS][VALUE_SIZE]; /* A value begins with its key. */
     size_t pending_count;
@@ -47,18 +47,18 @@ struct scenario {
 
 static void run_for(struct scenario *scenario, uint64_t duration_ms)
 {
-    struct ward *ward = &scenario->ward;
+    struct testnet *testnet = &scenario->testnet;
     for (uint64_t i = 0; i < duration_ms; i++) {
         for (node_id from = 1; from <= NODES; from++) {
             for (node_id to = 1; to <= NODES; to++) {
-                ward->places[from].delayed_until_ms[to] = ward->now_ms + scenario->delay_ms;
+                testnet->places[from].delayed_until_ms[to] = testnet->now_ms + scenario->delay_ms;
             }
-            if (scenario->stalled_until_ms > ward->now_ms + scenario->delay_ms) {
-                ward->places[from].delayed_until_ms[scenario->outsider] =
+            if (scenario->stalled_until_ms > testnet->now_ms + scenario->delay_ms) {
+                testnet->places[from].delayed_until_ms[scenario->outsider] =
                     scenario->stalled_until_ms;
             }
         }
-        ward_step(ward);
+        testnet_step(testnet);
     }
 }
 
@@ -103,8 +103,8 @@ static void submit(struct scenario *scenario, node_id at, enum op op, size_t key
         .args = {bytes_of(scenario->values[key], 8),
                  bytes_of(scenario->values[key], VALUE_SIZE - key * FRAME_SIZE / KEYS)}};
     scenario->pending_count++;
-    router_submit(ward_node(&scenario->ward, at)->router, &call->request);
-    ward_touch(&scenario->ward, at);
+    router_submit(testnet_node(&scenario->testnet, at)->router, &call->request);
+    testnet_touch(&scenario->testnet, at);
 }
 
 /* Returns while the replies are on their way. */
@@ -124,7 +124,7 @@ static node_id find_leader(const struct scenario *scenario)
 {
     for (node_id id = 1; id <= NODES; id++) {
         const struct raft *raft =
-            node_raft(ward_node(&scenario->ward, id)->groups, scenario->shard.group);
+            node_raft(testnet_node(&scenario->testnet, id)->groups, scenario->shard.group);
         if (raft != NULL && raft->role == RAFT_LEADER) {
             return id;
         }
@@ -143,7 +143,7 @@ static void on_created(struct map_change *change)
 
 static void create_leaderless_keyspace(struct scenario *scenario)
 {
-    struct router *router = ward_node(&scenario->ward, 1)->router;
+    struct router *router = testnet_node(&scenario->testnet, 1)->router;
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
                                             .keyspace = {.number = CLUSTER_NUMBER_NONE,
                                                          .name = {"large"},
@@ -157,7 +157,7 @@ static void create_leaderless_keyspace(struct scenario *scenario)
     struct map_change change = {.done = on_created, .owner = scenario};
     scenario->pending_count++;
     router_change_map(router, &change, &command, 0);
-    ward_touch(&scenario->ward, 1);
+    testnet_touch(&scenario->testnet, 1);
     await_answers(scenario);
     router_change_map_cancel(router, &change);
     run_for(scenario, SETTLE_MS);
@@ -170,7 +170,7 @@ static void fill(struct scenario *scenario)
     if (scenario->is_leaderless) {
         create_leaderless_keyspace(scenario);
     }
-    const struct cluster_map *map = node_map(ward_node(&scenario->ward, 1)->ctx);
+    const struct cluster_map *map = node_map(testnet_node(&scenario->testnet, 1)->ctx);
     if (map == NULL) {
         violation_report(scenario->violation, CHECKER, "there is no cluster");
         return;
@@ -185,7 +185,7 @@ static void fill(struct scenario *scenario)
     await_answers(scenario);
     run_for(scenario, SETTLE_MS);
     for (node_id id = 1; id <= NODES; id++) {
-        struct links *links = ward_node(&scenario->ward, id)->links;
+        struct links *links = testnet_node(&scenario->testnet, id)->links;
         pieces_set_limit(links, FRAME_SIZE);
         scenario->queue_sizes[id] = prng_between(&scenario->prng, 1, KEYS) * VALUE_SIZE;
         pieces_set_frame_limit(links, FRAME_SIZE, scenario->queue_sizes[id]);
@@ -198,7 +198,7 @@ static void fill(struct scenario *scenario)
 static uint64_t count_forwards(const struct scenario *scenario)
 {
     struct node_status status;
-    node_status(ward_node(&scenario->ward, scenario->outsider), &status);
+    node_status(testnet_node(&scenario->testnet, scenario->outsider), &status);
     return status.forwarded;
 }
 
@@ -212,7 +212,7 @@ static void read_over_slow_links(struct scenario *scenario)
     scenario->delay_ms = prng_between(&scenario->prng, 28, 40);
     submit(scenario, scenario->outsider, OP_GET, 1);
     run_for(scenario, prng_between(&scenario->prng, 200, 2000));
-    scenario->stalled_until_ms = scenario->ward.now_ms + STALL_MS;
+    scenario->stalled_until_ms = scenario->testnet.now_ms + STALL_MS;
     await_answers(scenario);
     scenario->delay_ms = 0;
     if (count_forwards(scenario) != before + 1) {
@@ -225,10 +225,10 @@ static void read_under_loss(struct scenario *scenario)
 {
     scenario->stage = "under message loss";
     start_reads(scenario, NODE_NONE);
-    scenario->ward.loss_percent = (uint32_t)prng_between(&scenario->prng, 1, 3);
+    scenario->testnet.loss_percent = (uint32_t)prng_between(&scenario->prng, 1, 3);
     /* Leaderless forwards are lost only with a connection, so only their pieces are lost here. */
     run_for(scenario, scenario->is_leaderless ? 50 : SETTLE_MS);
-    scenario->ward.loss_percent = 0;
+    scenario->testnet.loss_percent = 0;
     await_answers(scenario);
 }
 
@@ -238,16 +238,16 @@ static void read_while_link_breaks(struct scenario *scenario)
     const node_id other = (node_id)((leader + prng_below(&scenario->prng, NODES - 1)) % NODES + 1);
     scenario->stage = "with a broken link";
     start_reads(scenario, NODE_NONE);
-    ward_cut(&scenario->ward, leader, other, true);
+    testnet_cut(&scenario->testnet, leader, other, true);
     await_answers(scenario);
-    ward_cut(&scenario->ward, leader, other, false);
+    testnet_cut(&scenario->testnet, leader, other, false);
     run_for(scenario, SETTLE_MS);
 }
 
 static void set_frame_size(struct scenario *scenario, size_t size)
 {
     for (node_id id = 1; id <= NODES; id++) {
-        pieces_set_frame_limit(ward_node(&scenario->ward, id)->links, size,
+        pieces_set_frame_limit(testnet_node(&scenario->testnet, id)->links, size,
                                scenario->queue_sizes[id]);
     }
 }
@@ -261,7 +261,8 @@ static size_t outsiders_incoming_size(const struct scenario *scenario)
 {
     size_t size = 0;
     for (node_id id = 1; id <= NODES; id++) {
-        size += pieces_incoming(ward_node(&scenario->ward, scenario->outsider)->links, id).size;
+        size +=
+            pieces_incoming(testnet_node(&scenario->testnet, scenario->outsider)->links, id).size;
     }
     return size;
 }
@@ -270,7 +271,7 @@ static size_t outsiders_incoming_size(const struct scenario *scenario)
  * timeout in some seeds. */
 static void read_without_memory(struct scenario *scenario)
 {
-    struct memory_ledger *ledger = &scenario->ward.places[scenario->outsider].ledger;
+    struct memory_ledger *ledger = &scenario->testnet.places[scenario->outsider].ledger;
     scenario->stage = "without memory";
     set_frame_size(scenario, 2 * VALUE_SIZE);
     ledger_open(ledger, 2 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = keep_accounts});
@@ -295,7 +296,7 @@ static void read_while_leader_fails(struct scenario *scenario)
     const node_id leader = find_leader(scenario);
     scenario->stage = "after a power loss";
     start_reads(scenario, leader);
-    ward_power_off(&scenario->ward, leader, &scenario->storages[leader]);
+    testnet_power_off(&scenario->testnet, leader, &scenario->storages[leader]);
     await_answers(scenario);
 }
 
@@ -311,19 +312,20 @@ void large_reads_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     scenario->is_leaderless = seed % 3 == 0;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x4C41524745000002));
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.seed = seed;
     options.address_count = NODES;
     options.replication = NODES - 1;
     options.request_timeout_ms = TIMEOUT_MS;
     options.dead_after_ms = PATIENCE_MS;
     options.command_memory_max = MEMORY_MAX;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    scenario->ward.is_event_driven = true;
-    ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    scenario->testnet.is_event_driven = true;
+    testnet_power_on_all(&scenario->testnet, scenario->storages, &scenario->prng, violation,
+                         CHECKER);
     for (size_t i = 0; i < sizeof STAGES / sizeof STAGES[0] && !violation->found; i++) {
         STAGES[i](scenario);
     }
-    ward_tear_down(&scenario->ward, scenario->storages);
+    testnet_tear_down(&scenario->testnet, scenario->storages);
     heap_free(scenario);
 }

@@ -33,7 +33,7 @@ struct key {
 };
 
 struct machine_place {
-    struct ward_storage storage;
+    struct testnet_storage storage;
     bool is_short;
     bool ignores[SIM_NODES_MAX + 1]; /* It hears those peers, but takes none of their streams. */
 };
@@ -46,7 +46,7 @@ struct scenario {
     keyspace_id keyspace;
     struct key keys[KEYS];
     struct machine_place places[SIM_NODES_MAX + 1];
-    struct ward ward;
+    struct testnet testnet;
 };
 
 /* ---- machines ---- */
@@ -73,7 +73,7 @@ static bool never_stalls(void *context)
     return false;
 }
 
-static bool goes_on(const struct scenario *scenario)
+static bool has_no_violation(const struct scenario *scenario)
 {
     return !scenario->violation->found;
 }
@@ -81,35 +81,35 @@ static bool goes_on(const struct scenario *scenario)
 static void restart(struct scenario *scenario, node_id id)
 {
     struct machine_place *place = &scenario->places[id];
-    ward_power_off(&scenario->ward, id, &place->storage);
-    ward_power_on(&scenario->ward, id, &place->storage, &scenario->prng, scenario->violation,
-                  CHECKER);
+    testnet_power_off(&scenario->testnet, id, &place->storage);
+    testnet_power_on(&scenario->testnet, id, &place->storage, &scenario->prng, scenario->violation,
+                     CHECKER);
     const struct disk_probe probe = {
         .context = place, .measure = measure, .size_of = no_size, .is_stalled = never_stalls};
-    if (goes_on(scenario)) {
-        node_watch_disk(ward_node(&scenario->ward, id)->groups, &probe);
+    if (has_no_violation(scenario)) {
+        node_watch_disk(testnet_node(&scenario->testnet, id)->groups, &probe);
     }
 }
 
 static void renew_delays(struct scenario *scenario, node_id id)
 {
-    const struct node *node = ward_node(&scenario->ward, id);
+    const struct node *node = testnet_node(&scenario->testnet, id);
     for (node_id from = 1; from <= scenario->count; from++) {
         struct peer *peer =
             scenario->places[id].ignores[from] ? links_peer(node->links, from) : NULL;
         if (peer != NULL) {
-            leaderless_ignore_peer_until(peer, scenario->ward.now_ms + 10);
+            leaderless_ignore_peer_until(peer, scenario->testnet.now_ms + 10);
         }
     }
 }
 
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
-    for (uint64_t i = 0; i < ms && goes_on(scenario); i++) {
+    for (uint64_t i = 0; i < ms && has_no_violation(scenario); i++) {
         for (node_id id = 1; id <= scenario->count; id++) {
             renew_delays(scenario, id);
         }
-        ward_step(&scenario->ward);
+        testnet_step(&scenario->testnet);
     }
 }
 
@@ -141,10 +141,10 @@ static void delay_streams_from_copier(struct scenario *scenario, bool delays)
 /* ---- clients ---- */
 
 /* One attempt; an empty `value` is no argument. True if it was acknowledged. */
-static bool ask(
+static bool try_request(
     struct scenario *scenario, node_id at, struct request request, size_t key, struct bytes value)
 {
-    if (!goes_on(scenario)) {
+    if (!has_no_violation(scenario)) {
         return false;
     }
     const uint8_t name = (uint8_t)key;
@@ -152,12 +152,12 @@ static bool ask(
     request.keyspace = scenario->keyspace;
     request.args = args;
     request.arg_count = value.size > 0 ? 2 : 1;
-    struct router *router = ward_node(&scenario->ward, at)->router;
+    struct router *router = testnet_node(&scenario->testnet, at)->router;
     struct awaited_call call = {
         .request = {.request = request, .done = awaited_call_answered, .owner = &call}};
     router_submit(router, &call.request);
-    ward_touch(&scenario->ward, at);
-    while (!call.is_done && goes_on(scenario)) {
+    testnet_touch(&scenario->testnet, at);
+    while (!call.is_done && has_no_violation(scenario)) {
         run_for(scenario, 1);
     }
     router_cancel(router, &call.request);
@@ -168,7 +168,7 @@ static bool ask(
 static void require(
     struct scenario *scenario, node_id at, struct request request, size_t key, struct bytes value)
 {
-    if (!ask(scenario, at, request, key, value) && goes_on(scenario)) {
+    if (!try_request(scenario, at, request, key, value) && has_no_violation(scenario)) {
         violation_report(scenario->violation, CHECKER, "node %u refuses operation %d on key %zu",
                          at, (int)request.op, key);
     }
@@ -183,7 +183,7 @@ static struct bytes large_value(void)
 static bool write_filler(struct scenario *scenario, node_id at, enum level level)
 {
     const struct request set = {.op = OP_SET, .level = level};
-    return ask(scenario, at, set, FILLER_KEY, large_value());
+    return try_request(scenario, at, set, FILLER_KEY, large_value());
 }
 
 /* A replica refuses an increment while it shows the large value. So each one that is acknowledged
@@ -198,7 +198,7 @@ static void increment_some(struct scenario *scenario, node_id at)
             key->increment_count++;
             key->attempted |= increment.a;
             key->acknowledged |=
-                ask(scenario, at, increment, i, (struct bytes){0}) ? increment.a : 0;
+                try_request(scenario, at, increment, i, (struct bytes){0}) ? increment.a : 0;
         }
     }
 }
@@ -223,7 +223,7 @@ static void replace_some(struct scenario *scenario)
 /* The number that the node's replica shows; 0 = nothing, -1 = anything else. */
 static int64_t number_at(struct scenario *scenario, node_id id, size_t key)
 {
-    const struct node *node = ward_node(&scenario->ward, id);
+    const struct node *node = testnet_node(&scenario->testnet, id);
     const uint8_t name = (uint8_t)key;
     struct leaderless_replica *replica = groups_leaderless(
         node->groups, node_group_of_key(node->ctx, scenario->keyspace, bytes_of(&name, 1)));
@@ -231,12 +231,12 @@ static int64_t number_at(struct scenario *scenario, node_id id, size_t key)
     if (replica == NULL || stored_read(&replica->machine, bytes_of(&name, 1), &stored) != Q_OK) {
         return -1;
     }
-    struct cells_view view;
-    merging_view(&stored.record, hlc_from_ms(scenario->ward.wall_ms + scenario->ward.now_ms),
-                 &view);
+    struct crdt_view view;
+    crdt_store_view(&stored.record,
+                    hlc_from_ms(scenario->testnet.wall_ms + scenario->testnet.now_ms), &view);
     char text[24];
     int64_t number = 0;
-    if (view.kind != CELLS_NOTHING && !bytes_to_int64(cells_text(&view, text), &number)) {
+    if (view.kind != CRDT_NOTHING && !bytes_to_int64(crdt_text(&view, text), &number)) {
         number = -1;
     }
     scenario->keys[key].had_copy |= expired_values_emptied_at(&stored.record) != 0;
@@ -260,13 +260,13 @@ static node_id find_wrong_replica(struct scenario *scenario, size_t i)
 
 static void await_agreement(struct scenario *scenario, size_t key)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    while (goes_on(scenario)) {
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
+    while (has_no_violation(scenario)) {
         const node_id id = find_wrong_replica(scenario, key);
         if (id == NODE_NONE) {
             return;
         }
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER,
                              "key %zu is %llx on node %u and %llx on node 1; %llx was acknowledged",
                              key, (unsigned long long)number_at(scenario, id, key), id,
@@ -284,16 +284,16 @@ static void set_up(struct scenario *scenario)
     struct prng *prng = &scenario->prng;
     scenario->count = prng_chance(prng, 3, 4) ? 3 : 4;
     scenario->copier = any_node(scenario);
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = scenario->count;
     options.shard_count = 1;
     options.replication = 3;
     options.log_keep_bytes =
         prng_chance(prng, 1, 2) ? (uint64_t)4 * VALUE_SIZE : options.log_keep_bytes;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_list_addresses(&scenario->ward);
-    scenario->ward.is_event_driven = true;
-    for (node_id id = 1; id <= scenario->count && goes_on(scenario); id++) {
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_list_addresses(&scenario->testnet);
+    scenario->testnet.is_event_driven = true;
+    for (node_id id = 1; id <= scenario->count && has_no_violation(scenario); id++) {
         restart(scenario, id);
     }
 }
@@ -305,7 +305,7 @@ static void forget_change(struct map_change *change)
 
 static void create_keyspace(struct scenario *scenario)
 {
-    const struct node *node = ward_node(&scenario->ward, 1);
+    const struct node *node = testnet_node(&scenario->testnet, 1);
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_CREATE,
         .keyspace = {.name = {"expiring"},
@@ -317,12 +317,12 @@ static void create_keyspace(struct scenario *scenario)
                      .value_size_max = VALUE_SIZE,
                      .level = CLUSTER_LEVEL_ONE,
                      .floor = CLUSTER_LEVEL_ONE}};
-    while (goes_on(scenario)) {
+    while (has_no_violation(scenario)) {
         struct map_change change = {.done = forget_change};
         if (scenario->keyspace == KEYSPACE_NONE && node_map(node->ctx) != NULL) {
             command.made_for = node_map(node->ctx)->version;
             router_change_map(node->router, &change, &command, 0);
-            ward_touch(&scenario->ward, 1);
+            testnet_touch(&scenario->testnet, 1);
             run_for(scenario, 1000);
             router_change_map_cancel(node->router, &change);
             const struct cluster_keyspace *made = node_keyspace_by_number(node->ctx, 1);
@@ -332,7 +332,7 @@ static void create_keyspace(struct scenario *scenario)
         if (scenario->keyspace != KEYSPACE_NONE && write_filler(scenario, 1, LEVEL_ALL)) {
             return;
         }
-        if (scenario->ward.now_ms >= PATIENCE_MS) {
+        if (scenario->testnet.now_ms >= PATIENCE_MS) {
             violation_report(scenario->violation, CHECKER, "the keyspace takes no writes");
         }
     }
@@ -356,7 +356,7 @@ static void write_past_copier(struct scenario *scenario)
 
 static void restart_maybe(struct scenario *scenario, node_id id)
 {
-    if (goes_on(scenario) && prng_chance(&scenario->prng, 1, 3)) {
+    if (has_no_violation(scenario) && prng_chance(&scenario->prng, 1, 3)) {
         restart(scenario, id);
     }
     run_for(scenario, prng_below(&scenario->prng, 1500));
@@ -370,7 +370,7 @@ static void write_copies(struct scenario *scenario)
     scenario->places[short_node].is_short = true;
     run_for(scenario, TTL_MS + (uint64_t)scenario->copier * COPY_MS);
     scenario->places[short_node].is_short = false;
-    for (size_t i = 0; i < KEYS && goes_on(scenario); i++) {
+    for (size_t i = 0; i < KEYS && has_no_violation(scenario); i++) {
         (void)number_at(scenario, scenario->copier, i); /* Notes the copies. */
     }
     run_for(scenario, 1200);
@@ -386,7 +386,7 @@ static void read_some(struct scenario *scenario)
     const struct request get = {.op = OP_GET, .level = LEVEL_QUORUM};
     for (uint64_t left = prng_below(&scenario->prng, 3); left > 0; left--) {
         const size_t key = prng_below(&scenario->prng, KEYS);
-        (void)ask(scenario, any_node(scenario), get, key, (struct bytes){0});
+        (void)try_request(scenario, any_node(scenario), get, key, (struct bytes){0});
     }
 }
 
@@ -395,7 +395,7 @@ static void run_story(struct scenario *scenario)
     struct prng *prng = &scenario->prng;
     write_past_copier(scenario);
     const node_id counting = any_but_copier(scenario);
-    scenario->ward.places[counting].is_isolated = prng_chance(prng, 3, 4);
+    scenario->testnet.places[counting].is_isolated = prng_chance(prng, 3, 4);
     increment_some(scenario, counting);
     write_copies(scenario);
     restart_maybe(scenario, scenario->copier);
@@ -406,10 +406,10 @@ static void run_story(struct scenario *scenario)
     if (prng_chance(prng, 1, 3)) {
         increment_some(scenario, any_node(scenario));
     }
-    scenario->ward.places[counting].is_isolated &= prng_chance(prng, 3, 4);
+    scenario->testnet.places[counting].is_isolated &= prng_chance(prng, 3, 4);
     delay_streams_from_copier(scenario, false);
     run_for(scenario, prng_below(prng, 3000));
-    scenario->ward.places[counting].is_isolated = false;
+    scenario->testnet.places[counting].is_isolated = false;
     restart_maybe(scenario, any_node(scenario));
     run_for(scenario, 3000);
     for (size_t i = 0; i < KEYS; i++) {
@@ -432,9 +432,9 @@ uint64_t late_copies_run(uint64_t seed, struct violation *violation)
         await_agreement(scenario, i);
         count += scenario->keys[i].had_copy && scenario->keys[i].acknowledged % BASE != 0;
     }
-    ward_deinit(&scenario->ward);
+    testnet_deinit(&scenario->testnet);
     for (node_id id = 1; id <= scenario->count; id++) {
-        ward_storage_deinit(&scenario->places[id].storage);
+        testnet_storage_deinit(&scenario->places[id].storage);
     }
     heap_free(scenario);
     return count;

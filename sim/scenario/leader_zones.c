@@ -21,8 +21,8 @@
 struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
-    struct ward_storage storages[MOST_NODES + 1];
-    struct ward ward;
+    struct testnet_storage storages[MOST_NODES + 1];
+    struct testnet testnet;
     struct node_request write;
     uint64_t delay_ms; /* Between two zones. */
     node_id node_count;
@@ -38,9 +38,9 @@ static char zone_of(node_id id)
 
 static void power_on(struct scenario *scenario, node_id id)
 {
-    scenario->ward.options.zone[0] = zone_of(id);
-    ward_power_on(&scenario->ward, id, &scenario->storages[id], &scenario->prng,
-                  scenario->violation, CHECKER);
+    scenario->testnet.options.zone[0] = zone_of(id);
+    testnet_power_on(&scenario->testnet, id, &scenario->storages[id], &scenario->prng,
+                     scenario->violation, CHECKER);
 }
 
 static void on_written(struct node_request *request, struct bytes reply)
@@ -56,7 +56,7 @@ static void on_written(struct node_request *request, struct bytes reply)
 
 static void submit_write(struct scenario *scenario)
 {
-    const struct node *node = ward_node(&scenario->ward, scenario->writer);
+    const struct node *node = testnet_node(&scenario->testnet, scenario->writer);
     const struct bytes args[] = {bytes_of_text("key"), bytes_of_text("value")};
     scenario->write =
         (struct node_request){.request = {.op = OP_SET,
@@ -67,30 +67,30 @@ static void submit_write(struct scenario *scenario)
                               .owner = scenario};
     scenario->is_writing = true;
     router_submit(node->router, &scenario->write);
-    ward_touch(&scenario->ward, scenario->writer);
+    testnet_touch(&scenario->testnet, scenario->writer);
 }
 
-static void step(struct scenario *scenario)
+static void step_scenario(struct scenario *scenario)
 {
-    struct ward *ward = &scenario->ward;
+    struct testnet *testnet = &scenario->testnet;
     for (node_id from = 1; from <= scenario->node_count; from++) {
         for (node_id to = 1; to <= scenario->node_count; to++) {
-            ward->places[from].delayed_until_ms[to] =
-                zone_of(from) != zone_of(to) ? ward->now_ms + scenario->delay_ms : 0;
+            testnet->places[from].delayed_until_ms[to] =
+                zone_of(from) != zone_of(to) ? testnet->now_ms + scenario->delay_ms : 0;
         }
     }
     if (scenario->writer != NODE_NONE && !scenario->is_writing &&
-        ward->now_ms % WRITE_EVERY_MS == 0) {
+        testnet->now_ms % WRITE_EVERY_MS == 0) {
         submit_write(scenario);
     }
-    ward_step(ward);
+    testnet_step(testnet);
 }
 
 /* NODE_NONE during an election. */
 static node_id find_leader(const struct scenario *scenario)
 {
     for (node_id id = 1; id <= scenario->node_count; id++) {
-        const struct node *node = ward_node(&scenario->ward, id);
+        const struct node *node = testnet_node(&scenario->testnet, id);
         const struct raft *raft =
             node != NULL ? node_raft(node->groups, CLUSTER_GROUP_FIRST) : NULL;
         if (raft != NULL && raft->role == RAFT_LEADER) {
@@ -105,7 +105,7 @@ static bool leads_in_zone(const struct scenario *scenario)
     return find_leader(scenario) == scenario->preferred;
 }
 
-static bool leads_elsewhere(const struct scenario *scenario)
+static bool leads_outside_zone(const struct scenario *scenario)
 {
     return !leads_in_zone(scenario) && find_leader(scenario) != NODE_NONE;
 }
@@ -113,7 +113,7 @@ static bool leads_elsewhere(const struct scenario *scenario)
 /* The map has every node's zone, and the shard a replica in each zone. */
 static bool is_spread(const struct scenario *scenario)
 {
-    const struct cluster_map *map = node_map(ward_node(&scenario->ward, 1)->ctx);
+    const struct cluster_map *map = node_map(testnet_node(&scenario->testnet, 1)->ctx);
     if (map == NULL || map->shard_count == 0 || cluster_shard_is_moving(&map->shards[0])) {
         return false;
     }
@@ -128,13 +128,13 @@ static bool is_spread(const struct scenario *scenario)
     return zones == (1U << ZONES) - 1;
 }
 
-static void await(struct scenario *scenario,
-                  bool (*holds)(const struct scenario *scenario),
-                  unsigned within_ms,
-                  const char *failure)
+static void await_condition(struct scenario *scenario,
+                            bool (*holds)(const struct scenario *scenario),
+                            unsigned within_ms,
+                            const char *failure)
 {
     for (unsigned i = 0; !scenario->violation->found && !holds(scenario); i++) {
-        step(scenario);
+        step_scenario(scenario);
         if (i == within_ms) {
             violation_report(scenario->violation, CHECKER, "after %u ms, %s", within_ms, failure);
         }
@@ -145,7 +145,7 @@ static void expect_no_move(struct scenario *scenario, const char *when)
 {
     const node_id leader = find_leader(scenario);
     for (int i = 0; i < STAY_MS && !scenario->violation->found; i++) {
-        step(scenario);
+        step_scenario(scenario);
         if (find_leader(scenario) != leader) {
             violation_report(scenario->violation, CHECKER, "node %u gave up its leadership %s",
                              leader, when);
@@ -165,9 +165,9 @@ static void on_changed(struct map_change *change)
 static void prefer_zone(struct scenario *scenario)
 {
     for (int i = 0; i < HANDOVER_MS; i++) {
-        step(scenario); /* The planner spreads the map's voters, too. */
+        step_scenario(scenario); /* The planner spreads the map's voters, too. */
     }
-    const struct node *node = ward_node(&scenario->ward, 1);
+    const struct node *node = testnet_node(&scenario->testnet, 1);
     const struct cluster_map *map = node_map(node->ctx);
     scenario->preferred = map->shards[0].replicas.nodes[prng_between(&scenario->prng, 1, 2)];
     struct cluster_command command = {.kind = CLUSTER_COMMAND_ALTER,
@@ -176,23 +176,25 @@ static void prefer_zone(struct scenario *scenario)
     command.keyspace.leader_zone.text[0] = zone_of(scenario->preferred);
     struct map_change change = {.done = on_changed, .owner = scenario};
     router_change_map(node->router, &change, &command, 0);
-    ward_touch(&scenario->ward, 1);
-    await(scenario, leads_in_zone, HANDOVER_MS, "the leader is not in its zone");
+    testnet_touch(&scenario->testnet, 1);
+    await_condition(scenario, leads_in_zone, HANDOVER_MS, "the leader is not in its zone");
     router_change_map_cancel(node->router, &change);
 }
 
 static void lose_power(struct scenario *scenario)
 {
-    ward_power_off(&scenario->ward, scenario->preferred, &scenario->storages[scenario->preferred]);
-    await(scenario, leads_elsewhere, HANDOVER_MS, "no other zone has a leader");
+    testnet_power_off(&scenario->testnet, scenario->preferred,
+                      &scenario->storages[scenario->preferred]);
+    await_condition(scenario, leads_outside_zone, HANDOVER_MS, "no other zone has a leader");
     power_on(scenario, scenario->preferred);
-    await(scenario, leads_in_zone, HANDOVER_MS, "the leader has not returned after a restart");
+    await_condition(scenario, leads_in_zone, HANDOVER_MS,
+                    "the leader has not returned after a restart");
 }
 
 static void set_sync_times(struct scenario *scenario, uint64_t preferred_ms, uint64_t others_ms)
 {
     for (node_id id = 1; id <= scenario->node_count; id++) {
-        scenario->ward.places[id].sync_ms = id == scenario->preferred ? preferred_ms : others_ms;
+        scenario->testnet.places[id].sync_ms = id == scenario->preferred ? preferred_ms : others_ms;
     }
 }
 
@@ -204,12 +206,14 @@ static void slow_disks_down(struct scenario *scenario)
     set_sync_times(scenario, slow_ms, slow_ms / 2);
     expect_no_move(scenario, "while all disks were slow");
     set_sync_times(scenario, slow_ms, fast_ms);
-    await(scenario, leads_elsewhere, HANDOVER_MS, "the node with the slow disk still leads");
+    await_condition(scenario, leads_outside_zone, HANDOVER_MS,
+                    "the node with the slow disk still leads");
     expect_no_move(scenario, "while the disk in the leader zone was slow");
     set_sync_times(scenario, fast_ms, fast_ms);
-    await(scenario, leads_in_zone, RECOVERY_MS, "the leader has not returned to a good disk");
+    await_condition(scenario, leads_in_zone, RECOVERY_MS,
+                    "the leader has not returned to a good disk");
     if (scenario->is_writing) {
-        router_cancel(ward_node(&scenario->ward, scenario->writer)->router, &scenario->write);
+        router_cancel(testnet_node(&scenario->testnet, scenario->writer)->router, &scenario->write);
     }
 }
 
@@ -222,23 +226,23 @@ void leader_zones_run(uint64_t seed, struct violation *violation)
     prng_init(&scenario->prng, seed ^ UINT64_C(0x5A4F4E4553000002));
     scenario->node_count = (node_id)prng_between(&scenario->prng, ZONES, MOST_NODES);
     scenario->delay_ms = prng_between(&scenario->prng, 1, 40);
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = scenario->node_count;
     options.replication = ZONES;
     options.request_timeout_ms = 5000;
     options.dead_after_ms = FORMING_MS;
     options.prefer_after_ms = (uint32_t)prng_between(&scenario->prng, 200, 5000);
     options.quiet_after_ms = prng_chance(&scenario->prng, 1, 2) ? 1000 : 0;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    scenario->ward.is_event_driven = true;
-    ward_list_addresses(&scenario->ward);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    scenario->testnet.is_event_driven = true;
+    testnet_list_addresses(&scenario->testnet);
     for (node_id id = 1; id <= scenario->node_count; id++) {
         power_on(scenario, id);
     }
-    await(scenario, is_spread, FORMING_MS, "the replicas are not spread over the zones");
+    await_condition(scenario, is_spread, FORMING_MS, "the replicas are not spread over the zones");
     for (size_t i = 0; i < sizeof STAGES / sizeof STAGES[0] && !violation->found; i++) {
         STAGES[i](scenario);
     }
-    ward_tear_down(&scenario->ward, scenario->storages);
+    testnet_tear_down(&scenario->testnet, scenario->storages);
     heap_free(scenario);
 }

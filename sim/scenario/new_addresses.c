@@ -19,8 +19,8 @@ struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
     node_id count;
-    struct ward_storage storage[SIM_NODES_MAX + 1];
-    struct ward ward;
+    struct testnet_storage storage[SIM_NODES_MAX + 1];
+    struct testnet testnet;
 };
 
 struct call {
@@ -31,22 +31,23 @@ struct call {
 };
 
 /* With the list of everybody's present address. */
-static void start(struct scenario *scenario, node_id id)
+static void start_node(struct scenario *scenario, node_id id)
 {
-    struct ward *ward = &scenario->ward;
-    ward_list_addresses(ward);
-    ward_power_on(ward, id, &scenario->storage[id], &scenario->prng, scenario->violation, CHECKER);
+    struct testnet *testnet = &scenario->testnet;
+    testnet_list_addresses(testnet);
+    testnet_power_on(testnet, id, &scenario->storage[id], &scenario->prng, scenario->violation,
+                     CHECKER);
 }
 
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
-        ward_step(&scenario->ward);
+        testnet_step(&scenario->testnet);
     }
     for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
         const char *error = "";
-        if (ward_node(&scenario->ward, id) != NULL &&
-            node_health(ward_node(&scenario->ward, id)->ctx, &error) != Q_OK) {
+        if (testnet_node(&scenario->testnet, id) != NULL &&
+            node_health(testnet_node(&scenario->testnet, id)->ctx, &error) != Q_OK) {
             violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
         }
     }
@@ -54,12 +55,12 @@ static void run_for(struct scenario *scenario, uint64_t ms)
 
 static bool knows_all(const struct scenario *scenario, node_id at)
 {
-    const struct node *node = ward_node(&scenario->ward, at);
-    bool knows = node_takes_part(node->groups) && node_self(node->ctx) == at &&
+    const struct node *node = testnet_node(&scenario->testnet, at);
+    bool knows = node_is_active(node->groups) && node_self(node->ctx) == at &&
                  node_map(node->ctx)->node_count == scenario->count;
     for (node_id id = 1; id <= scenario->count && knows; id++) {
         char address[NODE_ADDRESS_SIZE_MAX];
-        ward_address(&scenario->ward, id, address);
+        testnet_address(&scenario->testnet, id, address);
         const struct cluster_node *member = cluster_map_node(node_map(node->ctx), id);
         knows = member != NULL && strcmp(member->peer.text, address) == 0;
     }
@@ -68,11 +69,11 @@ static bool knows_all(const struct scenario *scenario, node_id at)
 
 static void await_addresses(struct scenario *scenario)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     for (node_id id = 1; id <= scenario->count; id++) {
         while (!scenario->violation->found && !knows_all(scenario, id)) {
             run_for(scenario, 20);
-            if (scenario->ward.now_ms >= until_ms) {
+            if (scenario->testnet.now_ms >= until_ms) {
                 violation_report(scenario->violation, CHECKER,
                                  "node %u never takes part with everybody's address", id);
             }
@@ -80,7 +81,7 @@ static void await_addresses(struct scenario *scenario)
     }
 }
 
-static void answered(struct node_request *request, struct bytes reply)
+static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct call *call = request->owner;
     struct reader r = reader_of(reply);
@@ -92,21 +93,21 @@ static void answered(struct node_request *request, struct bytes reply)
 }
 
 /* Repeats a SET or GET of the round's key until it is done. Returns the value that was read. */
-static uint8_t insist(struct scenario *scenario, node_id at, enum op op, uint8_t round)
+static uint8_t retry_until_done(struct scenario *scenario, node_id at, enum op op, uint8_t round)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     const struct bytes args[] = {bytes_of(&round, 1), bytes_of(&round, 1)};
     struct call call = {0};
     while (!call.is_done && !scenario->violation->found) {
-        call = (struct call){.request = {.done = answered, .owner = &call}};
+        call = (struct call){.request = {.done = on_reply, .owner = &call}};
         call.request.request =
             (struct request){.op = op, .args = args, .arg_count = op == OP_SET ? 2 : 1};
-        router_submit(ward_node(&scenario->ward, at)->router, &call.request);
+        router_submit(testnet_node(&scenario->testnet, at)->router, &call.request);
         do {
             run_for(scenario, 10);
         } while (!call.is_answered && !scenario->violation->found);
-        router_cancel(ward_node(&scenario->ward, at)->router, &call.request);
-        if (!call.is_done && scenario->ward.now_ms >= until_ms) {
+        router_cancel(testnet_node(&scenario->testnet, at)->router, &call.request);
+        if (!call.is_done && scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "node %u never serves", at);
         }
     }
@@ -119,44 +120,45 @@ static void move_some(struct scenario *scenario, uint8_t network)
     const bool moves_all = prng_chance(prng, 1, 2);
     for (node_id id = 1; id <= scenario->count; id++) {
         if (moves_all || prng_chance(prng, 2, 3)) {
-            ward_power_off(&scenario->ward, id, &scenario->storage[id]);
-            scenario->ward.places[id].network = network;
+            testnet_power_off(&scenario->testnet, id, &scenario->storage[id]);
+            scenario->testnet.places[id].network = network;
         }
     }
-    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 2) * 10;
+    scenario->testnet.loss_percent = (uint32_t)prng_below(prng, 2) * 10;
     for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
-        if (ward_node(&scenario->ward, id) == NULL) {
-            start(scenario, id);
+        if (testnet_node(&scenario->testnet, id) == NULL) {
+            start_node(scenario, id);
             run_for(scenario, draw_below_or_zero(prng, 2500));
         }
     }
     const node_id victim = (node_id)prng_between(prng, 1, scenario->count);
     if (prng_chance(prng, 1, 2) && !scenario->violation->found) {
-        ward_power_off(&scenario->ward, victim, &scenario->storage[victim]);
-        start(scenario, victim);
+        testnet_power_off(&scenario->testnet, victim, &scenario->storage[victim]);
+        start_node(scenario, victim);
     }
 }
 
-static void play(struct scenario *scenario)
+static void run_scenario(struct scenario *scenario)
 {
     for (node_id id = 1; id <= scenario->count; id++) {
-        start(scenario, id);
+        start_node(scenario, id);
     }
     await_addresses(scenario);
     for (uint8_t round = 1; round <= ROUNDS && !scenario->violation->found; round++) {
-        (void)insist(scenario, 1, OP_SET, round);
+        (void)retry_until_done(scenario, 1, OP_SET, round);
         move_some(scenario, round);
         await_addresses(scenario);
-        scenario->ward.loss_percent = 0;
+        scenario->testnet.loss_percent = 0;
         for (node_id id = 1; id <= scenario->count; id++) {
-            if (insist(scenario, id, OP_GET, round) != round && !scenario->violation->found) {
+            if (retry_until_done(scenario, id, OP_GET, round) != round &&
+                !scenario->violation->found) {
                 violation_report(scenario->violation, CHECKER, "node %u lacks write %u", id, round);
             }
         }
     }
 }
 
-void new_addresses_judge(uint64_t seed, struct violation *violation)
+void new_addresses_check(uint64_t seed, struct violation *violation)
 {
     struct prng prng;
     prng_init(&prng, seed ^ UINT64_C(0x4144445253000001));
@@ -166,16 +168,16 @@ void new_addresses_judge(uint64_t seed, struct violation *violation)
     struct scenario *scenario = heap_alloc(sizeof *scenario);
     scenario->violation = violation;
     scenario->count = prng_chance(&prng, 1, 2) ? 3 : 5;
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = scenario->count;
     options.seed = prng_next(&prng);
     options.rejoin = true;
     for (node_id id = 1; id <= scenario->count; id++) {
-        ward_storage_init(&scenario->storage[id], &prng);
+        testnet_storage_init(&scenario->storage[id], &prng);
     }
     scenario->prng = prng;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    play(scenario);
-    ward_tear_down(&scenario->ward, scenario->storage);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    run_scenario(scenario);
+    testnet_tear_down(&scenario->testnet, scenario->storage);
     heap_free(scenario);
 }

@@ -10,6 +10,6 @@
 
 #include "sim/check/violation.h"
 
-void new_addresses_judge(uint64_t seed, struct violation *violation);
+void new_addresses_check(uint64_t seed, struct violation *violation);
 
 #endif

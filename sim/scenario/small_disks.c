@@ -32,7 +32,7 @@
 #define COMPACTION_MS 700
 
 struct small_disk {
-    struct ward_storage storage;
+    struct testnet_storage storage;
     struct scenario *scenario;
     node_id id;
     uint64_t size;
@@ -57,7 +57,7 @@ struct scenario {
     int64_t ttl_ms;          /* Of the leaderless keys that are written now; 0 = none. */
     uint64_t versions[KEYS]; /* The seed of each key's value; 0 = deleted. */
     struct small_disk disks[SIM_NODES_MAX + 1];
-    struct ward ward;
+    struct testnet testnet;
 };
 
 /* ---- disks ---- */
@@ -66,7 +66,7 @@ struct scenario {
 static struct disk_usage measure(void *context)
 {
     struct small_disk *disk = context;
-    const uint64_t now_ms = disk->scenario->ward.now_ms;
+    const uint64_t now_ms = disk->scenario->testnet.now_ms;
     const uint64_t live = sim_engine_size(disk->storage.engine);
     const uint64_t files = disk_used_bytes(disk->storage.disk);
     disk->stored = max_u64(disk->stored, live);
@@ -101,47 +101,48 @@ static bool is_stalled(void *context)
 
 /* ---- faults ---- */
 
-static bool goes_on(const struct scenario *scenario)
+static bool has_no_violation(const struct scenario *scenario)
 {
     return !scenario->violation->found;
 }
 
 static void heal(struct scenario *scenario, struct small_disk *disk)
 {
-    struct ward *ward = &scenario->ward;
+    struct testnet *testnet = &scenario->testnet;
     disk->heals_at_ms = 0;
-    ward->places[disk->id].is_isolated = false;
-    if (ward_node(ward, disk->id) != NULL || disk->id == scenario->absent) {
+    testnet->places[disk->id].is_isolated = false;
+    if (testnet_node(testnet, disk->id) != NULL || disk->id == scenario->absent) {
         return;
     }
-    ward_power_on(ward, disk->id, &disk->storage, &scenario->prng, scenario->violation, CHECKER);
+    testnet_power_on(testnet, disk->id, &disk->storage, &scenario->prng, scenario->violation,
+                     CHECKER);
     const struct disk_probe probe = {.context = disk,
                                      .measure = measure,
                                      .size_of = size_of,
                                      .is_stalled = is_stalled,
                                      .log_shrink_min = 2 * SEGMENT_SIZE,
                                      .idle_after_ms = scenario->idle_after_ms};
-    if (goes_on(scenario)) {
-        node_watch_disk(ward_node(ward, disk->id)->groups, &probe);
-        leaderless_set_stretch_max(ward_node(ward, disk->id)->leaderless, SEGMENT_SIZE / 2);
-        ward_watch_links(ward, disk->id);
+    if (has_no_violation(scenario)) {
+        node_watch_disk(testnet_node(testnet, disk->id)->groups, &probe);
+        leaderless_set_range_max(testnet_node(testnet, disk->id)->leaderless, SEGMENT_SIZE / 2);
+        testnet_watch_links(testnet, disk->id);
     }
 }
 
 /* The last node has the client, and keeps its power. */
-static void strike(struct scenario *scenario, node_id id)
+static void cut_power(struct scenario *scenario, node_id id)
 {
-    struct ward *ward = &scenario->ward;
-    const uint64_t until_ms = ward->now_ms + prng_between(&scenario->prng, 1, 2000);
+    struct testnet *testnet = &scenario->testnet;
+    const uint64_t until_ms = testnet->now_ms + prng_between(&scenario->prng, 1, 2000);
     const uint64_t kind = prng_below(&scenario->prng, 3);
     scenario->disks[id].heals_at_ms = until_ms;
     if (kind == 0 && id < scenario->count) {
-        ward_power_off(ward, id, &scenario->disks[id].storage);
+        testnet_power_off(testnet, id, &scenario->disks[id].storage);
     } else if (kind == 1) {
-        ward->places[id].is_isolated = true;
+        testnet->places[id].is_isolated = true;
     } else {
         for (node_id from = 1; from <= scenario->count; from++) {
-            ward->places[from].delayed_until_ms[id] = until_ms;
+            testnet->places[from].delayed_until_ms[id] = until_ms;
         }
     }
 }
@@ -151,10 +152,10 @@ static void strike_two(struct scenario *scenario, node_id asker)
 {
     const node_id other =
         (node_id)prng_between(&scenario->prng, scenario->small_count + 1, scenario->count);
-    scenario->ward.places[asker].is_isolated = true;
-    scenario->disks[asker].heals_at_ms = scenario->ward.now_ms + 120;
-    scenario->ward.places[other].is_isolated = true;
-    scenario->disks[other].heals_at_ms = scenario->ward.now_ms + 1000;
+    scenario->testnet.places[asker].is_isolated = true;
+    scenario->disks[asker].heals_at_ms = scenario->testnet.now_ms + 120;
+    scenario->testnet.places[other].is_isolated = true;
+    scenario->disks[other].heals_at_ms = scenario->testnet.now_ms + 1000;
 }
 
 /* The first outage leaves a learner that cannot catch up. The second ends the first, and takes a
@@ -164,7 +165,8 @@ static void begin_outage(struct scenario *scenario, node_id affected)
     const node_id returning = scenario->absent;
     scenario->outages_left--;
     scenario->absent = returning == NODE_NONE ? affected : scenario->small_count + 1;
-    ward_power_off(&scenario->ward, scenario->absent, &scenario->disks[scenario->absent].storage);
+    testnet_power_off(&scenario->testnet, scenario->absent,
+                      &scenario->disks[scenario->absent].storage);
     if (returning != NODE_NONE) {
         for (node_id id = 1; id <= scenario->small_count; id++) {
             scenario->disks[id].size = LARGE_DISK;
@@ -173,10 +175,10 @@ static void begin_outage(struct scenario *scenario, node_id affected)
     }
 }
 
-static void step(struct scenario *scenario)
+static void step_scenario(struct scenario *scenario)
 {
     struct prng *prng = &scenario->prng;
-    ward_step(&scenario->ward);
+    testnet_step(&scenario->testnet);
     const node_id affected = drops_observe(scenario->drops);
     if (scenario->outages_left > 0 && affected != NODE_NONE && prng_chance(prng, 1, 2)) {
         begin_outage(scenario, affected);
@@ -184,15 +186,15 @@ static void step(struct scenario *scenario)
         strike_two(scenario, affected);
     } else if (scenario->has_faults && prng_chance(prng, 1, affected != NODE_NONE ? 2 : 5000)) {
         const bool is_aimed = affected != NODE_NONE && prng_chance(prng, 1, 2);
-        strike(scenario, is_aimed ? affected : (node_id)prng_between(prng, 1, scenario->count));
+        cut_power(scenario, is_aimed ? affected : (node_id)prng_between(prng, 1, scenario->count));
     }
     for (node_id id = 1; id <= scenario->count; id++) {
         struct small_disk *disk = &scenario->disks[id];
-        const struct node *node = ward_node(&scenario->ward, id);
+        const struct node *node = testnet_node(&scenario->testnet, id);
         const char *error = "";
         if (node != NULL && node_health(node->ctx, &error) != Q_OK) {
             violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
-        } else if (disk->heals_at_ms > 0 && scenario->ward.now_ms >= disk->heals_at_ms) {
+        } else if (disk->heals_at_ms > 0 && scenario->testnet.now_ms >= disk->heals_at_ms) {
             heal(scenario, disk);
         }
     }
@@ -200,15 +202,15 @@ static void step(struct scenario *scenario)
 
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
-    for (uint64_t i = 0; i < ms && goes_on(scenario); i++) {
-        step(scenario);
+    for (uint64_t i = 0; i < ms && has_no_violation(scenario); i++) {
+        step_scenario(scenario);
     }
 }
 
 static void set_faults(struct scenario *scenario, bool has_faults)
 {
     scenario->has_faults = has_faults;
-    scenario->ward.loss_percent = has_faults ? (uint32_t)prng_below(&scenario->prng, 3) : 0;
+    scenario->testnet.loss_percent = has_faults ? (uint32_t)prng_below(&scenario->prng, 3) : 0;
     for (node_id id = 1; id <= scenario->count; id++) {
         heal(scenario, &scenario->disks[id]);
     }
@@ -251,24 +253,24 @@ static void make_write(const struct scenario *scenario, size_t key, struct pair 
 /* Repeats the write until it is acknowledged. */
 static void write_key(struct scenario *scenario, node_id at, size_t key, bool exists)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     struct pair pair;
     scenario->versions[key] = exists ? prng_next(&scenario->prng) | 1 : 0;
     make_write(scenario, key, &pair);
-    while (goes_on(scenario)) {
-        struct router *router = ward_node(&scenario->ward, at)->router;
+    while (has_no_violation(scenario)) {
+        struct router *router = testnet_node(&scenario->testnet, at)->router;
         struct awaited_call call = {
             .request = {.request = pair.request, .done = awaited_call_answered, .owner = &call}};
         router_submit(router, &call.request);
-        ward_touch(&scenario->ward, at);
-        while (!call.is_done && goes_on(scenario)) {
-            step(scenario);
+        testnet_touch(&scenario->testnet, at);
+        while (!call.is_done && has_no_violation(scenario)) {
+            step_scenario(scenario);
         }
         router_cancel(router, &call.request);
         if (call.is_done && call.kind != REPLY_ERROR) {
             return;
         }
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "key %zu cannot be written", key);
         }
         run_for(scenario, 50);
@@ -306,7 +308,7 @@ static bool holds_key(const struct scenario *scenario, const struct node *node, 
 /* It is a voter, has all keys as they were acknowledged, and is above its reserve. */
 static bool has_returned(const struct scenario *scenario, node_id id)
 {
-    const struct node *node = ward_node(&scenario->ward, id);
+    const struct node *node = testnet_node(&scenario->testnet, id);
     const struct disk_status status = node_disk_status(node->groups);
     bool has = status.level == DISK_OK && status.needed == 0;
     for (size_t key = 0; key < KEYS && has; key++) {
@@ -324,7 +326,7 @@ static void ignore(struct map_change *change)
 
 static void create_leaderless(struct scenario *scenario)
 {
-    const struct node *node = ward_node(&scenario->ward, scenario->count);
+    const struct node *node = testnet_node(&scenario->testnet, scenario->count);
     struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE};
     command.keyspace = (struct cluster_keyspace){.name = {"loose"},
                                                  .number = 1,
@@ -339,7 +341,7 @@ static void create_leaderless(struct scenario *scenario)
         struct map_change change = {.done = ignore};
         command.made_for = node_map(node->ctx)->version;
         router_change_map(node->router, &change, &command, 0);
-        ward_touch(&scenario->ward, scenario->count);
+        testnet_touch(&scenario->testnet, scenario->count);
         run_for(scenario, 1000);
         router_change_map_cancel(node->router, &change);
     }
@@ -353,8 +355,9 @@ static void create_leaderless(struct scenario *scenario)
 
 static void overfill(struct scenario *scenario)
 {
-    const uint64_t expires_at_ms = scenario->has_ttls ? scenario->ward.now_ms + TTL_MS : UINT64_MAX;
-    scenario->ward.places[1].is_isolated = true;
+    const uint64_t expires_at_ms =
+        scenario->has_ttls ? scenario->testnet.now_ms + TTL_MS : UINT64_MAX;
+    scenario->testnet.places[1].is_isolated = true;
     write_key(scenario, 1, LONE_KEY, true);
     scenario->ttl_ms = scenario->has_ttls ? TTL_MS : 0;
     if (prng_chance(&scenario->prng, 3, 4)) {
@@ -368,8 +371,8 @@ static void overfill(struct scenario *scenario)
     run_for(scenario, WAIT_MS);
     for (node_id id = 1; id <= scenario->small_count; id++) {
         for (uint64_t waited_ms = 0;
-             goes_on(scenario) && scenario->ward.now_ms < expires_at_ms &&
-             node_disk_status(ward_node(&scenario->ward, id)->groups).needed == 0;
+             has_no_violation(scenario) && scenario->testnet.now_ms < expires_at_ms &&
+             node_disk_status(testnet_node(&scenario->testnet, id)->groups).needed == 0;
              waited_ms += 100) {
             run_for(scenario, 100);
             if (waited_ms > PATIENCE_MS) {
@@ -393,9 +396,9 @@ static void delete_most(struct scenario *scenario)
             write_key(scenario, scenario->count, key, is_kept);
         }
     }
-    const uint64_t until_ms = scenario->ward.now_ms + (scenario->has_ttls ? TTL_MS : FAULTS_MS);
+    const uint64_t until_ms = scenario->testnet.now_ms + (scenario->has_ttls ? TTL_MS : FAULTS_MS);
     const uint64_t pause_ms = prng_chance(&scenario->prng, 1, 2) ? 300 : FAULTS_MS;
-    while (scenario->ward.now_ms < until_ms && goes_on(scenario)) {
+    while (scenario->testnet.now_ms < until_ms && has_no_violation(scenario)) {
         const size_t key = KEPT_EVERY * prng_between(&scenario->prng, 1, (KEYS - 1) / KEPT_EVERY);
         write_key(scenario, scenario->count, key, true);
         run_for(scenario, pause_ms);
@@ -407,13 +410,14 @@ static void delete_most(struct scenario *scenario)
  * for. */
 static void await_return(struct scenario *scenario, node_id id)
 {
-    const bool may_drop = scenario->ward.options.version_max == 0;
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    while (goes_on(scenario) && !has_returned(scenario, id)) {
-        const struct disk_status status = node_disk_status(ward_node(&scenario->ward, id)->groups);
+    const bool may_drop = scenario->testnet.options.version_max == 0;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
+    while (has_no_violation(scenario) && !has_returned(scenario, id)) {
+        const struct disk_status status =
+            node_disk_status(testnet_node(&scenario->testnet, id)->groups);
         scenario->disks[id].size += may_drop ? 0 : status.needed;
         run_for(scenario, 1000);
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER,
                              "node %u does not return with all writes; it asks for %llu bytes", id,
                              (unsigned long long)status.needed);
@@ -441,7 +445,7 @@ static void set_up(struct scenario *scenario)
     /* A log that is never cut could refill a dropped replica with all the deleted data. */
     const bool keeps_log = prng_chance(prng, 1, 2);
     scenario->idle_after_ms = keeps_log ? UINT32_MAX : 1000;
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = scenario->count;
     options.shard_count = (uint16_t)prng_between(prng, 1, 3);
     options.replication = (uint8_t)scenario->count;
@@ -454,11 +458,11 @@ static void set_up(struct scenario *scenario)
             id <= scenario->small_count ? prng_between(prng, 290, 480) * KIB : LARGE_DISK;
         scenario->disks[id] = (struct small_disk){.scenario = scenario, .id = id, .size = size};
     }
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_list_addresses(&scenario->ward);
-    scenario->ward.redial_ms = 100;
-    scenario->ward.is_event_driven = true;
-    scenario->drops = drops_new(&scenario->ward, scenario->violation);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_list_addresses(&scenario->testnet);
+    scenario->testnet.redial_ms = 100;
+    scenario->testnet.is_event_driven = true;
+    scenario->drops = drops_new(&scenario->testnet, scenario->violation);
     set_faults(scenario, false);
 }
 
@@ -468,9 +472,9 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x534D414C4C000002));
     set_up(scenario);
-    scenario->has_ttls = seed % 3 == 0 && scenario->ward.options.version_max == 0;
+    scenario->has_ttls = seed % 3 == 0 && scenario->testnet.options.version_max == 0;
     write_key(scenario, scenario->count, KEYS - 1, true);
-    if (goes_on(scenario)) {
+    if (has_no_violation(scenario)) {
         create_leaderless(scenario);
         overfill(scenario);
         static const unsigned OUTAGES[] = {0, 1, 2, 0};
@@ -485,13 +489,13 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
         await_present(scenario);
     }
     const uint64_t count = drops_count(scenario->drops);
-    if (count > 0 && scenario->ward.options.version_max != 0) {
+    if (count > 0 && scenario->testnet.options.version_max != 0) {
         violation_report(violation, CHECKER, "a replica is dropped before cluster version 5");
     }
-    ward_deinit(&scenario->ward);
+    testnet_deinit(&scenario->testnet);
     drops_free(scenario->drops);
     for (node_id id = 1; id <= scenario->count; id++) {
-        ward_storage_deinit(&scenario->disks[id].storage);
+        testnet_storage_deinit(&scenario->disks[id].storage);
     }
     heap_free(scenario);
     return count;

@@ -19,26 +19,26 @@ struct scenario {
     struct prng prng;
     node_id count;
     uint64_t cluster_id; /* The first that any node had. */
-    struct ward_storage storage[SIM_NODES_MAX + 1];
-    struct ward ward;
+    struct testnet_storage storage[SIM_NODES_MAX + 1];
+    struct testnet testnet;
 };
 
 static void discard(struct scenario *scenario, node_id id)
 {
-    ward_power_off(&scenario->ward, id, &scenario->storage[id]);
-    ward_storage_deinit(&scenario->storage[id]);
+    testnet_power_off(&scenario->testnet, id, &scenario->storage[id]);
+    testnet_storage_deinit(&scenario->storage[id]);
 }
 
 /* On its disk, or on an empty one when that was discarded. */
-static void start(struct scenario *scenario, node_id id)
+static void start_node(struct scenario *scenario, node_id id)
 {
-    ward_power_on(&scenario->ward, id, &scenario->storage[id], &scenario->prng, scenario->violation,
-                  "split_brain");
+    testnet_power_on(&scenario->testnet, id, &scenario->storage[id], &scenario->prng,
+                     scenario->violation, "split_brain");
 }
 
 static void check_node(struct scenario *scenario, node_id id)
 {
-    const struct node *node = ward_node(&scenario->ward, id);
+    const struct node *node = testnet_node(&scenario->testnet, id);
     const char *error = "";
     const uint64_t cluster_id = node_cluster_id(node->ctx);
     if (scenario->cluster_id == 0) {
@@ -55,9 +55,9 @@ static void check_node(struct scenario *scenario, node_id id)
 static void run_for(struct scenario *scenario, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
-        ward_step(&scenario->ward);
+        testnet_step(&scenario->testnet);
         for (node_id id = 1; id <= scenario->count; id++) {
-            if (ward_node(&scenario->ward, id) != NULL) {
+            if (testnet_node(&scenario->testnet, id) != NULL) {
                 check_node(scenario, id);
             }
         }
@@ -66,7 +66,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
 
 static bool is_member(const struct node *node)
 {
-    return node_takes_part(node->groups);
+    return node_is_active(node->groups);
 }
 
 static bool explains_waiting(const struct node *node)
@@ -83,10 +83,10 @@ static void run_until(struct scenario *scenario,
                       bool (*holds)(const struct node *),
                       const char *what)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
-    while (!scenario->violation->found && !holds(ward_node(&scenario->ward, id))) {
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
+    while (!scenario->violation->found && !holds(testnet_node(&scenario->testnet, id))) {
         run_for(scenario, 20);
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, "split_brain", "node %u never %s", id, what);
         }
     }
@@ -94,9 +94,10 @@ static void run_until(struct scenario *scenario,
 
 static void expect_number(struct scenario *scenario, node_id id, node_id number)
 {
-    if (!scenario->violation->found && node_self(ward_node(&scenario->ward, id)->ctx) != number) {
+    if (!scenario->violation->found &&
+        node_self(testnet_node(&scenario->testnet, id)->ctx) != number) {
         violation_report(scenario->violation, "split_brain", "the node at %u is node %u, not %u",
-                         id, node_self(ward_node(&scenario->ward, id)->ctx), number);
+                         id, node_self(testnet_node(&scenario->testnet, id)->ctx), number);
     }
 }
 
@@ -104,21 +105,21 @@ static void expect_number(struct scenario *scenario, node_id id, node_id number)
 static void take_seat(struct scenario *scenario, node_id late)
 {
     const node_id victim = (node_id)prng_between(&scenario->prng, 1, scenario->count);
-    start(scenario, late);
+    start_node(scenario, late);
     run_for(scenario, prng_below(&scenario->prng, 400));
-    ward_power_off(&scenario->ward, victim, &scenario->storage[victim]);
-    start(scenario, victim);
+    testnet_power_off(&scenario->testnet, victim, &scenario->storage[victim]);
+    start_node(scenario, victim);
     run_until(scenario, late, is_member, "takes its seat");
     expect_number(scenario, late, late);
 }
 
-static void form(struct scenario *scenario, node_id survivor)
+static void form_cluster(struct scenario *scenario, node_id survivor)
 {
     struct prng *prng = &scenario->prng;
-    const bool is_late = scenario->ward.options.boots_by_majority && prng_chance(prng, 1, 2);
+    const bool is_late = scenario->testnet.options.boots_by_majority && prng_chance(prng, 1, 2);
     for (node_id id = 1; id <= scenario->count; id++) {
         if (id != survivor || !is_late) {
-            start(scenario, id);
+            start_node(scenario, id);
         }
     }
     for (node_id id = 1; id <= scenario->count; id++) {
@@ -131,7 +132,7 @@ static void form(struct scenario *scenario, node_id survivor)
     }
     if (prng_chance(prng, 1, 2)) {
         discard(scenario, survivor);
-        start(scenario, survivor);
+        start_node(scenario, survivor);
         run_until(scenario, survivor, is_member, "replaces its lost predecessor");
         expect_number(scenario, survivor, scenario->count + 1);
     }
@@ -141,23 +142,23 @@ static void form(struct scenario *scenario, node_id survivor)
 static void lose_survivor(struct scenario *scenario, node_id survivor)
 {
     const node_id witness = survivor % scenario->count + 1;
-    start(scenario, witness);
+    start_node(scenario, witness);
     run_until(scenario, witness, explains_waiting, "hears the survivor");
     discard(scenario, survivor);
     if (prng_chance(&scenario->prng, 1, 2)) {
-        ward_power_off(&scenario->ward, witness, &scenario->storage[witness]);
-        start(scenario, witness);
+        testnet_power_off(&scenario->testnet, witness, &scenario->storage[witness]);
+        start_node(scenario, witness);
     }
     if (prng_chance(&scenario->prng, 1, 2)) {
-        start(scenario, survivor);
+        start_node(scenario, survivor);
     }
 }
 
-static void play(struct scenario *scenario)
+static void run_scenario(struct scenario *scenario)
 {
     struct prng *prng = &scenario->prng;
     const node_id survivor = (node_id)prng_between(prng, 1, scenario->count);
-    form(scenario, survivor);
+    form_cluster(scenario, survivor);
     for (node_id id = 1; id <= scenario->count; id++) {
         if (id != survivor) {
             discard(scenario, id);
@@ -167,13 +168,13 @@ static void play(struct scenario *scenario)
     if (prng_chance(prng, 1, 2)) {
         lose_survivor(scenario, survivor);
     } else {
-        scenario->ward.places[survivor].paused_until_ms =
-            scenario->ward.now_ms + prng_below(prng, 2) * OBSERVE_MS;
+        scenario->testnet.places[survivor].paused_until_ms =
+            scenario->testnet.now_ms + prng_below(prng, 2) * OBSERVE_MS;
     }
     const uint64_t gap_ms = draw_below_or_zero(prng, 1000);
     for (node_id id = 1; id <= scenario->count; id++) {
-        if (id != survivor && ward_node(&scenario->ward, id) == NULL) {
-            start(scenario, id);
+        if (id != survivor && testnet_node(&scenario->testnet, id) == NULL) {
+            start_node(scenario, id);
             run_for(scenario, gap_ms);
         }
     }
@@ -185,7 +186,7 @@ static void play(struct scenario *scenario)
     }
 }
 
-void split_brain_judge(uint64_t seed, struct violation *violation)
+void split_brain_check(uint64_t seed, struct violation *violation)
 {
     struct prng prng;
     prng_init(&prng, seed ^ UINT64_C(0x53504C4954000001));
@@ -195,17 +196,17 @@ void split_brain_judge(uint64_t seed, struct violation *violation)
     struct scenario *scenario = heap_alloc(sizeof *scenario);
     scenario->violation = violation;
     scenario->count = prng_chance(&prng, 1, 2) ? 3 : 5;
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = scenario->count;
     options.boots_by_majority = prng_chance(&prng, 3, 4);
     options.rejoin = true;
     scenario->prng = prng;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    ward_list_addresses(&scenario->ward);
-    play(scenario);
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    testnet_list_addresses(&scenario->testnet);
+    run_scenario(scenario);
     for (node_id id = 1; id <= scenario->count; id++) {
         discard(scenario, id);
     }
-    ward_deinit(&scenario->ward);
+    testnet_deinit(&scenario->testnet);
     heap_free(scenario);
 }

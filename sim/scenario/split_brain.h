@@ -12,6 +12,6 @@
 
 #include "sim/check/violation.h"
 
-void split_brain_judge(uint64_t seed, struct violation *violation);
+void split_brain_check(uint64_t seed, struct violation *violation);
 
 #endif

@@ -36,8 +36,8 @@ static const char *const SCRIPTS[][STEPS_MAX] = {
 struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
-    struct ward_storage storages[NODES + 1];
-    struct ward ward;
+    struct testnet_storage storages[NODES + 1];
+    struct testnet testnet;
     struct front front;
     struct session *session; /* Owned; NULL until the cluster has formed. */
     size_t script;
@@ -47,10 +47,10 @@ struct scenario {
     bool was_fenced;
 };
 
-static void look_at_fences(struct scenario *scenario)
+static void note_quarantines(struct scenario *scenario)
 {
     for (node_id id = 1; id <= NODES; id++) {
-        if (!node_is_fenced(ward_node(&scenario->ward, id)->groups, scenario->group)) {
+        if (!node_is_quarantined(testnet_node(&scenario->testnet, id)->groups, scenario->group)) {
             continue;
         }
         scenario->was_fenced = true;
@@ -61,20 +61,20 @@ static void look_at_fences(struct scenario *scenario)
     }
 }
 
-static void await(struct scenario *scenario,
-                  bool (*is_reached)(const struct scenario *),
-                  const char *failure)
+static void await_condition(struct scenario *scenario,
+                            bool (*is_reached)(const struct scenario *),
+                            const char *failure)
 {
-    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     while (!scenario->violation->found && !is_reached(scenario)) {
-        ward_touch(&scenario->ward, scenario->client_node);
-        ward_step(&scenario->ward);
+        testnet_touch(&scenario->testnet, scenario->client_node);
+        testnet_step(&scenario->testnet);
         if (scenario->session != NULL) {
             front_turn(&scenario->front);
             session_resume(scenario->session);
-            look_at_fences(scenario);
+            note_quarantines(scenario);
         }
-        if (scenario->ward.now_ms >= until_ms) {
+        if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "script %zu, damage on node %u: %s",
                              scenario->script, scenario->victim, failure);
         }
@@ -85,7 +85,8 @@ static bool has_formed(const struct scenario *scenario)
 {
     for (node_id id = 1; id <= NODES; id++) {
         for (group_id group = CLUSTER_GROUP_ROOT; group <= CLUSTER_GROUP_FIRST + 1; group++) {
-            const struct raft *raft = node_raft(ward_node(&scenario->ward, id)->groups, group);
+            const struct raft *raft =
+                node_raft(testnet_node(&scenario->testnet, id)->groups, group);
             if (raft == NULL || raft->leader == NODE_NONE) {
                 return false;
             }
@@ -106,9 +107,11 @@ static bool was_fenced(const struct scenario *scenario)
 
 static bool states_agree(const struct scenario *scenario)
 {
-    const uint64_t first = node_state_hash(ward_node(&scenario->ward, 1)->groups, scenario->group);
+    const uint64_t first =
+        node_state_hash(testnet_node(&scenario->testnet, 1)->groups, scenario->group);
     for (node_id id = 2; id <= NODES; id++) {
-        if (node_state_hash(ward_node(&scenario->ward, id)->groups, scenario->group) != first) {
+        if (node_state_hash(testnet_node(&scenario->testnet, id)->groups, scenario->group) !=
+            first) {
             return false;
         }
     }
@@ -120,20 +123,20 @@ static void run_command(struct scenario *scenario, const char *command)
 {
     char with_id[96];
     (void)snprintf(with_id, sizeof with_id, "%s %llu-id", command,
-                   (unsigned long long)scenario->ward.wall_ms + scenario->ward.now_ms);
+                   (unsigned long long)scenario->testnet.wall_ms + scenario->testnet.now_ms);
     struct buf request = {0};
     resp_append_words(&request, strstr(command, "REQID") != NULL ? with_id : command);
     const struct bytes bytes = buf_bytes(&request);
     memcpy(session_input_reserve(scenario->session, bytes.size), bytes.data, bytes.size);
     session_input_added(scenario->session, bytes.size);
     buf_deinit(&request);
-    await(scenario, has_reply, "a command gets no reply");
+    await_condition(scenario, has_reply, "a command gets no reply");
     buf_clear(session_output(scenario->session));
 }
 
 static void damage_version(struct scenario *scenario)
 {
-    await(scenario, states_agree, "the states differ before the damage");
+    await_condition(scenario, states_agree, "the states differ before the damage");
     struct engine *engine = scenario->storages[scenario->victim].engine;
     struct storage_key key;
     struct engine_value right;
@@ -151,7 +154,7 @@ static void damage_version(struct scenario *scenario)
     value_header_append(&wrong, &header);
     buf_append(&wrong, read_bytes(&r, reader_left(&r)));
     engine_value_release(engine, &right);
-    sim_engine_spoil(engine, storage_key_bytes(&key), buf_bytes(&wrong));
+    sim_engine_corrupt(engine, storage_key_bytes(&key), buf_bytes(&wrong));
     buf_deinit(&wrong);
 }
 
@@ -161,9 +164,9 @@ static void ignore_wake(void *context, struct session *session)
     (void)session;
 }
 
-static void play(struct scenario *scenario)
+static void run_scenario(struct scenario *scenario)
 {
-    struct ward_place *place = &scenario->ward.places[scenario->client_node];
+    struct testnet_place *place = &scenario->testnet.places[scenario->client_node];
     scenario->group = node_group_of_key(place->node->ctx, KEYSPACE_NONE, bytes_of_text(KEY));
     scenario->front = (struct front){.node = place->node,
                                      .env = &place->env,
@@ -183,9 +186,9 @@ static void play(struct scenario *scenario)
     }
     run_command(scenario, "SET " KEY " 3");
     if (scenario->script != ACROSS_SHARDS) {
-        await(scenario, was_fenced, "the damage is not reported");
+        await_condition(scenario, was_fenced, "the damage is not reported");
     }
-    await(scenario, states_agree, "the replica is not rebuilt");
+    await_condition(scenario, states_agree, "the replica is not rebuilt");
     session_free(scenario->session);
     front_stop(&scenario->front);
 }
@@ -198,20 +201,21 @@ void spreading_damage_run(uint64_t seed, struct violation *violation)
     scenario->script = seed % SCRIPT_COUNT;
     scenario->victim = (node_id)prng_between(&scenario->prng, 1, NODES);
     scenario->client_node = (node_id)prng_between(&scenario->prng, 1, NODES);
-    struct node_options options = ward_default_options();
+    struct node_options options = testnet_default_options();
     options.address_count = NODES;
     options.shard_count = 2;
     options.request_timeout_ms = 5000;
     options.dead_after_ms = PATIENCE_MS;
     options.checksum_every_ms = (uint32_t)prng_between(&scenario->prng, 20, 1000);
     options.checksum_step_bytes = 100000;
-    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    scenario->ward.is_event_driven = true;
-    ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);
-    await(scenario, has_formed, "the cluster does not form");
+    testnet_init(&scenario->testnet, &options, SIM_WALL_BASE_MS);
+    scenario->testnet.is_event_driven = true;
+    testnet_power_on_all(&scenario->testnet, scenario->storages, &scenario->prng, violation,
+                         CHECKER);
+    await_condition(scenario, has_formed, "the cluster does not form");
     if (!violation->found) {
-        play(scenario);
+        run_scenario(scenario);
     }
-    ward_tear_down(&scenario->ward, scenario->storages);
+    testnet_tear_down(&scenario->testnet, scenario->storages);
     heap_free(scenario);
 }

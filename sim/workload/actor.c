@@ -72,8 +72,8 @@ bool actors_are_closed(const struct world *world)
 static void disconnect(struct actor *actor)
 {
     connection_hang_up(&actor->connection);
-    if (actor->replies_due > 0 && actor->role->lose != NULL) {
-        actor->role->lose(actor);
+    if (actor->replies_due > 0 && actor->role->on_disconnect != NULL) {
+        actor->role->on_disconnect(actor);
     }
     actor->replies_due = 0;
     actor->is_greeted = false;
@@ -96,7 +96,7 @@ bool actor_has_version_3(const struct actor *actor)
     return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_3);
 }
 
-void actor_say(struct actor *actor, const char *format, ...)
+void actor_send(struct actor *actor, const char *format, ...)
 {
     char text[COMMAND_SIZE_MAX];
     va_list arguments;
@@ -113,7 +113,7 @@ void actor_say(struct actor *actor, const char *format, ...)
 static void send_batch(struct actor *actor)
 {
     struct world *world = actor->world;
-    struct connection *connection = &actor->connection;
+    struct sim_connection *connection = &actor->connection;
     const node_id first =
         actor->role->gathers ? (actor - actor->number)->connection.host : NODE_NONE;
     const bool joins =
@@ -121,14 +121,14 @@ static void send_batch(struct actor *actor)
     if (connection->host == NODE_NONE || joins ||
         (world->phase == PHASE_FIRE && !actor->role->stays && prng_chance(&actor->prng, 1, 8))) {
         disconnect(actor);
-        const node_id id = joins ? first : atlas_choose_host(world, &actor->prng);
+        const node_id id = joins ? first : budget_choose_host(world, &actor->prng);
         if (id == NODE_NONE || !host_has_version_2(&world->hosts[id])) {
             return;
         }
         connection->host = id;
     }
     actor->reply_count = 0;
-    actor->role->act(actor);
+    actor->role->fill_batch(actor);
     if (actor->reply_count > 0) {
         actor->replies_due = actor->reply_count;
         actor->sent_us = world->now_us;
@@ -162,7 +162,7 @@ void actor_wake(struct actor *actor, const struct event *event)
     const node_id host = actor->connection.host;
     const uint64_t patience_us = PATIENCE_US + MILLISECOND * world->options.request_timeout_ms;
     if ((actor->replies_due > 0 && world->now_us >= actor->sent_us + patience_us) ||
-        (host != NODE_NONE && !has_faults && !atlas_is_in_core(world, host))) {
+        (host != NODE_NONE && !has_faults && !budget_is_in_core(world, host))) {
         world_trace(actor->world, "%s %u leaves node %u", actor->role->name, actor->number, host);
         disconnect(actor);
     }
@@ -180,7 +180,7 @@ static int shown_size(struct bytes text)
     return (int)(text.size < SHOWN_SIZE_MAX ? text.size : SHOWN_SIZE_MAX);
 }
 
-void actor_complain(const struct actor *actor, const struct resp_reply *reply)
+void actor_report_reply(const struct actor *actor, const struct resp_reply *reply)
 {
     violation_report(&actor->world->violation, "protocol", "%s %u was answered %.*s",
                      actor->role->name, actor->number, shown_size(reply->text),
@@ -209,7 +209,7 @@ static void collect(struct actor *actor)
         const uint32_t at = actor->replies_due > 0 && !reply.is_push
                                 ? actor->reply_count - actor->replies_due--
                                 : ACTOR_PUSH;
-        actor->role->hear(actor, at, &reply);
+        actor->role->on_reply(actor, at, &reply);
         buf_trim(output, consumed);
     }
     session_resume(session);

@@ -20,12 +20,12 @@ struct actor_role {
     /* After the faults: whether it has more to send. The closing phase waits for that to end.
      * NULL = never. */
     bool (*has_work)(const struct actor *actor);
-    /* Fills the next batch by actor_say; it may leave it empty. */
-    void (*act)(struct actor *actor);
+    /* Fills the next batch by actor_send; it may leave it empty. */
+    void (*fill_batch)(struct actor *actor);
     /* Reply number `at` of the batch, from 0. */
-    void (*hear)(struct actor *actor, uint32_t at, const struct resp_reply *reply);
+    void (*on_reply)(struct actor *actor, uint32_t at, const struct resp_reply *reply);
     /* The connection was lost before the last reply. May be NULL. */
-    void (*lose)(struct actor *actor);
+    void (*on_disconnect)(struct actor *actor);
     /* The node is closing the connection. May be NULL. */
     void (*closed)(struct actor *actor);
     bool takes_pushes;
@@ -37,7 +37,7 @@ struct actor_role {
 struct actor {
     struct world *world;
     const struct actor_role *role;
-    struct connection connection;
+    struct sim_connection connection;
     struct prng prng;
     uint64_t gap_mean_us; /* Between batches, while there are faults. */
     uint64_t wake_number;
@@ -75,8 +75,8 @@ void actor_wake_after(struct actor *actor, uint64_t delay_us);
 /* Whether the node that it is connected to has cluster version 3. */
 bool actor_has_version_3(const struct actor *actor);
 /* Adds a command to the batch, as resp_append_words. */
-void actor_say(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void actor_send(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Reports a reply that its command cannot get. */
-void actor_complain(const struct actor *actor, const struct resp_reply *reply);
+void actor_report_reply(const struct actor *actor, const struct resp_reply *reply);
 
 #endif

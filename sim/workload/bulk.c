@@ -36,7 +36,7 @@ static void write_batch(struct actor *actor)
         return;
     }
     if (world->options.bulk_leaderless && !actor->is_greeted) {
-        actor_say(actor, "SELECT %d", BULK_DATABASE);
+        actor_send(actor, "SELECT %d", BULK_DATABASE);
         actor->is_greeted = true;
     }
     if (bulk->large_size > 0) {
@@ -54,23 +54,26 @@ static void write_batch(struct actor *actor)
     }
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     if (reply->kind == RESP_ERROR) {
         catch_up_audit_error(actor->world, actor->connection.host, reply->text);
     } else if (reply->kind != RESP_STATUS) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
 }
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
     catch_up_audit_error(actor->world, NODE_NONE, bytes_of_text("no reply"));
 }
 
-static const struct actor_role WRITER = {
-    .name = "bulk writer", .act = write_batch, .hear = hear, .lose = lose, .stays = true};
+static const struct actor_role WRITER = {.name = "bulk writer",
+                                         .fill_batch = write_batch,
+                                         .on_reply = on_reply,
+                                         .on_disconnect = on_disconnect,
+                                         .stays = true};
 
 void bulk_init(struct world *world)
 {

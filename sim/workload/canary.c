@@ -51,19 +51,19 @@ static void count(struct actor *actor)
                    counter->key);
     /* True time: an id from a node's wrong clock would rightly be refused. */
     const uint64_t wall_ms = SIM_WALL_BASE_MS + world->now_us / MILLISECOND;
-    actor_say(actor, "INCR %s", key);
-    actor_say(actor, "Q.WITH REQID %llu-canary%u-%u INCR %s", (unsigned long long)wall_ms,
-              actor->number, ++counter->last_id, key);
-    actor_say(actor, "GET %s", key);
+    actor_send(actor, "INCR %s", key);
+    actor_send(actor, "Q.WITH REQID %llu-canary%u-%u INCR %s", (unsigned long long)wall_ms,
+               actor->number, ++counter->last_id, key);
+    actor_send(actor, "GET %s", key);
     if (canaries->entry_due_us != 0 && world->now_us >= canaries->entry_due_us) {
         canaries->entry_due_us = 0;
-        actor_say(actor, "XADD canary:stream * done 1");
-        actor_say(actor, "DEL canary:stream");
+        actor_send(actor, "XADD canary:stream * done 1");
+        actor_send(actor, "DEL canary:stream");
     }
     benign_step(world, &actor->prng);
 }
 
-static void hear_count(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void handle_count(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     struct canary_counter *counter = &actor->world->canaries.counters[actor->number];
     counter->is_in_doubt = is_error(actor, reply) || counter->is_in_doubt;
@@ -101,10 +101,10 @@ static void pop(struct actor *actor)
 {
     maybe_isolate(actor);
     actor->world->canaries.popper_host = actor->connection.host;
-    actor_say(actor, "BLPOP canary:empty %s", benign_is_calm(actor->world) ? "0.3" : "0");
+    actor_send(actor, "BLPOP canary:empty %s", benign_is_calm(actor->world) ? "0.3" : "0");
 }
 
-static void hear_pop(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void handle_pop(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     (void)is_error(actor, reply);
@@ -127,15 +127,15 @@ static void watch(struct actor *actor)
 {
     const char *position = actor->world->canaries.position;
     if (position[0] == '\0') {
-        actor_say(actor, "Q.WATCH canary:unchanged");
+        actor_send(actor, "Q.WATCH canary:unchanged");
         return;
     }
     maybe_isolate(actor);
-    actor_say(actor, "Q.WATCH canary:unchanged FROM %s WAIT %u", position,
-              prng_chance(&actor->prng, 1, 2) ? 0U : 2500U);
+    actor_send(actor, "Q.WATCH canary:unchanged FROM %s WAIT %u", position,
+               prng_chance(&actor->prng, 1, 2) ? 0U : 2500U);
 }
 
-static void hear_watch(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void handle_watch(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     struct world *world = actor->world;
@@ -161,11 +161,11 @@ static void read_stream(struct actor *actor)
     if (benign_is_calm(world)) {
         benign_keep_calm(world, READ_BLOCK_MS * MILLISECOND);
         canaries->entry_due_us = world->now_us + FEED_AFTER_US;
-        actor_say(actor, "XREAD BLOCK %u STREAMS canary:stream 0", READ_BLOCK_MS);
+        actor_send(actor, "XREAD BLOCK %u STREAMS canary:stream 0", READ_BLOCK_MS);
     }
 }
 
-static void hear_stream(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void handle_stream(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     struct world *world = actor->world;
@@ -182,11 +182,13 @@ static void hear_stream(struct actor *actor, uint32_t at, const struct resp_repl
 }
 
 static const struct actor_role COUNTER = {
-    .name = "counter", .act = count, .hear = hear_count, .lose = lose_count};
+    .name = "counter", .fill_batch = count, .on_reply = handle_count, .on_disconnect = lose_count};
 static const struct actor_role POPPER = {
-    .name = "popper", .act = pop, .hear = hear_pop, .lose = lose_pop};
-static const struct actor_role WATCHER = {.name = "watcher", .act = watch, .hear = hear_watch};
-static const struct actor_role READER = {.name = "reader", .act = read_stream, .hear = hear_stream};
+    .name = "popper", .fill_batch = pop, .on_reply = handle_pop, .on_disconnect = lose_pop};
+static const struct actor_role WATCHER = {
+    .name = "watcher", .fill_batch = watch, .on_reply = handle_watch};
+static const struct actor_role READER = {
+    .name = "reader", .fill_batch = read_stream, .on_reply = handle_stream};
 
 void canaries_init(struct world *world)
 {

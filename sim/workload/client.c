@@ -61,20 +61,20 @@ static uint64_t think_time(struct client *client)
 
 /* ---- the history ---- */
 
-static void begin(struct client *client, size_t slot_number)
+static void begin_operation(struct client *client, size_t slot_number)
 {
     struct world *world = client->world;
     struct operation *operation = &client->slots[slot_number].operation;
     struct history_call call = {.client = client->number * PIPELINE_MAX + (uint32_t)slot_number,
                                 .kind = operation->kind};
-    expiring_tell(&world->expiring, world->history, world->now_us);
+    expiring_record_expiries(&world->expiring, world->history, world->now_us);
     for (size_t i = 0; i < operation->many.count; i++) {
-        struct many_part *part = &operation->many.parts[i];
+        struct multi_key_part *part = &operation->many.parts[i];
         call.key = bytes_of_text(part->key);
         call.argument = bytes_of_text(part->value);
         part->history_number = history_invoke(world->history, &call, world->now_us);
     }
-    if (operation_is_judged(operation)) {
+    if (operation_is_checked(operation)) {
         call.key = bytes_of_text(operation->key);
         call.argument = bytes_of(operation->argument, operation->argument_size);
         call.expected = bytes_of(operation->expected, operation->expected_size);
@@ -113,9 +113,9 @@ static void end_parts(struct world *world,
                       const struct resp_reply *reply)
 {
     for (size_t i = 0; i < operation->many.count; i++) {
-        struct many_answer said = {.outcome = outcome_of_all(operation, answer)};
+        struct multi_key_answer said = {.outcome = outcome_of_all(operation, answer)};
         if (answer->outcome == HISTORY_OK) {
-            said = many_answer(&operation->many, reply, i);
+            said = multi_key_answer(&operation->many, reply, i);
         }
         history_return(world->history, operation->many.parts[i].history_number, said.outcome,
                        said.absent, said.outcome == HISTORY_OK ? said.result : bytes_of(NULL, 0),
@@ -123,19 +123,19 @@ static void end_parts(struct world *world,
     }
 }
 
-static void end(struct client *client,
-                const struct operation *operation,
-                const struct answer *answer,
-                const struct resp_reply *reply)
+static void end_operation(struct client *client,
+                          const struct operation *operation,
+                          const struct answer *answer,
+                          const struct resp_reply *reply)
 {
     struct world *world = client->world;
     world->operations_done++;
-    expiring_tell(&world->expiring, world->history, world->now_us);
+    expiring_record_expiries(&world->expiring, world->history, world->now_us);
     if (operation->is_repeat) {
         return;
     }
     end_parts(world, operation, answer, reply);
-    if (!operation_is_judged(operation)) {
+    if (!operation_is_checked(operation)) {
         return;
     }
     const enum history_outcome outcome = outcome_of_all(operation, answer);
@@ -178,7 +178,7 @@ static bool would_ask(const struct client *client, node_id id)
 {
     const struct world *world = client->world;
     return client->avoids_until_us[id] <= world->now_us &&
-           (world->phase != PHASE_CLOSING || atlas_is_in_core(world, id));
+           (world->phase != PHASE_CLOSING || budget_is_in_core(world, id));
 }
 
 /* A node to talk to: any that runs, the server's own balancer would know no better. */
@@ -211,7 +211,7 @@ static void draw_operation(struct client *client, size_t slot_number)
     if (world->phase == PHASE_CLOSING && !has_read_all(world)) {
         workload_closing(&world->workload, &slot->operation, world->closing_next++);
     } else if (world->phase == PHASE_CLOSING) {
-        tally_draw(world, &slot->operation);
+        key_audit_draw(world, &slot->operation);
     } else {
         world->operations_left--;
         const uint64_t wall_ms = SIM_WALL_BASE_MS + world->now_us / MILLISECOND;
@@ -227,7 +227,7 @@ static void draw_operation(struct client *client, size_t slot_number)
         }
     }
     slot->state = SLOT_READY;
-    begin(client, slot_number);
+    begin_operation(client, slot_number);
 }
 
 static bool may_draw(const struct client *client)
@@ -238,7 +238,7 @@ static bool may_draw(const struct client *client)
     }
     return world->phase == PHASE_CLOSING && client->number == 0 &&
            (world->closing_next < workload_key_count(&world->workload) ||
-            (world->is_closed && !tally_is_done(world)));
+            (world->is_closed && !key_audit_is_done(world)));
 }
 
 static void fill_slots(struct client *client)
@@ -270,7 +270,7 @@ static void trace_request(const struct client *client, const struct operation *o
         return;
     }
     buf_append_text(&keys, operation->key);
-    many_keys(&operation->many, &keys);
+    multi_key_keys(&operation->many, &keys);
     if (operation->attempts > 1) {
         (void)snprintf(again, sizeof again, " (attempt %u)", operation->attempts);
     }
@@ -384,7 +384,7 @@ static void give_input(struct client *client, size_t size)
 }
 
 /* It will read the answers only after a while, or when it has lost patience never. */
-static void dawdle(struct client *client)
+static void delay_reading(struct client *client)
 {
     struct world *world = client->world;
     const uint64_t takes_us = draw_log_uniform(&world->prng, 20 * MILLISECOND, 5 * SECOND);
@@ -430,7 +430,7 @@ void client_request(struct client *client, const struct event *event)
         watch_asked(world, host->id, &client->slots[client->sent[i]].operation);
     }
     if (draw_ppm(&world->prng, world->options.client_slow_ppm)) {
-        dawdle(client);
+        delay_reading(client);
     }
     host_touch(host);
 }
@@ -441,10 +441,10 @@ void client_request(struct client *client, const struct event *event)
 #define OUTCOME_EVERY 3
 
 /* The operation is over, or goes on with another attempt of the same id. */
-static void settle(struct client *client,
-                   struct client_slot *slot,
-                   const struct answer *answer,
-                   const struct resp_reply *reply)
+static void finish_attempt(struct client *client,
+                           struct client_slot *slot,
+                           const struct answer *answer,
+                           const struct resp_reply *reply)
 {
     struct operation *operation = &slot->operation;
     const bool has_id = operation->request_id[0] != '\0';
@@ -456,18 +456,18 @@ static void settle(struct client *client,
     if (has_id && is_open && !answer->expired && operation->attempts < UNANSWERED_MAX &&
         client->world->phase <= PHASE_CONVERGE) {
         operation->asks_outcome = operation->attempts % OUTCOME_EVERY == 0 &&
-                                  operation_is_judged(operation) && !operation->is_repeat;
+                                  operation_is_checked(operation) && !operation->is_repeat;
         slot->state = SLOT_READY;
         return;
     }
-    end(client, operation, answer, reply);
+    end_operation(client, operation, answer, reply);
     slot->state = SLOT_FREE;
 }
 
 /* What was asked when the replica was fenced was not to be answered from its state. */
-static void check_no_fence(const struct client *client,
-                           const struct client_slot *slot,
-                           const struct answer *answer)
+static void check_not_quarantined(const struct client *client,
+                                  const struct client_slot *slot,
+                                  const struct answer *answer)
 {
     const struct host *host = &client->world->hosts[client->host];
     if (answer->outcome != HISTORY_OK || client->host == 0 || host->node == NULL) {
@@ -483,9 +483,9 @@ static void check_no_fence(const struct client *client,
     }
 }
 
-static void answered(struct client *client,
-                     struct client_slot *slot,
-                     const struct resp_reply *reply)
+static void handle_reply(struct client *client,
+                         struct client_slot *slot,
+                         const struct resp_reply *reply)
 {
     struct world *world = client->world;
     struct operation *operation = &slot->operation;
@@ -511,12 +511,12 @@ static void answered(struct client *client,
         avoid(client, client->host);
     }
     if (operation->is_local) {
-        check_no_fence(client, slot, &answer);
+        check_not_quarantined(client, slot, &answer);
         keep_local_read(world, operation, &answer);
     }
     versions_keep(&world->workload, operation, &answer);
-    if (operation->tally != TALLY_NONE && answer.outcome == HISTORY_OK) {
-        tally_answered(world, operation, reply);
+    if (operation->tally != KEY_AUDIT_NONE && answer.outcome == HISTORY_OK) {
+        key_audit_answered(world, operation, reply);
     }
     if (answer.outcome == HISTORY_OK && operation_writes(operation) && !operation->is_repeat) {
         partitions_wrote(world, slot->asked_at_us);
@@ -534,10 +534,10 @@ static void answered(struct client *client,
         buf_clear(&slot->first_answer);
         buf_append(&slot->first_answer, answer.result);
     }
-    settle(client, slot, &answer, reply);
+    finish_attempt(client, slot, &answer, reply);
     if (is_first && world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 3)) {
         operation->is_repeat = true; /* Asked again: the same answer, and no second effect. */
-        operation->reuses_id = operation->many.kind == MANY_NONE &&
+        operation->reuses_id = operation->many.kind == MULTI_KEY_NONE &&
                                hash_bytes(bytes_of_text(operation->request_id)) % 4 == 0;
         operation->was_unknown = false;
         operation->attempts = 0;
@@ -584,7 +584,7 @@ void client_collect(struct client *client)
         struct client_slot *slot = &client->slots[client->sent[0]];
         client->sent_count--;
         memmove(client->sent, client->sent + 1, client->sent_count);
-        answered(client, slot, &reply);
+        handle_reply(client, slot, &reply);
         buf_trim(output, consumed);
         left -= consumed;
     }
@@ -613,7 +613,7 @@ void client_disconnect(struct client *client)
     client->host = NODE_NONE;
     client->connection++;
     for (size_t i = 0; i < client->sent_count; i++) {
-        settle(client, &client->slots[client->sent[i]], &UNKNOWN, NULL);
+        finish_attempt(client, &client->slots[client->sent[i]], &UNKNOWN, NULL);
     }
     if (client->sent_count > 0) {
         client->sent_count = 0;

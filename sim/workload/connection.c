@@ -4,13 +4,13 @@
 
 #define DELAY_MAX_US 500
 
-void connection_deinit(struct connection *connection)
+void connection_deinit(struct sim_connection *connection)
 {
     session_free(connection->session);
     buf_deinit(&connection->request);
 }
 
-void connection_hang_up(struct connection *connection)
+void connection_hang_up(struct sim_connection *connection)
 {
     session_free(connection->session);
     connection->session = NULL;
@@ -20,7 +20,7 @@ void connection_hang_up(struct connection *connection)
     buf_clear(&connection->request);
 }
 
-void connection_post(const struct connection *connection,
+void connection_post(const struct sim_connection *connection,
                      enum event_kind kind,
                      uint32_t owner,
                      struct prng *prng)
@@ -38,16 +38,16 @@ void connection_post(const struct connection *connection,
 static void wake_session(void *context, struct session *session)
 {
     (void)session;
-    ((struct connection *)context)->has_output = true;
+    ((struct sim_connection *)context)->has_output = true;
 }
 
-bool connection_takes(const struct connection *connection, const struct event *event)
+bool connection_takes(const struct sim_connection *connection, const struct event *event)
 {
     return connection->epoch == event->b && connection->host == event->node &&
            connection->world->hosts[event->node].stop.stage != STOP_DRAINING;
 }
 
-void connection_feed(struct connection *connection, size_t size)
+void connection_feed(struct sim_connection *connection, size_t size)
 {
     struct host *host = &connection->world->hosts[connection->host];
     if (connection->session == NULL) {
@@ -68,7 +68,7 @@ void connection_feed(struct connection *connection, size_t size)
     connection->has_output = true;
 }
 
-void connection_deliver(struct connection *connection, const struct event *event)
+void connection_deliver(struct sim_connection *connection, const struct event *event)
 {
     if (connection_takes(connection, event)) {
         connection_feed(connection, buf_size(&connection->request));

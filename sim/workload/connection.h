@@ -9,7 +9,7 @@
 struct world;
 
 /* Zeroed but for `world`, it is closed. Setting `host` opens it. */
-struct connection {
+struct sim_connection {
     struct world *world;
     struct session *session;         /* Owned; NULL until the first bytes have arrived. */
     struct front_listener *listener; /* Borrowed, for the next session; NULL = the default one. */
@@ -19,18 +19,18 @@ struct connection {
     bool has_output;
 };
 
-void connection_deinit(struct connection *connection);
-void connection_hang_up(struct connection *connection);
+void connection_deinit(struct sim_connection *connection);
+void connection_hang_up(struct sim_connection *connection);
 /* Schedules an event of that kind for the host, with `owner` as its `a`. */
-void connection_post(const struct connection *connection,
+void connection_post(const struct sim_connection *connection,
                      enum event_kind kind,
                      uint32_t owner,
                      struct prng *prng);
 /* Whether that event is for this connection, and its node still reads. */
-bool connection_takes(const struct connection *connection, const struct event *event);
+bool connection_takes(const struct sim_connection *connection, const struct event *event);
 /* Moves `size` bytes of `request` to the session; 0 finishes the session. The node needs a turn. */
-void connection_feed(struct connection *connection, size_t size);
+void connection_feed(struct sim_connection *connection, size_t size);
 /* That event: gives `request` to the node. If it is empty, the client stops sending. */
-void connection_deliver(struct connection *connection, const struct event *event);
+void connection_deliver(struct sim_connection *connection, const struct event *event);
 
 #endif

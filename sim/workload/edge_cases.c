@@ -12,13 +12,13 @@
 /* HSCAN returns a hash in one page unless it has many fields, or a value of over 64 bytes. */
 #define LONG_VALUE "a-value-that-is-too-long-for-a-hash-which-is-returned-in-a-single-page"
 
-struct oddity {
+struct edge_case {
     const char *command; /* Words, one space between them. */
     const char *errors;  /* Beginnings of its own errors, with | between them; NULL = none. */
     bool must_fail;
 };
 
-static const struct oddity ODDITIES[] = {
+static const struct edge_case EDGE_CASES[] = {
     {"DBSIZE", NULL, false},
     {"SCAN 0 COUNT 1", NULL, false},
     {"MGET f0 f1 f2 f3 f4 f5 f6 f7 f8 f9 f10 f11 f12 f13 f14 f15", OVER_MEMORY_LIMIT, false},
@@ -64,20 +64,20 @@ static const struct oddity ODDITIES[] = {
     {"RANDOMKEY", NULL, false},
     {"LTRIM o1 3 -14", "WRONGTYPE ", false},
 };
-#define ODDITY_COUNT (sizeof ODDITIES / sizeof ODDITIES[0])
-#define FIRST_ONES   22
+#define EDGE_CASE_COUNT (sizeof EDGE_CASES / sizeof EDGE_CASES[0])
+#define FIRST_ONES      22
 /* It ends the connection. */
 #define MALFORMED UINT8_MAX
 
-static const struct oddity *of(uint8_t oddity)
+static const struct edge_case *edge_case_of(uint8_t edge_case)
 {
-    Q_CHECK(oddity > 0 && oddity <= ODDITY_COUNT);
-    return &ODDITIES[oddity - 1];
+    Q_CHECK(edge_case > 0 && edge_case <= EDGE_CASE_COUNT);
+    return &EDGE_CASES[edge_case - 1];
 }
 
-uint8_t oddity_draw(struct prng *prng, bool more)
+uint8_t edge_case_draw(struct prng *prng, bool more)
 {
-    const uint64_t count = more ? ODDITY_COUNT : FIRST_ONES;
+    const uint64_t count = more ? EDGE_CASE_COUNT : FIRST_ONES;
     const uint64_t drawn = prng_between(prng, 1, count + 1);
     return drawn > count ? MALFORMED : (uint8_t)drawn;
 }
@@ -102,13 +102,13 @@ static void add_word(struct buf *out, struct bytes word)
     buf_append_text(out, "\r\n");
 }
 
-void oddity_encode(uint8_t oddity, struct buf *out)
+void edge_case_encode(uint8_t edge_case, struct buf *out)
 {
-    if (oddity == MALFORMED) {
+    if (edge_case == MALFORMED) {
         buf_append_text(out, "*1\r\n$-5\r\n");
         return;
     }
-    const char *at = of(oddity)->command;
+    const char *at = edge_case_of(edge_case)->command;
     size_t words = 1;
     for (size_t i = 0; at[i] != '\0'; i++) {
         words += at[i] == ' ';
@@ -137,14 +137,14 @@ static bool starts_with_any(struct bytes text, const char *prefixes)
     return false;
 }
 
-bool oddity_accepts(uint8_t oddity, const struct resp_reply *reply)
+bool edge_case_accepts(uint8_t edge_case, const struct resp_reply *reply)
 {
     /* What any request may get while the cluster is in trouble. */
     static const char TROUBLE[] = "CLUSTERDOWN |BUSY |TRYAGAIN |OUTCOMEUNKNOWN ";
-    if (oddity == MALFORMED) {
+    if (edge_case == MALFORMED) {
         return reply->kind == RESP_ERROR && starts_with_any(reply->text, "ERR Protocol error");
     }
-    const struct oddity *odd = of(oddity);
+    const struct edge_case *odd = edge_case_of(edge_case);
     if (reply->kind != RESP_ERROR) {
         return !odd->must_fail;
     }
@@ -152,7 +152,7 @@ bool oddity_accepts(uint8_t oddity, const struct resp_reply *reply)
            (odd->errors != NULL && starts_with_any(reply->text, odd->errors));
 }
 
-const char *oddity_text(uint8_t oddity)
+const char *edge_case_text(uint8_t edge_case)
 {
-    return oddity == MALFORMED ? "(malformed)" : of(oddity)->command;
+    return edge_case == MALFORMED ? "(malformed)" : edge_case_of(edge_case)->command;
 }

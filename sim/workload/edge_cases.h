@@ -10,12 +10,12 @@
 #include "sim/workload/resp_reader.h"
 
 /* Numbers are from 1; 0 is no oddity. */
-uint8_t oddity_draw(struct prng *prng, bool more);
+uint8_t edge_case_draw(struct prng *prng, bool more);
 /* The command as a client would send it. */
-void oddity_encode(uint8_t oddity, struct buf *out);
+void edge_case_encode(uint8_t edge_case, struct buf *out);
 /* Whether it may be answered like this. */
-bool oddity_accepts(uint8_t oddity, const struct resp_reply *reply);
+bool edge_case_accepts(uint8_t edge_case, const struct resp_reply *reply);
 /* The command as text, for traces and reports. */
-const char *oddity_text(uint8_t oddity);
+const char *edge_case_text(uint8_t edge_case);
 
 #endif

@@ -33,7 +33,7 @@ void expiring_read_clock(struct expiring *expiring, uint64_t right_ms, uint64_t 
 
 void expiring_asked(struct expiring *expiring, const struct operation *operation, uint64_t right_ms)
 {
-    if (!operation_is_judged(operation) || operation->form == FORM_PLAIN) {
+    if (!operation_is_checked(operation) || operation->form == FORM_PLAIN) {
         return;
     }
     if (expiring->count == expiring->capacity) {
@@ -65,7 +65,7 @@ static bool may_have_vanished(const struct expiring *expiring, const struct expi
     return at_ms <= (int64_t)expiring->high_ms + COUNTED_MS;
 }
 
-void expiring_tell(struct expiring *expiring, struct history *history, uint64_t now)
+void expiring_record_expiries(struct expiring *expiring, struct history *history, uint64_t now)
 {
     size_t kept = 0;
     for (size_t i = 0; i < expiring->count; i++) {
@@ -86,7 +86,7 @@ void expiring_tell(struct expiring *expiring, struct history *history, uint64_t 
 /* ---- what clients ask for ---- */
 
 /* Nobody judges the answers; the states of the nodes show whether they did the same. */
-static void draw_unjudged(struct prng *prng, struct operation *out)
+static void draw_unchecked(struct prng *prng, struct operation *out)
 {
     static const enum operation_form LISTS[] = {FORM_PUSH, FORM_PUSH, FORM_EXPIRE, FORM_POP};
     static const enum operation_form CROWD[] = {FORM_CROWD, FORM_CROWD, FORM_LOOK};
@@ -128,7 +128,7 @@ void expiring_draw(struct prng *prng,
     } else if (at == 5) {
         out->kind = HISTORY_DELETE;
     } else if (at > 5) {
-        draw_unjudged(prng, out);
+        draw_unchecked(prng, out);
         return;
     }
     if (out->kind == HISTORY_WRITE || out->kind == HISTORY_ADD || out->kind == HISTORY_CAS) {

@@ -39,7 +39,7 @@ void expiring_asked(struct expiring *expiring,
                     const struct operation *operation,
                     uint64_t right_ms);
 /* Before anything is noted in the history: tells it what may have vanished by now. */
-void expiring_tell(struct expiring *expiring, struct history *history, uint64_t now);
+void expiring_record_expiries(struct expiring *expiring, struct history *history, uint64_t now);
 
 /* Draws what is done to a key that expires, without the value (workload.c). */
 void expiring_draw(struct prng *prng,

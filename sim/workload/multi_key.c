@@ -7,18 +7,18 @@ static void add_text(struct buf *out, const char *text)
     buf_append_format(out, "$%zu\r\n%s\r\n", strlen(text), text);
 }
 
-const char *many_name(const struct many *many)
+const char *multi_key_name(const struct multi_key *many)
 {
     static const char *const NAMES[] = {"?", "MGET", "MSET", "DEL", "EXISTS"};
     return NAMES[many->kind];
 }
 
-void many_encode(const struct many *many, const char *request_id, struct buf *out)
+void multi_key_encode(const struct multi_key *many, const char *request_id, struct buf *out)
 {
-    const bool has_values = many->kind == MANY_SET;
+    const bool has_values = many->kind == MULTI_KEY_SET;
     const bool has_id = request_id[0] != '\0';
     buf_append_format(out, "*%zu\r\n", 1 + many->count * (has_values ? 2 : 1) + (has_id ? 2 : 0));
-    add_text(out, many_name(many));
+    add_text(out, multi_key_name(many));
     for (size_t i = 0; i < many->count; i++) {
         add_text(out, many->parts[i].key);
         if (has_values) {
@@ -31,26 +31,26 @@ void many_encode(const struct many *many, const char *request_id, struct buf *ou
     }
 }
 
-void many_keys(const struct many *many, struct buf *out)
+void multi_key_keys(const struct multi_key *many, struct buf *out)
 {
     for (size_t i = 0; i < many->count; i++) {
         buf_append_format(out, "%s%s", i == 0 ? "" : " ", many->parts[i].key);
     }
 }
 
-bool many_writes(const struct many *many)
+bool multi_key_writes(const struct multi_key *many)
 {
-    return many->kind == MANY_SET || many->kind == MANY_DEL;
+    return many->kind == MULTI_KEY_SET || many->kind == MULTI_KEY_DEL;
 }
 
-enum history_kind many_part_kind(const struct many *many)
+enum history_kind multi_key_part_kind(const struct multi_key *many)
 {
     switch (many->kind) {
-    case MANY_SET: return HISTORY_WRITE;
-    case MANY_DEL: return HISTORY_DELETE;
-    case MANY_GET:
-    case MANY_EXISTS:
-    case MANY_NONE: break;
+    case MULTI_KEY_SET: return HISTORY_WRITE;
+    case MULTI_KEY_DEL: return HISTORY_DELETE;
+    case MULTI_KEY_GET:
+    case MULTI_KEY_EXISTS:
+    case MULTI_KEY_NONE: break;
     }
     return HISTORY_READ;
 }
@@ -81,43 +81,46 @@ static size_t element_count(struct bytes joined)
     return count;
 }
 
-bool many_accepts(const struct many *many, const struct resp_reply *reply)
+bool multi_key_accepts(const struct multi_key *many, const struct resp_reply *reply)
 {
     switch (many->kind) {
-    case MANY_GET: return reply->kind == RESP_ARRAY && element_count(reply->text) == many->count;
-    case MANY_SET: return reply->kind == RESP_STATUS;
-    case MANY_DEL:
-    case MANY_EXISTS:
+    case MULTI_KEY_GET:
+        return reply->kind == RESP_ARRAY && element_count(reply->text) == many->count;
+    case MULTI_KEY_SET: return reply->kind == RESP_STATUS;
+    case MULTI_KEY_DEL:
+    case MULTI_KEY_EXISTS:
         return reply->kind == RESP_INTEGER && reply->integer >= 0 &&
                (uint64_t)reply->integer <= many->count;
-    case MANY_NONE: break;
+    case MULTI_KEY_NONE: break;
     }
     return false;
 }
 
-struct many_answer many_answer(const struct many *many, const struct resp_reply *reply, size_t part)
+struct multi_key_answer multi_key_answer(const struct multi_key *many,
+                                         const struct resp_reply *reply,
+                                         size_t part)
 {
-    struct many_answer answer = {.outcome = HISTORY_OK};
+    struct multi_key_answer answer = {.outcome = HISTORY_OK};
     Q_CHECK(part < many->count);
     switch (many->kind) {
-    case MANY_GET:
+    case MULTI_KEY_GET:
         answer.result = element(reply->text, part);
         answer.absent = bytes_equal(answer.result, bytes_of_text("(nil)"));
         answer.result = answer.absent ? bytes_of(NULL, 0) : answer.result;
         break;
-    case MANY_DEL:
+    case MULTI_KEY_DEL:
         if (reply->integer > 0 && (uint64_t)reply->integer < many->count) {
             answer.outcome = HISTORY_UNKNOWN; /* Any of them, and at the latest now. */
         }
         answer.result = bytes_of_text(reply->integer == 0 ? "0" : "1");
         break;
-    case MANY_EXISTS:
+    case MULTI_KEY_EXISTS:
         /* That it was there says nothing of its value: a read that failed is none. */
         answer.outcome = reply->integer == 0 ? HISTORY_OK : HISTORY_FAILED;
         answer.absent = reply->integer == 0;
         break;
-    case MANY_SET:
-    case MANY_NONE: break;
+    case MULTI_KEY_SET:
+    case MULTI_KEY_NONE: break;
     }
     return answer;
 }

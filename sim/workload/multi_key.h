@@ -13,47 +13,53 @@
 
 #include <stddef.h>
 
-#define MANY_KEYS_MAX   8
-#define MANY_VALUE_SIZE 24
+#define MULTI_KEY_KEYS_MAX   8
+#define MULTI_KEY_VALUE_SIZE 24
 /* A letter, a digit, and a hash tag that puts the key into a shard: {ab}. */
 #define WORKLOAD_KEY_SIZE 8
 
-enum many_kind { MANY_NONE, MANY_GET, MANY_SET, MANY_DEL, MANY_EXISTS };
+enum multi_key_kind {
+    MULTI_KEY_NONE,
+    MULTI_KEY_GET,
+    MULTI_KEY_SET,
+    MULTI_KEY_DEL,
+    MULTI_KEY_EXISTS
+};
 
-struct many_part {
+struct multi_key_part {
     char key[WORKLOAD_KEY_SIZE];
-    char value[MANY_VALUE_SIZE]; /* SET: what is written; empty otherwise. */
+    char value[MULTI_KEY_VALUE_SIZE]; /* SET: what is written; empty otherwise. */
     size_t history_number;
 };
 
-struct many {
-    enum many_kind kind;
+struct multi_key {
+    enum multi_key_kind kind;
     size_t count;
-    struct many_part parts[MANY_KEYS_MAX]; /* Of different keys. */
+    struct multi_key_part parts[MULTI_KEY_KEYS_MAX]; /* Of different keys. */
 };
 
 /* The command, as an array of bulk strings. `request_id` may be "": none. */
-void many_encode(const struct many *many, const char *request_id, struct buf *out);
+void multi_key_encode(const struct multi_key *many, const char *request_id, struct buf *out);
 /* Its name, for traces and reports. */
-const char *many_name(const struct many *many);
+const char *multi_key_name(const struct multi_key *many);
 /* All keys, one space between them. */
-void many_keys(const struct many *many, struct buf *out);
-bool many_writes(const struct many *many);
+void multi_key_keys(const struct multi_key *many, struct buf *out);
+bool multi_key_writes(const struct multi_key *many);
 /* What each part is in a history. */
-enum history_kind many_part_kind(const struct many *many);
+enum history_kind multi_key_part_kind(const struct multi_key *many);
 
 /* True when such a reply, which is no error, may come. */
-bool many_accepts(const struct many *many, const struct resp_reply *reply);
+bool multi_key_accepts(const struct multi_key *many, const struct resp_reply *reply);
 
 /* What a reply means for one of the keys. */
-struct many_answer {
+struct multi_key_answer {
     enum history_outcome outcome;
     bool absent;
     struct bytes result; /* Borrowed from the reply, or constant. */
 };
-/* Of a reply that is no error and that many_accepts. */
-struct many_answer many_answer(const struct many *many,
-                               const struct resp_reply *reply,
-                               size_t part);
+/* Of a reply that is no error and that multi_key_accepts. */
+struct multi_key_answer multi_key_answer(const struct multi_key *many,
+                                         const struct resp_reply *reply,
+                                         size_t part);
 
 #endif

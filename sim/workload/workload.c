@@ -162,7 +162,7 @@ static void draw_register(struct workload *workload, struct operation *out)
 static void draw_expiring(struct workload *workload, struct operation *out)
 {
     expiring_draw(&workload->prng, workload->ttl_max_ms, workload->ttl_read_percent, out);
-    if (operation_is_judged(out)) {
+    if (operation_is_checked(out)) {
         draw_set(workload, out);
     }
 }
@@ -225,7 +225,7 @@ static size_t draw_places(struct workload *workload, bool writes, struct place *
     return count;
 }
 
-static void draw_part_value(struct workload *workload, uint32_t number, struct many_part *part)
+static void draw_part_value(struct workload *workload, uint32_t number, struct multi_key_part *part)
 {
     const int size = snprintf(part->value, sizeof part->value, "v%llu.",
                               (unsigned long long)next_unique(workload, (uint8_t)number));
@@ -235,22 +235,23 @@ static void draw_part_value(struct workload *workload, uint32_t number, struct m
 
 static void draw_many(struct workload *workload, struct operation *out)
 {
-    static const enum many_kind KINDS[] = {MANY_GET, MANY_GET, MANY_GET, MANY_SET,
-                                           MANY_SET, MANY_SET, MANY_DEL, MANY_EXISTS};
+    static const enum multi_key_kind KINDS[] = {MULTI_KEY_GET, MULTI_KEY_GET,   MULTI_KEY_GET,
+                                                MULTI_KEY_SET, MULTI_KEY_SET,   MULTI_KEY_SET,
+                                                MULTI_KEY_DEL, MULTI_KEY_EXISTS};
     struct place places[WORKLOAD_CLASSES * WORKLOAD_KEYS_MAX] = {{0}};
-    struct many *many = &out->many;
+    struct multi_key *many = &out->many;
     many->kind = KINDS[prng_below(&workload->prng, sizeof KINDS / sizeof KINDS[0])];
-    const size_t there = draw_places(workload, many_writes(many), places);
-    const size_t most = there < MANY_KEYS_MAX ? there : MANY_KEYS_MAX;
+    const size_t there = draw_places(workload, multi_key_writes(many), places);
+    const size_t most = there < MULTI_KEY_KEYS_MAX ? there : MULTI_KEY_KEYS_MAX;
     many->count = most < 2 ? most : (size_t)prng_between(&workload->prng, 2, most);
     for (size_t i = 0; i < many->count; i++) {
-        struct many_part *part = &many->parts[i];
+        struct multi_key_part *part = &many->parts[i];
         memcpy(part->key, workload->keys[places[i].class][places[i].number], sizeof part->key);
-        if (many->kind == MANY_SET) {
+        if (many->kind == MULTI_KEY_SET) {
             draw_part_value(workload, places[i].number, part);
         }
     }
-    out->kind = many_part_kind(many);
+    out->kind = multi_key_part_kind(many);
 }
 
 /* The time in a request id: of a client whose clock is right, or wrong by about as much as the
@@ -294,12 +295,13 @@ void workload_draw(struct workload *workload,
         return;
     }
     if (prng_chance(&workload->prng, workload->odd_percent, 100)) {
-        out->oddity = oddity_draw(&workload->prng, workload->odd_more);
+        out->edge_case = edge_case_draw(&workload->prng, workload->odd_more);
         return;
     }
     if (workload->many_percent > 0 && prng_chance(&workload->prng, workload->many_percent, 100)) {
         draw_many(workload, out);
-        if (many_writes(&out->many) && prng_chance(&workload->prng, workload->id_percent, 100)) {
+        if (multi_key_writes(&out->many) &&
+            prng_chance(&workload->prng, workload->id_percent, 100)) {
             draw_id(workload, out, client, wall_ms);
         }
         return;
@@ -452,16 +454,16 @@ void operation_encode(const struct operation *operation, struct buf *out)
         encode_reuse(operation, out);
         return;
     }
-    if (operation->oddity > 0) {
-        oddity_encode(operation->oddity, out);
+    if (operation->edge_case > 0) {
+        edge_case_encode(operation->edge_case, out);
         return;
     }
-    if (operation->many.kind != MANY_NONE) {
-        many_encode(&operation->many, operation->request_id, out);
+    if (operation->many.kind != MULTI_KEY_NONE) {
+        multi_key_encode(&operation->many, operation->request_id, out);
         return;
     }
-    if (operation->tally != TALLY_NONE) {
-        tally_encode(operation, out);
+    if (operation->tally != KEY_AUDIT_NONE) {
+        key_audit_encode(operation, out);
         return;
     }
     if (operation->asks_outcome) {
@@ -515,7 +517,7 @@ static bool starts_with(struct bytes text, const char *prefix)
     return text.size >= size && memcmp(text.data, prefix, size) == 0;
 }
 
-static bool has(struct bytes text, const char *words)
+static bool contains_text(struct bytes text, const char *words)
 {
     return memmem(text.data, text.size, words, strlen(words)) != NULL;
 }
@@ -527,7 +529,7 @@ static bool answer_error(struct bytes text, struct answer *out)
                                            "LOADING ",     "STOPPED ", "STALE "};
     if (starts_with(text, "OUTCOMEUNKNOWN")) {
         out->outcome = HISTORY_UNKNOWN;
-        out->expired = has(text, "(REQIDEXPIRED ");
+        out->expired = contains_text(text, "(REQIDEXPIRED ");
         return true;
     }
     out->outcome = HISTORY_FAILED;
@@ -542,9 +544,9 @@ static bool answer_error(struct bytes text, struct answer *out)
 }
 
 /* Commands about lists that expire, and about when registers do. */
-static bool unjudged_answer(const struct operation *operation,
-                            const struct resp_reply *reply,
-                            struct answer *out)
+static bool unchecked_answer(const struct operation *operation,
+                             const struct resp_reply *reply,
+                             struct answer *out)
 {
     const enum resp_kind kind = reply->kind;
     if (operation->form == FORM_POP || operation->form == FORM_LOOK) {
@@ -572,8 +574,8 @@ bool operation_answer(const struct operation *operation,
                       struct answer *out)
 {
     *out = (struct answer){.outcome = HISTORY_OK, .result = reply->text};
-    if (operation->oddity > 0) {
-        return oddity_accepts(operation->oddity, reply);
+    if (operation->edge_case > 0) {
+        return edge_case_accepts(operation->edge_case, reply);
     }
     if (reply->kind == RESP_ERROR) {
         return answer_error(reply->text, out);
@@ -581,15 +583,15 @@ bool operation_answer(const struct operation *operation,
     if (operation->asks_outcome) {
         return outcome_answer(reply, out);
     }
-    if (operation->many.kind != MANY_NONE) {
-        return many_accepts(&operation->many, reply);
+    if (operation->many.kind != MULTI_KEY_NONE) {
+        return multi_key_accepts(&operation->many, reply);
     }
-    if (operation->tally != TALLY_NONE) {
-        return tally_accepts(operation, reply);
+    if (operation->tally != KEY_AUDIT_NONE) {
+        return key_audit_accepts(operation, reply);
     }
     const enum resp_kind kind = reply->kind;
     if (operation->form >= FORM_EXPIRE_GT) {
-        return unjudged_answer(operation, reply, out);
+        return unchecked_answer(operation, reply, out);
     }
     if (operation->asks_version) {
         return versions_take(reply, out);
@@ -618,29 +620,29 @@ bool operation_answer(const struct operation *operation,
     return false;
 }
 
-bool operation_is_judged(const struct operation *operation)
+bool operation_is_checked(const struct operation *operation)
 {
-    return !operation->is_local && operation->filler_size == 0 && operation->oddity == 0 &&
-           operation->many.kind == MANY_NONE && operation->tally == TALLY_NONE &&
+    return !operation->is_local && operation->filler_size == 0 && operation->edge_case == 0 &&
+           operation->many.kind == MULTI_KEY_NONE && operation->tally == KEY_AUDIT_NONE &&
            operation->form < FORM_EXPIRE_GT;
 }
 
 bool operation_writes(const struct operation *operation)
 {
     return operation->kind != HISTORY_READ && operation->kind != HISTORY_RANGE &&
-           operation->oddity == 0;
+           operation->edge_case == 0;
 }
 
 const char *operation_name(const struct operation *operation)
 {
-    if (operation->oddity > 0) {
-        return oddity_text(operation->oddity);
+    if (operation->edge_case > 0) {
+        return edge_case_text(operation->edge_case);
     }
-    if (operation->many.kind != MANY_NONE) {
-        return many_name(&operation->many);
+    if (operation->many.kind != MULTI_KEY_NONE) {
+        return multi_key_name(&operation->many);
     }
-    if (operation->tally != TALLY_NONE) {
-        return operation->tally == TALLY_SIZE ? "DBSIZE" : "SCAN";
+    if (operation->tally != KEY_AUDIT_NONE) {
+        return operation->tally == KEY_AUDIT_SIZE ? "DBSIZE" : "SCAN";
     }
     return form_of(operation).command;
 }

@@ -45,16 +45,16 @@ struct operation {
     enum key_class class;
     uint32_t key_number;
     char key[WORKLOAD_KEY_SIZE];
-    bool is_local;         /* LEVEL local: judged apart, not in the history. */
-    uint32_t max_stale_ms; /* MAXSTALE of a local read; 0 = none. */
-    uint8_t oddity;        /* Not 0: one of sim/workload/edge_cases, not in the history. */
-    struct many many;      /* Kind not 0: a command on several keys instead. */
-    enum tally_step tally; /* Not 0: a count of all keys instead. */
-    char request_id[64];   /* Empty = none. */
-    bool is_repeat;        /* The operation is over; this only asks for its answer again. */
-    bool reuses_id;        /* The repeat is another command with the same id: it must be refused. */
-    bool is_unchecked;     /* An attempt went to a node that adds no fingerprint. */
-    bool is_closing;       /* A read of the last phase. */
+    bool is_local;             /* LEVEL local: judged apart, not in the history. */
+    uint32_t max_stale_ms;     /* MAXSTALE of a local read; 0 = none. */
+    uint8_t edge_case;         /* Not 0: one of sim/workload/edge_cases, not in the history. */
+    struct multi_key many;     /* Kind not 0: a command on several keys instead. */
+    enum key_audit_step tally; /* Not 0: a count of all keys instead. */
+    char request_id[64];       /* Empty = none. */
+    bool is_repeat;            /* The operation is over; this only asks for its answer again. */
+    bool reuses_id;    /* The repeat is another command with the same id: it must be refused. */
+    bool is_unchecked; /* An attempt went to a node that adds no fingerprint. */
+    bool is_closing;   /* A read of the last phase. */
     enum operation_form form;
     uint32_t ttl_ms;
     uint64_t expires_at_ms; /* FORM_PXAT. */
@@ -137,7 +137,7 @@ bool workload_wrote(const struct workload *workload, const char *key, struct byt
 /* The key's number for workload_closing. */
 uint32_t workload_key(const struct workload *workload, const char *key);
 /* False for what no history holds, and for what it holds in parts (sim/workload/multi_key). */
-bool operation_is_judged(const struct operation *operation);
+bool operation_is_checked(const struct operation *operation);
 /* True when it may change something that histories judge. */
 bool operation_writes(const struct operation *operation);
 /* The command's name, for traces and reports. */

@@ -18,7 +18,7 @@ void events_deinit(struct events *events)
 }
 
 /* Moves the event at that place to where it belongs among those before it. */
-static void rise(struct events *events, size_t at)
+static void sift_up(struct events *events, size_t at)
 {
     const struct event event = events->heap[at];
     while (at > 0) {
@@ -40,7 +40,7 @@ void events_push(struct events *events, struct event event)
     }
     event.sequence = events->next_sequence++;
     events->heap[events->count++] = event;
-    rise(events, events->count - 1);
+    sift_up(events, events->count - 1);
 }
 
 void events_hasten(struct events *events, uint32_t node, uint64_t at_us, uint64_t now_us)
@@ -50,7 +50,7 @@ void events_hasten(struct events *events, uint32_t node, uint64_t at_us, uint64_
         struct event *event = &events->heap[i];
         if (event->node == node && event->at_us == at_us) {
             event->at_us = now_us;
-            rise(events, i); /* Only what has been looked at moves down. */
+            sift_up(events, i); /* Only what has been looked at moves down. */
         }
     }
 }

@@ -23,20 +23,20 @@ enum event_kind {
     EVENT_CLIENT,            /* Client `a` issues its next operations. */
     EVENT_CLIENT_TIMEOUT,    /* Client `a` gives its connection `b` up. */
     EVENT_READ,              /* Client `a` reads what came on its connection `b`. */
-    EVENT_TELLER,            /* Teller `a` goes on. */
-    EVENT_TELLER_REQUEST,    /* To node: bytes of teller `a` on its connection `b`. */
-    EVENT_TELLER_TIMEOUT,    /* Teller `a` gives its connection `b` up. */
-    EVENT_ROVER,             /* Rover `a` goes on. */
-    EVENT_ROVER_REQUEST,     /* To node: bytes of rover `a` on its connection `b`. */
-    EVENT_ROVER_TIMEOUT,     /* Rover `a` gives its connection `b` up. */
-    EVENT_STEWARD,           /* The operator asks for a change of the cluster. */
+    EVENT_BANK,              /* Teller `a` goes on. */
+    EVENT_BANK_REQUEST,      /* To node: bytes of teller `a` on its connection `b`. */
+    EVENT_BANK_TIMEOUT,      /* Teller `a` gives its connection `b` up. */
+    EVENT_CAUSAL,            /* Rover `a` goes on. */
+    EVENT_CAUSAL_REQUEST,    /* To node: bytes of rover `a` on its connection `b`. */
+    EVENT_CAUSAL_TIMEOUT,    /* Rover `a` gives its connection `b` up. */
+    EVENT_ADMIN,             /* The operator asks for a change of the cluster. */
     EVENT_ARCHIVER,          /* The archiver goes on. */
-    EVENT_COPIER,            /* Whoever takes backups goes on. */
+    EVENT_BACKUP,            /* Whoever takes backups goes on. */
     EVENT_FAULT,             /* The fault of class `a` happens. */
     EVENT_FAULT_END,         /* The fault of class `a` with number `b` on `node` ends. */
     EVENT_SAMPLE,            /* Costly checks are due. */
     EVENT_PHASE,             /* The run looks whether its phase is over. */
-    EVENT_ONLOOKER,          /* Whoever watches keys looks again, ... */
+    EVENT_WATCH,             /* Whoever watches keys looks again, ... */
     EVENT_CACHE,             /* ... and whoever watches those of the rovers. */
     EVENT_CONSUMER,          /* Consumer `a` goes on. */
     EVENT_CONSUMER_REQUEST,  /* To node: bytes of consumer `a` on connection `b`, or their end. */

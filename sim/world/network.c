@@ -34,7 +34,7 @@ static void flip_bit(struct network *network, uint8_t *data, size_t size)
 /* The header of a frame that is not what it should be. */
 static struct frame misaddress(const struct network *network,
                                const struct frame *frame,
-                               enum network_spoil spoil)
+                               enum network_corrupt spoil)
 {
     struct frame wrong = *frame;
     if (spoil == SPOIL_CLUSTER) {
@@ -49,7 +49,7 @@ static struct frame misaddress(const struct network *network,
 
 /* Takes bytes out of a sealed frame; returns how many are left. After a hole what comes next are
  * the starts of further frames. */
-static size_t take_out(struct network *network, uint8_t *data, size_t size, bool at_the_end)
+static size_t remove_bytes(struct network *network, uint8_t *data, size_t size, bool at_the_end)
 {
     const size_t from = (size_t)prng_below(&network->prng, size);
     if (at_the_end) {
@@ -79,7 +79,7 @@ static struct network_link *carrier_of(struct network *network, const struct net
 static void launch(struct network *network,
                    uint64_t at_us,
                    const struct network_way *way,
-                   enum network_spoil spoil)
+                   enum network_corrupt spoil)
 {
     const struct frame *frame = way->frame;
     const struct network_link *link = carrier_of(network, way);
@@ -91,7 +91,7 @@ static void launch(struct network *network,
     const struct frame header = misaddress(network, frame, spoil);
     Q_CHECK(frame_seal(data, size, &header) == Q_OK);
     if (spoil == SPOIL_CUT || spoil == SPOIL_SPLICE) {
-        size = take_out(network, data, size, spoil == SPOIL_CUT);
+        size = remove_bytes(network, data, size, spoil == SPOIL_CUT);
     } else if (spoil == SPOIL_NONE && draw_ppm(&network->prng, network->options.flip_ppm)) {
         flip_bit(network, data, size);
     }
@@ -107,12 +107,12 @@ static void launch(struct network *network,
 }
 
 /* Counts down to the frame that is to be spoilt. */
-static enum network_spoil next_spoil(struct network *network, struct network_link *link)
+static enum network_corrupt next_spoil(struct network *network, struct network_link *link)
 {
     if (link->spoil == SPOIL_NONE || link->spoil_after-- > 0) {
         return SPOIL_NONE;
     }
-    const enum network_spoil spoil = link->spoil;
+    const enum network_corrupt spoil = link->spoil;
     link->spoil = SPOIL_NONE;
     network->spoilt++;
     return spoil;
@@ -201,7 +201,7 @@ static uint64_t keep_order(struct network *network, const struct network_way *wa
     return at_us;
 }
 
-static void carry(struct network *network, uint64_t now_us, const struct network_way *way)
+static void carry_frame(struct network *network, uint64_t now_us, const struct network_way *way)
 {
     const struct frame *frame = way->frame;
     const node_id from = way->from;
@@ -259,7 +259,7 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
             duplex_choose(duplex, is_control, FRAME_HEADER_SIZE + frame.body.size, now_us / 1000);
         network->returned += chosen.is_returned;
     }
-    carry(network, now_us, &chosen);
+    carry_frame(network, now_us, &chosen);
 }
 
 bool network_takes(
@@ -411,8 +411,8 @@ void network_cap(struct network *network,
     network->links[from][to].queue_max = queue_max;
 }
 
-void network_spoil(
-    struct network *network, node_id from, node_id to, enum network_spoil spoil, uint32_t after)
+void network_corrupt(
+    struct network *network, node_id from, node_id to, enum network_corrupt spoil, uint32_t after)
 {
     network->links[from][to].spoil = spoil;
     network->links[from][to].spoil_after = after;

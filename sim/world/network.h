@@ -32,7 +32,7 @@
 #define NETWORK_QUEUE_MAX (UINT64_C(64) << 20)
 
 /* What can be wrong with one frame. */
-enum network_spoil {
+enum network_corrupt {
     SPOIL_NONE,
     SPOIL_CUT,     /* Only a beginning of it arrives: the connection breaks in its middle. */
     SPOIL_SPLICE,  /* Bytes of its middle are missing, the next frame's follow. */
@@ -60,7 +60,7 @@ struct network_link {
     /* These two by channel: data, then control. */
     struct duplex duplex[2];
     uint64_t returned_last_at_us[2]; /* As last_at_us, on the receiver's connection. */
-    enum network_spoil spoil;
+    enum network_corrupt spoil;
     uint32_t spoil_after; /* Frames that go by before the one that is spoilt. */
 };
 
@@ -139,8 +139,8 @@ void network_cap(struct network *network,
                  uint64_t bytes_per_second,
                  uint64_t queue_max);
 /* Spoils one frame, after so many others. */
-void network_spoil(
-    struct network *network, node_id from, node_id to, enum network_spoil spoil, uint32_t after);
+void network_corrupt(
+    struct network *network, node_id from, node_id to, enum network_corrupt spoil, uint32_t after);
 /* When the last frame that was sent arrives; frames may be far behind a cap or a tail delay. */
 uint64_t network_last_arrival(const struct network *network, node_id from, node_id to);
 /* Until then frames are neither lost nor spoilt, nor do they take longer than is ordinary. */

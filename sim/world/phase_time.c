@@ -15,7 +15,7 @@ static uint64_t snapshots_awaited(const struct host *host)
              i++) {
             const struct raft_progress *progress = &raft->progress[i];
             count += progress->match_index < raft->log.start_index &&
-                     atlas_is_in_core(host->world, progress->id);
+                     budget_is_in_core(host->world, progress->id);
         }
     }
     return count;
@@ -32,7 +32,7 @@ static uint64_t work_done(const struct world *world)
         const struct node *node = world->hosts[id].node;
         made += node != NULL ? node_resharding_stats(node->control)->pieces : 0;
         made += snapshots_awaited(&world->hosts[id]);
-        if (node != NULL && silent_is_anywhere(world)) {
+        if (node != NULL && corruption_is_anywhere(world)) {
             struct node_status status;
             node_status(node, &status);
             made += status.checksums;
@@ -53,7 +53,7 @@ static uint64_t work_done(const struct world *world)
 void phase_extend_for_work(struct world *world)
 {
     const uint64_t made = work_done(world);
-    const uint64_t apart_us = judge_times_apart_us(world);
+    const uint64_t apart_us = final_times_apart_us(world);
     const bool waits = apart_us > TIMES_APART_US;
     const uint64_t most_us = world->options.duration_us + world->backlog_us + 4 * LIVENESS_US;
     const uint64_t wanted_us = world->now_us + (waits ? apart_us : 0) + LIVENESS_US / 2;
@@ -85,7 +85,7 @@ static uint64_t archiver_backlog(const struct world *world)
  * extended only while that backlog shrinks. */
 bool phase_extend_for_backlog(struct world *world)
 {
-    const uint64_t pages = world->options.purge_max > 0 ? judge_pages_in_sweep(world) : 0;
+    const uint64_t pages = world->options.purge_max > 0 ? final_pages_in_sweep(world) : 0;
     const uint64_t backlog = pages + archiver_backlog(world);
     if (world->backlog_us == 0 ? backlog == 0 : backlog >= world->backlog) {
         return false;

@@ -28,36 +28,38 @@ struct letter {
 
 static uint64_t monotonic_ms(void *context)
 {
-    return ((struct ward_place *)context)->ward->now_ms;
+    return ((struct testnet_place *)context)->testnet->now_ms;
 }
 
 static uint64_t wall_ms(void *context)
 {
-    const struct ward_place *place = context;
-    return place->ward->wall_ms + place->ward->now_ms + place->wall_ahead_ms;
+    const struct testnet_place *place = context;
+    return place->testnet->wall_ms + place->testnet->now_ms + place->wall_ahead_ms;
 }
 
-void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRESS_SIZE_MAX])
+void testnet_address(const struct testnet *testnet,
+                     node_id place_id,
+                     char out[NODE_ADDRESS_SIZE_MAX])
 {
-    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.%u.%u:%u", ward->places[place_id].network,
-                   place_id, ward->peer_port);
+    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.%u.%u:%u", testnet->places[place_id].network,
+                   place_id, testnet->peer_port);
 }
 
-void ward_list_addresses(struct ward *ward)
+void testnet_list_addresses(struct testnet *testnet)
 {
-    for (node_id id = 1; id <= ward->options.address_count; id++) {
-        ward_address(ward, id, ward->options.addresses[id - 1]);
+    for (node_id id = 1; id <= testnet->options.address_count; id++) {
+        testnet_address(testnet, id, testnet->options.addresses[id - 1]);
     }
 }
 
 /* Where that link leads to; NULL when nobody is there. */
-static struct ward_place *find_listener(const struct ward_place *from, node_id link_id)
+static struct testnet_place *find_listener(const struct testnet_place *from, node_id link_id)
 {
     for (size_t i = 0; from->node != NULL && i < node_link_count(from->node->links); i++) {
         struct node_link link;
         node_link_at(from->node->links, i, &link);
         for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
-            struct ward_place *place = &from->ward->places[id];
+            struct testnet_place *place = &from->testnet->places[id];
             if (place->node != NULL && strcmp(place->address, link.address) == 0) {
                 return place;
             }
@@ -67,16 +69,16 @@ static struct ward_place *find_listener(const struct ward_place *from, node_id l
 }
 
 /* The same, if the link is connected. */
-static struct ward_place *find_place(const struct ward_place *from, node_id link_id)
+static struct testnet_place *find_place(const struct testnet_place *from, node_id link_id)
 {
-    struct ward_place *place = find_listener(from, link_id);
+    struct testnet_place *place = find_listener(from, link_id);
     return place == NULL || from->is_cut[place->id] || from->dials_at_ms[place->id] != 0 ? NULL
                                                                                          : place;
 }
 
 static struct buf *peer_begin(void *context, node_id to)
 {
-    struct ward_place *place = context;
+    struct testnet_place *place = context;
     if (find_place(place, to) == NULL) {
         return NULL;
     }
@@ -89,13 +91,13 @@ static node_id number_of(const struct node *node)
     return node_cluster_id(node->ctx) != 0 ? node_self(node->ctx) : NODE_NONE;
 }
 
-static void post(struct ward_place *place, node_id to, struct bytes body)
+static void post_message(struct testnet_place *place, node_id to, struct bytes body)
 {
-    struct ward *ward = place->ward;
-    if (ward->loss_percent > 0 && prng_chance(&ward->prng, ward->loss_percent, 100)) {
+    struct testnet *testnet = place->testnet;
+    if (testnet->loss_percent > 0 && prng_chance(&testnet->prng, testnet->loss_percent, 100)) {
         return;
     }
-    const struct ward_place *receiver = find_listener(place, to);
+    const struct testnet_place *receiver = find_listener(place, to);
     if (place->is_isolated || receiver->is_isolated) {
         return;
     }
@@ -107,20 +109,20 @@ static void post(struct ward_place *place, node_id to, struct bytes body)
         .to = receiver->id,
         .to_id = from_id == NODE_NONE || to >= LINK_NONMEMBER_FIRST ? NODE_NONE : to,
         .cluster_id = node_cluster_id(place->node->ctx),
-        .at_ms = place->ward->now_ms + 1 + place->latency_ms,
+        .at_ms = place->testnet->now_ms + 1 + place->latency_ms,
         .size = body.size};
     if (place->delayed_until_ms[letter->to] > letter->at_ms) {
         letter->at_ms = place->delayed_until_ms[letter->to];
     }
     memcpy(letter->body, body.data, body.size);
     list_init(&letter->link);
-    list_append(&place->ward->mail, &letter->link);
+    list_append(&place->testnet->mail, &letter->link);
 }
 
 static void peer_end(void *context, node_id to)
 {
-    struct ward_place *place = context;
-    post(place, to, buf_bytes(&place->out));
+    struct testnet_place *place = context;
+    post_message(place, to, buf_bytes(&place->out));
 }
 
 /* Messages are never held back here. */
@@ -131,17 +133,17 @@ static void flush(void *context)
 
 static void log_start(void *context)
 {
-    struct ward_place *place = context;
+    struct testnet_place *place = context;
     place->has_job = true;
-    place->job_began_ms = place->ward->now_ms;
+    place->job_began_ms = place->testnet->now_ms;
 }
 
-static bool is_job_due(const struct ward_place *place)
+static bool is_job_due(const struct testnet_place *place)
 {
-    return place->has_job && place->ward->now_ms >= place->job_began_ms + place->sync_ms;
+    return place->has_job && place->testnet->now_ms >= place->job_began_ms + place->sync_ms;
 }
 
-struct node_options ward_default_options(void)
+struct node_options testnet_default_options(void)
 {
     return (struct node_options){.heartbeat_ms = 50,
                                  .election_min_ms = 300,
@@ -154,81 +156,83 @@ struct node_options ward_default_options(void)
                                  .parked_max = 1000};
 }
 
-void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms)
+void testnet_init(struct testnet *testnet,
+                  const struct node_options *options,
+                  uint64_t begins_at_ms)
 {
-    *ward = (struct ward){
+    *testnet = (struct testnet){
         .options = *options, .now_ms = 1000, .wall_ms = begins_at_ms, .peer_port = 7482};
-    list_init(&ward->mail);
-    prng_init(&ward->prng, options->seed);
+    list_init(&testnet->mail);
+    prng_init(&testnet->prng, options->seed);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        ward->places[id].ward = ward;
-        ward->places[id].id = id;
+        testnet->places[id].testnet = testnet;
+        testnet->places[id].id = id;
     }
 }
 
-void ward_deinit(struct ward *ward)
+void testnet_deinit(struct testnet *testnet)
 {
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        struct node *node = ward->places[id].node;
-        ward->places[id].node = NULL; /* Nothing it says now is heard. */
+        struct node *node = testnet->places[id].node;
+        testnet->places[id].node = NULL; /* Nothing it says now is heard. */
         node_free(node);
-        buf_deinit(&ward->places[id].out);
+        buf_deinit(&testnet->places[id].out);
     }
-    struct list *link = list_first(&ward->mail);
+    struct list *link = list_first(&testnet->mail);
     while (link != NULL) {
         list_remove(link);
         heap_free(LIST_ITEM(link, struct letter, link));
-        link = list_first(&ward->mail);
+        link = list_first(&testnet->mail);
     }
 }
 
 /* The node is told at its next turn which of its links are up. */
-static void renew_links_of(struct ward_place *place)
+static void renew_links_of(struct testnet_place *place)
 {
     place->links_version = 0;
-    ward_touch(place->ward, place->id);
+    testnet_touch(place->testnet, place->id);
 }
 
-static void renew_links(struct ward *ward)
+static void renew_links(struct testnet *testnet)
 {
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        renew_links_of(&ward->places[id]);
+        renew_links_of(&testnet->places[id]);
     }
 }
 
-static void plan_redial(struct ward_place *place, node_id to)
+static void plan_redial(struct testnet_place *place, node_id to)
 {
-    struct ward *ward = place->ward;
-    const uint64_t at_ms = ward->now_ms + prng_between(&ward->prng, 1, ward->redial_ms);
+    struct testnet *testnet = place->testnet;
+    const uint64_t at_ms = testnet->now_ms + prng_between(&testnet->prng, 1, testnet->redial_ms);
     place->dials_at_ms[to] = at_ms;
     place->last_dial_ms = at_ms > place->last_dial_ms ? at_ms : place->last_dial_ms;
 }
 
-void ward_stop(struct ward *ward, node_id place_id)
+void testnet_stop(struct testnet *testnet, node_id place_id)
 {
-    struct ward_place *place = &ward->places[place_id];
+    struct testnet_place *place = &testnet->places[place_id];
     struct node *node = place->node;
     place->node = NULL; /* Nothing it says now is heard. */
     node_free(node);
-    renew_links(ward);
+    renew_links(testnet);
 }
 
-int ward_start(struct ward *ward,
-               node_id place_id,
-               struct files *files,
-               struct engine *engine,
-               char *error,
-               size_t error_size)
+int testnet_start(struct testnet *testnet,
+                  node_id place_id,
+                  struct files *files,
+                  struct engine *engine,
+                  char *error,
+                  size_t error_size)
 {
-    struct ward_place *place = &ward->places[place_id];
+    struct testnet_place *place = &testnet->places[place_id];
     Q_CHECK(place->node == NULL);
-    struct node_options options = ward->options;
-    ward_address(ward, place_id, options.self);
-    ward_address(ward, place_id, place->address);
-    options.seed = ward->options.seed + place_id;
-    renew_links(ward);
-    for (node_id id = 1; id <= SIM_NODES_MAX && ward->redial_ms > 0; id++) {
-        plan_redial(&ward->places[id], place_id);
+    struct node_options options = testnet->options;
+    testnet_address(testnet, place_id, options.self);
+    testnet_address(testnet, place_id, place->address);
+    options.seed = testnet->options.seed + place_id;
+    renew_links(testnet);
+    for (node_id id = 1; id <= SIM_NODES_MAX && testnet->redial_ms > 0; id++) {
+        plan_redial(&testnet->places[id], place_id);
     }
     place->files = files;
     place->engine = engine;
@@ -247,20 +251,20 @@ int ward_start(struct ward *ward,
     return node_start(&options, &place->env, &place->node, error, error_size);
 }
 
-static bool is_paused(const struct ward_place *place)
+static bool is_paused(const struct testnet_place *place)
 {
-    return place->ward->now_ms < place->paused_until_ms;
+    return place->testnet->now_ms < place->paused_until_ms;
 }
 
-static void deliver(struct ward *ward)
+static void deliver_messages(struct testnet *testnet)
 {
-    struct list *link = ward->mail.next;
-    for (size_t letters = 0; link != &ward->mail; letters++) {
+    struct list *link = testnet->mail.next;
+    for (size_t letters = 0; link != &testnet->mail; letters++) {
         Q_CHECK(letters < LIVELOCK_LETTERS);
         struct letter *letter = LIST_ITEM(link, struct letter, link);
-        struct node *to = ward->places[letter->to].node;
+        struct node *to = testnet->places[letter->to].node;
         link = link->next;
-        if (letter->at_ms > ward->now_ms || is_paused(&ward->places[letter->to])) {
+        if (letter->at_ms > testnet->now_ms || is_paused(&testnet->places[letter->to])) {
             continue;
         }
         list_remove(&letter->link);
@@ -269,38 +273,39 @@ static void deliver(struct ward *ward)
             (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE ||
              letter->cluster_id != node_cluster_id(to->ctx))) {
             const struct bytes body = bytes_of(letter->body, letter->size);
-            if (ward->hooks.context != NULL) {
-                ward->hooks.before_message(ward->hooks.context, letter->from, letter->to, body);
+            if (testnet->hooks.context != NULL) {
+                testnet->hooks.before_message(testnet->hooks.context, letter->from, letter->to,
+                                              body);
             }
             node_receive(to, letter->from_id, letter->cluster_id, body);
-            ward_touch(ward, letter->to);
+            testnet_touch(testnet, letter->to);
         }
         heap_free(letter);
     }
 }
 
-void ward_release(struct ward *ward, node_id place_id)
+void testnet_release(struct testnet *testnet, node_id place_id)
 {
-    for (struct list *link = ward->mail.next; link != &ward->mail; link = link->next) {
+    for (struct list *link = testnet->mail.next; link != &testnet->mail; link = link->next) {
         struct letter *letter = LIST_ITEM(link, struct letter, link);
-        if (letter->to == place_id && letter->at_ms == WARD_PARKED) {
-            letter->at_ms = ward->now_ms;
+        if (letter->to == place_id && letter->at_ms == TESTNET_PARKED) {
+            letter->at_ms = testnet->now_ms;
         }
     }
 }
 
-void ward_cut(struct ward *ward, node_id a, node_id b, bool is_cut)
+void testnet_cut(struct testnet *testnet, node_id a, node_id b, bool is_cut)
 {
-    ward->places[a].is_cut[b] = is_cut;
-    ward->places[b].is_cut[a] = is_cut;
-    renew_links_of(&ward->places[a]);
-    renew_links_of(&ward->places[b]);
+    testnet->places[a].is_cut[b] = is_cut;
+    testnet->places[b].is_cut[a] = is_cut;
+    renew_links_of(&testnet->places[a]);
+    renew_links_of(&testnet->places[b]);
 }
 
-void ward_drop_mail(struct ward *ward, node_id from, node_id to)
+void testnet_drop_mail(struct testnet *testnet, node_id from, node_id to)
 {
-    struct list *link = ward->mail.next;
-    while (link != &ward->mail) {
+    struct list *link = testnet->mail.next;
+    while (link != &testnet->mail) {
         struct letter *letter = LIST_ITEM(link, struct letter, link);
         link = link->next;
         if (letter->from == from && letter->to == to) {
@@ -312,40 +317,41 @@ void ward_drop_mail(struct ward *ward, node_id from, node_id to)
 
 static void send_back(void *context, node_id to, struct bytes body)
 {
-    struct ward_place *place = context;
-    const struct ward_place *peer = find_listener(place, to);
+    struct testnet_place *place = context;
+    const struct testnet_place *peer = find_listener(place, to);
     if (peer != NULL && !peer->is_cut[place->id] && peer->dials_at_ms[place->id] == 0) {
-        post(place, to, body);
+        post_message(place, to, body);
     }
 }
 
 static void reset_link(void *context, node_id to)
 {
-    struct ward_place *place = context;
-    const struct ward_place *peer = find_place(place, to);
+    struct testnet_place *place = context;
+    const struct testnet_place *peer = find_place(place, to);
     if (peer != NULL) {
         plan_redial(place, peer->id);
         renew_links_of(place);
     }
 }
 
-void ward_watch_links(struct ward *ward, node_id place_id)
+void testnet_watch_links(struct testnet *testnet, node_id place_id)
 {
-    Q_CHECK(ward->redial_ms > 0);
-    node_watch_links(ward_node(ward, place_id)->control, send_back, reset_link);
+    Q_CHECK(testnet->redial_ms > 0);
+    node_watch_links(testnet_node(testnet, place_id)->control, send_back, reset_link);
 }
 
-static void redial(struct ward_place *place)
+static void redial(struct testnet_place *place)
 {
-    for (node_id id = 1; place->ward->now_ms <= place->last_dial_ms && id <= SIM_NODES_MAX; id++) {
-        if (place->dials_at_ms[id] != 0 && place->dials_at_ms[id] <= place->ward->now_ms) {
+    for (node_id id = 1; place->testnet->now_ms <= place->last_dial_ms && id <= SIM_NODES_MAX;
+         id++) {
+        if (place->dials_at_ms[id] != 0 && place->dials_at_ms[id] <= place->testnet->now_ms) {
             place->dials_at_ms[id] = 0;
             renew_links_of(place);
         }
     }
 }
 
-static void tell_links(struct ward_place *place)
+static void notify_links(struct testnet_place *place)
 {
     const uint64_t version = links_peers_version(place->node->links);
     if (version == place->links_version) {
@@ -357,14 +363,14 @@ static void tell_links(struct ward_place *place)
         node_link_at(place->node->links, i, &link);
         const bool is_up = find_place(place, link.id) != NULL;
         node_peer_changed(place->node, link.id, is_up);
-        if (!is_up && place->ward->is_event_driven &&
-            (!place->ward->has_silent_cuts || find_listener(place, link.id) == NULL)) {
+        if (!is_up && place->testnet->is_event_driven &&
+            (!place->testnet->has_silent_cuts || find_listener(place, link.id) == NULL)) {
             node_peer_refused(place->node->groups, link.id);
         }
     }
 }
 
-static void take_turn(struct ward_place *place)
+static void take_turn(struct testnet_place *place)
 {
     node_turn(place->node);
     for (size_t jobs = 0; is_job_due(place); jobs++) {
@@ -376,25 +382,25 @@ static void take_turn(struct ward_place *place)
         slow_disk_note_write(place->node->control, place->sync_ms * 1000);
         node_turn(place->node);
     }
-    const struct ward_hooks *hooks = &place->ward->hooks;
+    const struct testnet_hooks *hooks = &place->testnet->hooks;
     const uint64_t owner_ms =
         hooks->context != NULL ? hooks->after_turn(hooks->context, place->id) : UINT64_MAX;
-    tell_links(place);
-    if (place->ward->is_event_driven) {
+    notify_links(place);
+    if (place->testnet->is_event_driven) {
         const uint64_t node_ms = node_next_deadline(place->node);
         place->turn_at_ms = node_ms < owner_ms ? node_ms : owner_ms;
     }
 }
 
-void ward_step(struct ward *ward)
+void testnet_step(struct testnet *testnet)
 {
-    ward->now_ms++;
-    deliver(ward);
+    testnet->now_ms++;
+    deliver_messages(testnet);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
-        struct ward_place *place = &ward->places[id];
+        struct testnet_place *place = &testnet->places[id];
         redial(place);
         if (place->node != NULL && !is_paused(place) &&
-            (ward->now_ms >= place->turn_at_ms || (place->sync_ms > 0 && is_job_due(place)))) {
+            (testnet->now_ms >= place->turn_at_ms || (place->sync_ms > 0 && is_job_due(place)))) {
             take_turn(place);
         }
     }

@@ -11,12 +11,12 @@
 #include "node/node.h"
 #include "sim/world/limits.h"
 
-#define WARD_PARKED UINT64_MAX
+#define TESTNET_PARKED UINT64_MAX
 
-struct ward;
+struct testnet;
 
-struct ward_place {
-    struct ward *ward;
+struct testnet_place {
+    struct testnet *testnet;
     node_id id;
     uint8_t network;                     /* May be changed while no node runs there. */
     char address[NODE_ADDRESS_SIZE_MAX]; /* Of the node that runs there. */
@@ -35,15 +35,15 @@ struct ward_place {
     uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
     bool is_isolated;    /* Its connections stay open, and all messages to and from it vanish. */
     uint64_t turn_at_ms; /* With ward.is_event_driven: its next turn. */
-    /* By place: what it sends there arrives no sooner. WARD_PARKED: at ward_release. */
+    /* By place: what it sends there arrives no sooner. TESTNET_PARKED: at testnet_release. */
     uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
     uint64_t dials_at_ms[SIM_NODES_MAX + 1]; /* By place: when it connects there; 0 = it has. */
     uint64_t last_dial_ms;                   /* The latest of those times. */
-    bool is_cut[SIM_NODES_MAX + 1];          /* By place; see ward_cut. */
+    bool is_cut[SIM_NODES_MAX + 1];          /* By place; see testnet_cut. */
 };
 
 /* For an owner that runs front ends on the nodes. Either all members are set, or none. */
-struct ward_hooks {
+struct testnet_hooks {
     void *context;
     /* Called after each turn of a node. Returns when the owner needs the next one. */
     uint64_t (*after_turn)(void *context, node_id place_id);
@@ -51,61 +51,65 @@ struct ward_hooks {
     void (*before_message)(void *context, node_id from, node_id to, struct bytes body);
 };
 
-struct ward {
+struct testnet {
     struct node_options options; /* Of all; own addresses and seeds are filled in. */
     uint64_t now_ms;
     uint64_t wall_ms; /* At now_ms 0. */
-    struct ward_place places[SIM_NODES_MAX + 1];
+    struct testnet_place places[SIM_NODES_MAX + 1];
     struct list mail;
     uint32_t loss_percent; /* Of all messages. */
     uint32_t redial_ms;    /* Running nodes take up to so long to connect to one that starts. */
     struct prng prng;      /* For both. */
     /* As in the server, a node has a turn only after an event or at its deadline, and is told of
-     * refused connections. The caller uses ward_touch after calling into a node. */
+     * refused connections. The caller uses testnet_touch after calling into a node. */
     bool is_event_driven;
     bool has_silent_cuts; /* A connection is refused only where no node runs. */
     uint16_t peer_port;
-    struct ward_hooks hooks;
+    struct testnet_hooks hooks;
 };
 
 /* NULL when none runs there. */
-static inline struct node *ward_node(const struct ward *ward, node_id place_id)
+static inline struct node *testnet_node(const struct testnet *testnet, node_id place_id)
 {
-    return ward->places[place_id].node;
+    return testnet->places[place_id].node;
 }
 
 /* The node there gets a turn in the next step. */
-static inline void ward_touch(struct ward *ward, node_id place_id)
+static inline void testnet_touch(struct testnet *testnet, node_id place_id)
 {
-    ward->places[place_id].turn_at_ms = 0;
+    testnet->places[place_id].turn_at_ms = 0;
 }
 
 /* Timeouts and sizes for a ward; the caller adds what its scenario is about. */
-struct node_options ward_default_options(void);
-void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms);
-void ward_deinit(struct ward *ward);
-/* Q_OK or what node_start says. The disk and engine are lent until ward_deinit. */
-int ward_start(struct ward *ward,
-               node_id place_id,
-               struct files *files,
-               struct engine *engine,
-               char *error,
-               size_t error_size);
+struct node_options testnet_default_options(void);
+void testnet_init(struct testnet *testnet,
+                  const struct node_options *options,
+                  uint64_t begins_at_ms);
+void testnet_deinit(struct testnet *testnet);
+/* Q_OK or what node_start says. The disk and engine are lent until testnet_deinit. */
+int testnet_start(struct testnet *testnet,
+                  node_id place_id,
+                  struct files *files,
+                  struct engine *engine,
+                  char *error,
+                  size_t error_size);
 /* The peer address of that place. */
-void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRESS_SIZE_MAX]);
+void testnet_address(const struct testnet *testnet,
+                     node_id place_id,
+                     char out[NODE_ADDRESS_SIZE_MAX]);
 /* Lists the current addresses of places 1 to `options.address_count` for the nodes that start. */
-void ward_list_addresses(struct ward *ward);
+void testnet_list_addresses(struct testnet *testnet);
 /* Kills the node there, if there is one. */
-void ward_stop(struct ward *ward, node_id place_id);
+void testnet_stop(struct testnet *testnet, node_id place_id);
 /* What is parked for that place arrives now, also from nodes that have stopped since. */
-void ward_release(struct ward *ward, node_id place_id);
+void testnet_release(struct testnet *testnet, node_id place_id);
 /* Breaks the connections between two places in both directions, or allows them again. */
-void ward_cut(struct ward *ward, node_id a, node_id b, bool is_cut);
+void testnet_cut(struct testnet *testnet, node_id a, node_id b, bool is_cut);
 /* Loses the messages that are under way from one place to another. */
-void ward_drop_mail(struct ward *ward, node_id from, node_id to);
+void testnet_drop_mail(struct testnet *testnet, node_id from, node_id to);
 /* Lets the node there detect and reset broken links, as it does in the server. */
-void ward_watch_links(struct ward *ward, node_id place_id);
+void testnet_watch_links(struct testnet *testnet, node_id place_id);
 /* One millisecond. */
-void ward_step(struct ward *ward);
+void testnet_step(struct testnet *testnet);
 
 #endif

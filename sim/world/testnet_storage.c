@@ -3,67 +3,69 @@
 #include "base/err.h"
 #include "sim/world/storage/engine.h"
 
-void ward_storage_init(struct ward_storage *storage, struct prng *prng)
+void testnet_storage_init(struct testnet_storage *storage, struct prng *prng)
 {
     storage->disk = disk_new(prng_next(prng));
     storage->engine = sim_engine_new(prng_next(prng), 0, 1, 0);
 }
 
-void ward_storage_deinit(struct ward_storage *storage)
+void testnet_storage_deinit(struct testnet_storage *storage)
 {
     if (storage->disk != NULL) {
         disk_free(storage->disk);
         sim_engine_free(storage->engine);
     }
-    *storage = (struct ward_storage){0};
+    *storage = (struct testnet_storage){0};
 }
 
-void ward_power_on(struct ward *ward,
-                   node_id place_id,
-                   struct ward_storage *storage,
-                   struct prng *prng,
-                   struct violation *violation,
-                   const char *checker)
+void testnet_power_on(struct testnet *testnet,
+                      node_id place_id,
+                      struct testnet_storage *storage,
+                      struct prng *prng,
+                      struct violation *violation,
+                      const char *checker)
 {
     if (storage->disk == NULL) {
-        ward_storage_init(storage, prng);
+        testnet_storage_init(storage, prng);
     }
     disk_boot(storage->disk);
     sim_engine_power_on(storage->engine);
-    ward->options.seed = prng_next(prng);
+    testnet->options.seed = prng_next(prng);
     char error[512] = "";
-    if (ward_start(ward, place_id, disk_files(storage->disk), storage->engine, error,
-                   sizeof error) != Q_OK) {
+    if (testnet_start(testnet, place_id, disk_files(storage->disk), storage->engine, error,
+                      sizeof error) != Q_OK) {
         violation_report(violation, checker, "node %u does not start: %s", place_id, error);
     }
 }
 
-void ward_power_off(struct ward *ward, node_id place_id, const struct ward_storage *storage)
+void testnet_power_off(struct testnet *testnet,
+                       node_id place_id,
+                       const struct testnet_storage *storage)
 {
-    if (ward_node(ward, place_id) != NULL) {
+    if (testnet_node(testnet, place_id) != NULL) {
         disk_power_loss(storage->disk);
         sim_engine_power_off(storage->engine);
-        ward_stop(ward, place_id);
+        testnet_stop(testnet, place_id);
     }
 }
 
-void ward_power_on_all(struct ward *ward,
-                       struct ward_storage *storages,
-                       struct prng *prng,
-                       struct violation *violation,
-                       const char *checker)
+void testnet_power_on_all(struct testnet *testnet,
+                          struct testnet_storage *storages,
+                          struct prng *prng,
+                          struct violation *violation,
+                          const char *checker)
 {
-    ward_list_addresses(ward);
-    for (node_id id = 1; id <= ward->options.address_count; id++) {
-        ward_power_on(ward, id, &storages[id], prng, violation, checker);
+    testnet_list_addresses(testnet);
+    for (node_id id = 1; id <= testnet->options.address_count; id++) {
+        testnet_power_on(testnet, id, &storages[id], prng, violation, checker);
     }
 }
 
-void ward_tear_down(struct ward *ward, struct ward_storage *storages)
+void testnet_tear_down(struct testnet *testnet, struct testnet_storage *storages)
 {
-    for (node_id id = 1; id <= ward->options.address_count; id++) {
-        ward_power_off(ward, id, &storages[id]);
-        ward_storage_deinit(&storages[id]);
+    for (node_id id = 1; id <= testnet->options.address_count; id++) {
+        testnet_power_off(testnet, id, &storages[id]);
+        testnet_storage_deinit(&storages[id]);
     }
-    ward_deinit(ward);
+    testnet_deinit(testnet);
 }

@@ -6,31 +6,33 @@
 #include "sim/world/storage/disk.h"
 #include "sim/world/testnet.h"
 
-struct ward_storage {
+struct testnet_storage {
     struct disk *disk; /* Owned, as is the engine; NULL = there is none yet. */
     struct engine *engine;
 };
 
-void ward_storage_init(struct ward_storage *storage, struct prng *prng);
+void testnet_storage_init(struct testnet_storage *storage, struct prng *prng);
 /* Leaves it zeroed. No node may be running on it. */
-void ward_storage_deinit(struct ward_storage *storage);
+void testnet_storage_deinit(struct testnet_storage *storage);
 /* Starts a node at that place, on empty storage if there is none yet. A start that fails is a
  * violation of `checker`. */
-void ward_power_on(struct ward *ward,
-                   node_id place_id,
-                   struct ward_storage *storage,
-                   struct prng *prng,
-                   struct violation *violation,
-                   const char *checker);
+void testnet_power_on(struct testnet *testnet,
+                      node_id place_id,
+                      struct testnet_storage *storage,
+                      struct prng *prng,
+                      struct violation *violation,
+                      const char *checker);
 /* The machine loses power, if a node runs there. */
-void ward_power_off(struct ward *ward, node_id place_id, const struct ward_storage *storage);
+void testnet_power_off(struct testnet *testnet,
+                       node_id place_id,
+                       const struct testnet_storage *storage);
 /* Lists and powers on places 1 to `options.address_count`. `storages` is indexed by place. */
-void ward_power_on_all(struct ward *ward,
-                       struct ward_storage *storages,
-                       struct prng *prng,
-                       struct violation *violation,
-                       const char *checker);
+void testnet_power_on_all(struct testnet *testnet,
+                          struct testnet_storage *storages,
+                          struct prng *prng,
+                          struct violation *violation,
+                          const char *checker);
 /* Powers the same places off, and releases their storage and the ward. */
-void ward_tear_down(struct ward *ward, struct ward_storage *storages);
+void testnet_tear_down(struct testnet *testnet, struct testnet_storage *storages);
 
 #endif

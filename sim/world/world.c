@@ -78,7 +78,7 @@ static const char *const PHASES[] = {"fire", "converge", "closing", "quiet", "ov
 static const char *const PURPOSES[] = {"load and faults", "faults are over, all must come to agree",
                                        "every key is read once more", "the leader must stay", ""};
 
-static void enter(struct world *world, enum phase phase, uint64_t limit_us)
+static void enter_phase(struct world *world, enum phase phase, uint64_t limit_us)
 {
     world->phase = phase;
     world->phase_until_us = world->now_us + limit_us;
@@ -93,12 +93,12 @@ static bool clients_are_idle(const struct world *world)
         }
     }
     for (uint32_t i = 0; i < world->options.teller_count; i++) {
-        if (!teller_is_idle(&world->tellers[i])) {
+        if (!bank_client_is_idle(&world->bank_clients[i])) {
             return false;
         }
     }
     for (uint32_t i = 0; i < world->options.rover_count; i++) {
-        if (!rover_is_idle(&world->rovers[i])) {
+        if (!causal_client_is_idle(&world->causal_clients[i])) {
             return false;
         }
     }
@@ -110,7 +110,7 @@ static bool is_closed(const struct world *world)
 {
     return world->closing_done == workload_key_count(&world->workload) &&
            (world->options.teller_count == 0 || world->bank_closed == BANK_LINES) &&
-           rovers_are_closed(world) && pipeliners_are_closed(world) &&
+           causal_clients_are_closed(world) && pipeliners_are_closed(world) &&
            consumers_are_closed(world) && actors_are_closed(world) &&
            archiver_is_done(world->archiver) && mixed_is_done(world->mixed);
 }
@@ -139,18 +139,18 @@ static void append_copies(struct buf *out, const struct world *world)
 /* Tells of those groups that have not come together, or of all when each of them has. */
 static void report_liveness(struct world *world)
 {
-    const bool tells_all = judge_has_converged(world);
+    const bool tells_all = final_has_converged(world);
     struct buf text = {0};
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         for (node_id id = 1; id <= world->options.node_count; id++) {
             if (world_has_group(world, group) &&
-                (tells_all || !judge_group_has_converged(world, group))) {
+                (tells_all || !final_group_has_converged(world, group))) {
                 append_state(&text, world, id, group);
             }
         }
     }
     buf_append_text(&text, archiver_is_done(world->archiver) ? "" : "; the archiver is behind");
-    buf_append_text(&text, silent_is_anywhere(world) ? "; a silent change remains" : "");
+    buf_append_text(&text, corruption_is_anywhere(world) ? "; a silent change remains" : "");
     append_copies(&text, world);
     trace_moves(world->maps.map, &text);
     const struct bytes said = buf_bytes(&text);
@@ -166,10 +166,10 @@ static void wake_clients(struct world *world)
         client_wake_after(&world->clients[i], i);
     }
     for (uint32_t i = 0; i < world->options.teller_count; i++) {
-        teller_wake_after(&world->tellers[i], i);
+        bank_client_wake_after(&world->bank_clients[i], i);
     }
     for (uint32_t i = 0; i < world->options.rover_count; i++) {
-        rover_wake_after(&world->rovers[i], i);
+        causal_client_wake_after(&world->causal_clients[i], i);
     }
     pipeliners_wake(world);
     consumers_wake(world);
@@ -181,7 +181,7 @@ static struct quiet leading_now(const struct world *world, group_id group)
     struct quiet now = {0};
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct raft *raft = host_raft(&world->hosts[id], group);
-        if (raft == NULL || !atlas_is_in_core(world, id)) {
+        if (raft == NULL || !budget_is_in_core(world, id)) {
             continue;
         }
         now.leader = now.leader == NODE_NONE ? raft->leader : now.leader;
@@ -196,7 +196,7 @@ static void enter_quiet(struct world *world)
         world->quiet[group] = leading_now(world, group);
         world->quiet[group].map_version = world->maps.map->version;
     }
-    enter(world, PHASE_QUIET, UINT64_C(8) * MILLISECOND * world->options.election_max_ms);
+    enter_phase(world, PHASE_QUIET, UINT64_C(8) * MILLISECOND * world->options.election_max_ms);
 }
 
 /* True when a machine outside the core has entered a later term and could not tell so far, because
@@ -205,7 +205,7 @@ static bool is_outdated_outside(const struct world *world, group_id group, raft_
 {
     bool found = false;
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        found = found || (!atlas_is_in_core(world, id) &&
+        found = found || (!budget_is_in_core(world, id) &&
                           world->oracles[group].mirrors[id].durable_term > term);
     }
     return found;
@@ -213,7 +213,7 @@ static bool is_outdated_outside(const struct world *world, group_id group, raft_
 
 /* A leader of the core has no reason to go. One from outside may be missed some day; who comes
  * after it must stay. */
-static void look_for_change(struct world *world)
+static void check_leader_change(struct world *world)
 {
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         const struct quiet *before = &world->quiet[group];
@@ -221,11 +221,11 @@ static void look_for_change(struct world *world)
         if (now.term == before->term) {
             continue;
         }
-        if (!atlas_is_in_core(world, before->leader) ||
+        if (!budget_is_in_core(world, before->leader) ||
             is_outdated_outside(world, group, before->term) ||
             leader_moves_explain(world, group, before->leader, now.term) ||
             before->map_version != world->maps.map->version) {
-            enter(world, PHASE_CLOSING, LIVENESS_US);
+            enter_phase(world, PHASE_CLOSING, LIVENESS_US);
             return;
         }
         oracle_report(&world->oracles[group], "liveness",
@@ -239,7 +239,7 @@ static node_id outside_leader(const struct world *world, group_id group)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct raft *raft = host_raft(&world->hosts[id], group);
-        if (raft != NULL && raft->role == RAFT_LEADER && !atlas_is_in_core(world, id)) {
+        if (raft != NULL && raft->role == RAFT_LEADER && !budget_is_in_core(world, id)) {
             return id;
         }
     }
@@ -284,15 +284,15 @@ static bool turn_off(struct world *world)
 /* A leader from outside the core that is too slow to bring everybody together, or whose links flap,
  * leads lawfully: it is heard. An operator would have it hand over, and if that does not help turn
  * it off; each happens once, and the phase begins anew. */
-static bool hand_over(struct world *world)
+static bool transfer_leadership(struct world *world)
 {
     if (!world->has_handed_over && ask_to_hand_over(world)) {
         world->has_handed_over = true;
-        enter(world, world->phase, LIVENESS_US);
+        enter_phase(world, world->phase, LIVENESS_US);
     } else if (world->has_handed_over && !world->has_turned_off &&
                world->now_us >= world->phase_until_us && turn_off(world)) {
         world->has_turned_off = true;
-        enter(world, world->phase, LIVENESS_US);
+        enter_phase(world, world->phase, LIVENESS_US);
     }
     return world->has_handed_over && world->now_us < world->phase_until_us;
 }
@@ -315,7 +315,7 @@ static void step_fire(struct world *world)
     }
     watch_progress(world);
     catch_up_step(world);
-    stranding_step(world);
+    stranded_writes_step(world);
     /* What stays broken for ever must not begin while a damaged machine hears what it is told. */
     if (world->now_us < world->phase_until_us || damage_needs_calm(world)) {
         return;
@@ -327,7 +327,8 @@ static void step_fire(struct world *world)
     faults_heal(world);
     world->faults_ended_us = world->now_us;
     /* With purge_max=1, each page of a removed collection takes a log entry. */
-    enter(world, PHASE_CONVERGE, world->options.purge_max == 1 ? 3 * LIVENESS_US : LIVENESS_US);
+    enter_phase(world, PHASE_CONVERGE,
+                world->options.purge_max == 1 ? 3 * LIVENESS_US : LIVENESS_US);
     wake_clients(world);
 }
 
@@ -342,7 +343,7 @@ static bool is_fault_lingering(const struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        if (!atlas_is_in_core(world, id)) {
+        if (!budget_is_in_core(world, id)) {
             continue;
         }
         if (host->log_is_busy && host->log_started_us <= world->faults_ended_us) {
@@ -361,11 +362,11 @@ static bool is_fault_lingering(const struct world *world)
 static void end_quiet(struct world *world)
 {
     const bool is_overdue = world->now_us >= world->phase_until_us + CALM_WITHIN_US;
-    if (!judge_has_converged(world)) {
+    if (!final_has_converged(world)) {
         if (is_overdue && !phase_extend_for_backlog(world)) {
             report_liveness(world);
         }
-    } else if (is_overdue || !judge_has_purge_backlog(world)) {
+    } else if (is_overdue || !final_has_purge_backlog(world)) {
         world->phase = PHASE_OVER;
     }
 }
@@ -374,20 +375,20 @@ static void step_phase(struct world *world)
 {
     const bool late = world->now_us >= world->phase_until_us;
     const bool enumerates = world->options.partition_nodes > 0;
-    silent_compare(world);
+    corruption_compare(world);
     switch (world->phase) {
     case PHASE_FIRE: step_fire(world); return;
     case PHASE_CONVERGE:
         hand_over_again(world);
-        silent_hurry(world);
+        corruption_speed_up_repair(world);
         phase_extend_for_work(world);
         if (enumerates) {
             partitions_step_healed(world);
         }
-        if (clients_are_idle(world) && judge_has_converged(world)) {
-            enter(world, PHASE_CLOSING, LIVENESS_US);
+        if (clients_are_idle(world) && final_has_converged(world)) {
+            enter_phase(world, PHASE_CLOSING, LIVENESS_US);
             wake_clients(world);
-        } else if (late && !hand_over(world) && !phase_extend_for_backlog(world)) {
+        } else if (late && !transfer_leadership(world) && !phase_extend_for_backlog(world)) {
             report_liveness(world);
         }
         return;
@@ -398,7 +399,7 @@ static void step_phase(struct world *world)
             client_wake_after(&world->clients[0], 0);
         }
         phase_extend_for_work(world);
-        if (is_closed(world) && tally_is_done(world) && judge_has_converged(world) &&
+        if (is_closed(world) && key_audit_is_done(world) && final_has_converged(world) &&
             !is_fault_lingering(world)) {
             if (world->now_us > world->network.replays_until_us) {
                 enter_quiet(world);
@@ -407,12 +408,12 @@ static void step_phase(struct world *world)
                  * else happens once more by then (seed 5202300). */
                 world->phase_until_us = world->now_us + LIVENESS_US;
             }
-        } else if (late && !hand_over(world) && !phase_extend_for_backlog(world)) {
+        } else if (late && !transfer_leadership(world) && !phase_extend_for_backlog(world)) {
             report_liveness(world);
         }
         return;
     case PHASE_QUIET:
-        look_for_change(world);
+        check_leader_change(world);
         if (late && world->phase == PHASE_QUIET) {
             end_quiet(world);
         }
@@ -450,7 +451,7 @@ static void sample(struct world *world)
                 (struct event){.at_us = world->now_us + SAMPLE_US, .kind = EVENT_SAMPLE});
 }
 
-static void happen(struct world *world, struct event *event)
+static void dispatch_event(struct world *world, struct event *event)
 {
     struct host *host = &world->hosts[event->node];
     switch (event->kind) {
@@ -471,12 +472,16 @@ static void happen(struct world *world, struct event *event)
     case EVENT_CLIENT: client_wake(&world->clients[event->a], event); break;
     case EVENT_CLIENT_TIMEOUT: client_timeout(&world->clients[event->a], event); break;
     case EVENT_READ: client_read(&world->clients[event->a], event); break;
-    case EVENT_TELLER: teller_wake(&world->tellers[event->a], event); break;
-    case EVENT_TELLER_REQUEST: teller_request(&world->tellers[event->a], event); break;
-    case EVENT_TELLER_TIMEOUT: teller_timeout(&world->tellers[event->a], event); break;
-    case EVENT_ROVER: rover_wake(&world->rovers[event->a], event); break;
-    case EVENT_ROVER_REQUEST: rover_request(&world->rovers[event->a], event); break;
-    case EVENT_ROVER_TIMEOUT: rover_timeout(&world->rovers[event->a], event); break;
+    case EVENT_BANK: bank_client_wake(&world->bank_clients[event->a], event); break;
+    case EVENT_BANK_REQUEST: bank_client_request(&world->bank_clients[event->a], event); break;
+    case EVENT_BANK_TIMEOUT: bank_client_timeout(&world->bank_clients[event->a], event); break;
+    case EVENT_CAUSAL: causal_client_wake(&world->causal_clients[event->a], event); break;
+    case EVENT_CAUSAL_REQUEST:
+        causal_client_request(&world->causal_clients[event->a], event);
+        break;
+    case EVENT_CAUSAL_TIMEOUT:
+        causal_client_timeout(&world->causal_clients[event->a], event);
+        break;
     case EVENT_PIPELINER: pipeliner_wake(&world->pipeliners[event->a], event); break;
     case EVENT_PIPELINER_REQUEST: pipeliner_request(&world->pipeliners[event->a], event); break;
     case EVENT_CONSUMER: consumer_wake(&world->consumers.all[event->a], event); break;
@@ -489,11 +494,11 @@ static void happen(struct world *world, struct event *event)
         break;
     case EVENT_MIXED: mixed_happen(world->mixed, event); break;
     case EVENT_PASSWORD: host_access_hashed(host); break;
-    case EVENT_STEWARD: steward_wake(world); break;
-    case EVENT_COPIER: copier_wake(&world->copier); break;
+    case EVENT_ADMIN: admin_client_wake(world); break;
+    case EVENT_BACKUP: backup_client_wake(&world->backup); break;
     case EVENT_ARCHIVER: archiver_wake(world->archiver); break;
-    case EVENT_CACHE: cache_wake(&world->cache); break;
-    case EVENT_ONLOOKER: onlooker_wake(&world->onlooker); break;
+    case EVENT_CACHE: feed_cache_wake(&world->cache); break;
+    case EVENT_WATCH: watch_client_wake(&world->watcher); break;
     case EVENT_FAULT: faults_happen(world, event); break;
     case EVENT_FAULT_END: faults_end(world, event); break;
     case EVENT_SAMPLE: sample(world); break;
@@ -531,7 +536,7 @@ void world_run_until(struct world *world, uint64_t until_us)
             continue;
         }
         world_note(world, event.at_us, (uint64_t)event.kind << 32 | event.node);
-        happen(world, &event);
+        dispatch_event(world, &event);
         trace_changes(world);
         heap_free(event.data);
         if (++world->event_count == EVENTS_MAX) {
@@ -571,13 +576,13 @@ struct world *world_new(const struct sim_options *options)
     workload_init(&world->workload, prng_next(&world->prng), options);
     init_groups(world);
     map_book_init(&world->maps, &world->violation);
-    steward_init(world);
+    admin_client_init(world);
     canaries_init(world);
     catch_up_init(world);
-    copier_init(&world->copier, world);
+    backup_client_init(&world->backup, world);
     world->archiver = archiver_new(world);
-    cache_init(&world->cache, world);
-    onlooker_init(&world->onlooker, world);
+    feed_cache_init(&world->cache, world);
+    watch_client_init(&world->watcher, world);
     world->operations_left = options->operation_count;
     world->history = history_new();
     expiring_init(&world->expiring);
@@ -597,26 +602,26 @@ struct world *world_new(const struct sim_options *options)
     }
     bank_init(&world->bank, &world->violation);
     for (uint32_t i = 0; i < options->teller_count; i++) {
-        teller_init(&world->tellers[i], world, i);
+        bank_client_init(&world->bank_clients[i], world, i);
     }
-    rovers_init(world);
+    causal_clients_init(world);
     pipeliners_init(world);
     consumers_init(world);
     model_clients_init(world);
     pubsub_init(world);
-    crossers_init(world);
+    cross_clients_init(world);
     deadlines_init(world);
     contenders_init(world);
     functions_init(world);
-    killer_init(world);
-    rushes_init(world);
-    cachers_init(world);
+    kill_client_init(world);
+    hot_key_clients_init(world);
+    tracking_clients_init(world);
     large_commands_init(world);
-    mover_init(world);
-    swapper_init(world);
+    move_key_init(world);
+    swap_db_init(world);
     expiry_hold_init(world);
     world->mixed = mixed_new(world);
-    enter(world, PHASE_FIRE, options->duration_us);
+    enter_phase(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
     events_push(&world->events, (struct event){.at_us = SAMPLE_US, .kind = EVENT_SAMPLE});
@@ -630,24 +635,24 @@ void world_free(struct world *world)
         client_deinit(&world->clients[i]);
     }
     for (uint32_t i = 0; i < world->options.teller_count; i++) {
-        teller_deinit(&world->tellers[i]);
+        bank_client_deinit(&world->bank_clients[i]);
     }
-    rovers_deinit(world);
+    causal_clients_deinit(world);
     pipeliners_deinit(world);
     consumers_deinit(world);
     actors_deinit(world);
     mixed_free(world->mixed);
     model_clients_deinit(world);
-    crossers_deinit(world);
+    cross_clients_deinit(world);
     contenders_deinit(world);
     bank_deinit(&world->bank);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_deinit(&world->hosts[id]);
     }
-    copier_deinit(&world->copier);
+    backup_client_deinit(&world->backup);
     archiver_free(world->archiver);
-    cache_deinit(&world->cache);
-    onlooker_deinit(&world->onlooker);
+    feed_cache_deinit(&world->cache);
+    watch_client_deinit(&world->watcher);
     for (size_t i = 0; i < world->local_read_count; i++) {
         heap_free(world->local_reads[i].data);
     }
@@ -659,7 +664,7 @@ void world_free(struct world *world)
     expiring_deinit(&world->expiring);
     workload_deinit(&world->workload);
     events_deinit(&world->events);
-    silent_deinit(&world->silent);
+    corruption_deinit(&world->silent);
     map_book_deinit(&world->maps);
     for (group_id group = 0; group < SIM_GROUPS_MAX; group++) {
         oracle_deinit(&world->oracles[group]);
@@ -667,7 +672,7 @@ void world_free(struct world *world)
     heap_free(world);
 }
 
-static void judge_heap(struct world *world, size_t peak)
+static void check_heap(struct world *world, size_t peak)
 {
     struct footprint footprint;
     footprint_of_world(world, &footprint);
@@ -675,7 +680,7 @@ static void judge_heap(struct world *world, size_t peak)
 }
 
 /* Everything the seed allocated must be gone by now. */
-static void judge_leaks(struct world_result *result, size_t live_before)
+static void check_leaks(struct world_result *result, size_t live_before)
 {
     if (heap_count_live() != live_before) {
         violation_report(&result->violation, "leak", "%zu bytes are left at the end, %zu before",
@@ -691,8 +696,8 @@ void world_run(const struct sim_options *options, struct world_result *out_resul
     struct world *world = world_new(options);
     world_run_until(world, UINT64_MAX);
     const size_t heap_peak = heap_count_peak() - live_before; /* Without what judges need. */
-    judge_heap(world, heap_peak);
-    judge_run(world);
+    check_heap(world, heap_peak);
+    final_check_run(world);
     if (world->violation.found) {
         world_trace(world, "VIOLATION of %s: %s", world->violation.checker,
                     world->violation.reason);
@@ -714,5 +719,5 @@ void world_run(const struct sim_options *options, struct world_result *out_resul
                                         .violation = world->violation};
     memcpy(out_result->faults_by_class, world->faults_by_class, sizeof world->faults_by_class);
     world_free(world);
-    judge_leaks(out_result, live_before);
+    check_leaks(out_result, live_before);
 }

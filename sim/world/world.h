@@ -118,9 +118,9 @@ struct world {
     node_id founder_count;                /* They begin; the others join later, or never. */
     struct host hosts[SIM_NODES_MAX + 1]; /* By id, from 1. */
     struct client clients[CLIENTS_MAX];
-    struct teller tellers[TELLERS_MAX];
-    struct rover rovers[ROVERS_MAX];
-    struct roving roving;
+    struct bank_client bank_clients[BANK_CLIENTS_MAX];
+    struct causal_client causal_clients[CAUSAL_WORKLOAD_CLIENTS];
+    struct causal_workload causal_workload;
     struct pipeliner pipeliners[PIPELINERS_MAX];
     struct bank bank;
     size_t bank_closed; /* Lines whose closing read is done. */
@@ -128,18 +128,18 @@ struct world {
     struct consumers consumers;
     struct actors actors;
     struct model_client model_clients[MODEL_CLIENTS_MAX];
-    struct crowd crowd;
-    struct crossers crossers;
+    struct ticket_group crowd;
+    struct cross_clients cross_clients;
     struct pubsub pubsub;
     struct contenders contenders;
-    struct rushes rushes;
+    struct hot_key_clients hot_key_clients;
     struct lock_entries lock_entries;
     struct functions functions;
-    struct killer killer;
-    struct cacher cachers[CACHERS];
+    struct kill_client killer;
+    struct tracking_client cachers[CACHERS];
     struct large_commands large_commands;
-    struct mover mover;
-    struct swapper swapper;
+    struct move_key mover;
+    struct swap_db swapper;
     struct expiry_hold expiry_hold;
     uint32_t operations_left;
     uint32_t operations_done;
@@ -148,7 +148,7 @@ struct world {
     uint64_t log_retained; /* See struct footprint_load. */
     uint32_t closing_next; /* Key whose closing read comes next. */
     uint32_t closing_done;
-    struct tally tally;
+    struct key_audit tally;
     struct history *history;
     struct timekeeping timekeeping;
     struct expiring expiring;
@@ -168,7 +168,7 @@ struct world {
     uint64_t calm_until_us; /* No fault begins before: sim/fault/damage. */
     struct partition_watch partition_watch;
     struct progress progress;
-    struct silent silent;
+    struct silent_corruption silent;
     uint64_t writes_asked[SIM_GROUPS_MAX][SIM_NODES_MAX + 1]; /* By the node asked. */
     uint64_t fault_count;
     uint64_t faults_by_class[FAULT_CLASSES]; /* Those left out counted too. */
@@ -179,15 +179,15 @@ struct world {
     char group_names[SIM_GROUPS_MAX][24]; /* Behind "node 2" in traces; empty where there is one. */
     struct oracle oracles[SIM_GROUPS_MAX]; /* By group. */
     struct map_book maps;
-    struct steward steward;
-    struct copier copier;
+    struct admin_client admin;
+    struct backup_client backup;
     struct archiver *archiver; /* Owned; NULL = none. */
     struct mixed *mixed;       /* Owned; NULL = none. */
-    struct onlooker onlooker;
+    struct watch_client watcher;
     struct benign benign;
     struct catch_up catch_up;
     struct canaries canaries;
-    struct cache cache;
+    struct feed_cache cache;
     struct violation violation;
     uint64_t undecided; /* Keys whose linearizability took too long to judge. */
     uint64_t hash;      /* Of every step so far. */
@@ -236,11 +236,11 @@ void world_note(struct world *world, uint64_t a, uint64_t b);
 
 /* solo_restart.c: */
 /* Starts each node on its own disk alone and compares its state. Nothing may come after it. */
-void alone_judge(struct world *world);
+void solo_restart_check(struct world *world);
 
 /* majority_loss.c: */
 /* In some seeds: a part of the run again, after which a majority of the disks is lost for ever. */
-void rescue_judge(struct world *world);
+void majority_loss_check(struct world *world);
 
 /* progress_watch.c: */
 /* A look at whether the cluster goes on as it should while there are faults. */
@@ -266,8 +266,8 @@ void faults_half_open(struct world *world, node_id from, node_id to);
 void faults_starting(struct host *host);
 bool faults_died_in_start(struct host *host);
 void faults_started(struct host *host);
-/* damage_mend comes after so long. */
-void faults_mend_later(struct host *host, uint64_t after_us);
+/* damage_repair comes after so long. */
+void faults_repair_later(struct host *host, uint64_t after_us);
 /* Ends all faults that are on, and starts what is down; others will begin. */
 void faults_quell(struct world *world);
 /* Ends all faults for good and starts what is down; only what is outside the core
@@ -278,22 +278,22 @@ void faults_heal(struct world *world);
 /* How far the nodes' times for leaderless shards are apart. One that was alone when it started went
  * by its own clock, which may have been ahead, or the others are behind: nobody takes its writes
  * before his own time is there (docs/internals/leaderless.md, clocks; seeds 4240193, 4240736). */
-uint64_t judge_times_apart_us(const struct world *world);
+uint64_t final_times_apart_us(const struct world *world);
 /* True when all nodes of the core are up, agree on a leader of the group and have applied all of
  * its log. */
-bool judge_group_has_converged(struct world *world, group_id group);
+bool final_group_has_converged(struct world *world, group_id group);
 /* All copies of the leaderless shard that have to be well are whole, and hold the same. */
-bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard);
+bool final_copies_agree(const struct world *world, const struct cluster_shard *shard);
 /* Every shard has come to rest where the map wants it. */
-bool judge_is_placed(const struct world *world);
+bool final_is_placed(const struct world *world);
 /* True when they do so for every group, and each is where it should be. */
-bool judge_has_converged(struct world *world);
+bool final_has_converged(struct world *world);
 /* Expired keys are overdue in a run with `purge_max`, where a shard removes only 10 or 20 keys a
  * second (seed 12004653). */
-bool judge_has_purge_backlog(struct world *world);
+bool final_has_purge_backlog(struct world *world);
 /* The stored pages of the shards that are still deleting those of removed collections. */
-uint64_t judge_pages_in_sweep(const struct world *world);
+uint64_t final_pages_in_sweep(const struct world *world);
 /* The end: states equal, histories right. */
-void judge_run(struct world *world);
+void final_check_run(struct world *world);
 
 #endif

@@ -24,9 +24,9 @@
     X(HLC_COUNTS, "the hybrid clock counts on because the wall clock is behind")                   \
     /* node: life, recovery, replica */                                                            \
     X(RESUME_GRACE_ENDS, "a node takes part though not all the others have answered")              \
-    X(RESUME_START_FORGOTTEN, "a directory is refused: a later start of it is remembered")         \
-    X(RESUME_TERM_FORGOTTEN, "a directory is refused: a later term of it is remembered")           \
-    X(RESUME_ENTRIES_FORGOTTEN, "a directory is refused: more entries of it are remembered")       \
+    X(ROLLBACK_START_LOST, "a directory is refused: a later start of it is remembered")            \
+    X(ROLLBACK_TERM_LOST, "a directory is refused: a later term of it is remembered")              \
+    X(ROLLBACK_ENTRIES_LOST, "a directory is refused: more entries of it are remembered")          \
     X(NODE_MESSAGE_UNBOOTED, "a message arrives before the cluster has formed here")               \
     X(NODE_QUIET_LEADER, "a leader goes quiet")                                                    \
     X(NODE_QUIET_FOLLOWER, "a follower goes quiet")                                                \
@@ -245,9 +245,9 @@
     X(CHANGES_SOURCE_GONE, "another copy answers a watcher than its position names")               \
     X(ACKNOWLEDGED_WAITS, "WAIT waits for more replicas than a write needs")                       \
     X(SCAN_STOPS, "SCAN ends before all keys were visited")                                        \
-    X(RESCUE_WHOLE, "a group keeps its majority when most disks are lost for ever")                \
-    X(RESCUE_FORCED, "a group goes on from one disk without a majority")                           \
-    X(RESCUE_EMPTY, "no disk of a group is left")                                                  \
+    X(RECOVER_WHOLE, "a group keeps its majority when most disks are lost for ever")               \
+    X(RECOVER_FORCED, "a group goes on from one disk without a majority")                          \
+    X(RECOVER_EMPTY, "no disk of a group is left")                                                 \
     X(RESCUE_COPIES, "a leaderless shard goes on with the copies that are left")                   \
     X(RESCUE_AGAIN, "a recovery of a directory goes on where it was interrupted")                  \
     /* store */                                                                                    \

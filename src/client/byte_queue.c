@@ -6,23 +6,23 @@
 /* A stream that was emptied gives back more than this. */
 #define CAPACITY_KEPT ((size_t)64 * 1024)
 
-void stream_deinit(struct stream *stream)
+void byte_queue_deinit(struct byte_queue *stream)
 {
     heap_try_free(stream->data);
-    *stream = (struct stream){0};
+    *stream = (struct byte_queue){0};
 }
 
-void stream_clear(struct stream *stream)
+void byte_queue_clear(struct byte_queue *stream)
 {
     if (stream->capacity > CAPACITY_KEPT) {
-        stream_deinit(stream);
+        byte_queue_deinit(stream);
     }
     stream->start = 0;
     stream->end = 0;
     stream->has_failed = false;
 }
 
-struct bytes stream_bytes(const struct stream *stream)
+struct bytes byte_queue_bytes(const struct byte_queue *stream)
 {
     static const uint8_t nothing[1] = {0};
     return stream->data == NULL
@@ -31,7 +31,7 @@ struct bytes stream_bytes(const struct stream *stream)
 }
 
 /* Doubles the memory until `size` more bytes fit. */
-static bool grow(struct stream *stream, size_t size)
+static bool grow(struct byte_queue *stream, size_t size)
 {
     size_t capacity = stream->capacity > 0 ? stream->capacity : CAPACITY_FIRST / 2;
     do {
@@ -47,7 +47,7 @@ static bool grow(struct stream *stream, size_t size)
     return true;
 }
 
-uint8_t *stream_reserve(struct stream *stream, size_t size)
+uint8_t *byte_queue_reserve(struct byte_queue *stream, size_t size)
 {
     const size_t used = stream->end - stream->start;
     if (stream->capacity - stream->end >= size) {
@@ -66,58 +66,58 @@ uint8_t *stream_reserve(struct stream *stream, size_t size)
     return stream->data + used;
 }
 
-void stream_added(struct stream *stream, size_t size)
+void byte_queue_added(struct byte_queue *stream, size_t size)
 {
     stream->end += size;
 }
 
-void stream_append(struct stream *stream, struct bytes bytes)
+void byte_queue_append(struct byte_queue *stream, struct bytes bytes)
 {
     uint8_t *room =
-        bytes.size > 0 && !stream->has_failed ? stream_reserve(stream, bytes.size) : NULL;
+        bytes.size > 0 && !stream->has_failed ? byte_queue_reserve(stream, bytes.size) : NULL;
     if (room != NULL) {
         memcpy(room, bytes.data, bytes.size);
         stream->end += bytes.size;
     }
 }
 
-void stream_append_text(struct stream *stream, const char *text)
+void byte_queue_append_text(struct byte_queue *stream, const char *text)
 {
-    stream_append(stream, bytes_of_text(text));
+    byte_queue_append(stream, bytes_of_text(text));
 }
 
-void stream_consume(struct stream *stream, size_t size)
+void byte_queue_consume(struct byte_queue *stream, size_t size)
 {
     stream->start += size;
     if (stream->start == stream->end) {
         const bool has_failed = stream->has_failed;
-        stream_clear(stream);
+        byte_queue_clear(stream);
         stream->has_failed = has_failed;
     }
 }
 
-static void append_count(struct stream *stream, char type, size_t count)
+static void append_count(struct byte_queue *stream, char type, size_t count)
 {
     uint8_t line[24] = {(uint8_t)type};
     size_t size = 1 + bytes_from_int64((int64_t)count, line + 1);
     line[size++] = '\r';
     line[size++] = '\n';
-    stream_append(stream, bytes_of(line, size));
+    byte_queue_append(stream, bytes_of(line, size));
 }
 
-void stream_command(struct stream *stream, size_t word_count)
+void byte_queue_command(struct byte_queue *stream, size_t word_count)
 {
     append_count(stream, '*', word_count);
 }
 
-void stream_word(struct stream *stream, struct bytes word)
+void byte_queue_word(struct byte_queue *stream, struct bytes word)
 {
     append_count(stream, '$', word.size);
-    stream_append(stream, word);
-    stream_append_text(stream, "\r\n");
+    byte_queue_append(stream, word);
+    byte_queue_append_text(stream, "\r\n");
 }
 
-void stream_word_text(struct stream *stream, const char *word)
+void byte_queue_word_text(struct byte_queue *stream, const char *word)
 {
-    stream_word(stream, bytes_of_text(word));
+    byte_queue_word(stream, bytes_of_text(word));
 }

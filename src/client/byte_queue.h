@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 
 /* All zero = empty. */
-struct stream {
+struct byte_queue {
     uint8_t *data; /* Owned. */
     size_t start;
     size_t end;
@@ -18,23 +18,24 @@ struct stream {
     bool has_failed; /* Something could not be appended. */
 };
 
-void stream_deinit(struct stream *stream);
+void byte_queue_deinit(struct byte_queue *stream);
 /* Forgets contents and failure; keeps the memory unless it is large. */
-void stream_clear(struct stream *stream);
+void byte_queue_clear(struct byte_queue *stream);
 /* Never with data == NULL. Borrowed until the next change. */
-struct bytes stream_bytes(const struct stream *stream);
-/* Room for `size` more bytes, of which stream_added takes over what was written; NULL: no memory.
+struct bytes byte_queue_bytes(const struct byte_queue *stream);
+/* Room for `size` more bytes, of which byte_queue_added takes over what was written; NULL: no
+ * memory.
  */
-uint8_t *stream_reserve(struct stream *stream, size_t size);
-void stream_added(struct stream *stream, size_t size);
-void stream_append(struct stream *stream, struct bytes bytes);
-void stream_append_text(struct stream *stream, const char *text);
+uint8_t *byte_queue_reserve(struct byte_queue *stream, size_t size);
+void byte_queue_added(struct byte_queue *stream, size_t size);
+void byte_queue_append(struct byte_queue *stream, struct bytes bytes);
+void byte_queue_append_text(struct byte_queue *stream, const char *text);
 /* Drops bytes from the front; at most as many as there are. */
-void stream_consume(struct stream *stream, size_t size);
+void byte_queue_consume(struct byte_queue *stream, size_t size);
 
 /* Parts of a command for a server: "*count", then each word. */
-void stream_command(struct stream *stream, size_t word_count);
-void stream_word(struct stream *stream, struct bytes word);
-void stream_word_text(struct stream *stream, const char *word);
+void byte_queue_command(struct byte_queue *stream, size_t word_count);
+void byte_queue_word(struct byte_queue *stream, struct bytes word);
+void byte_queue_word_text(struct byte_queue *stream, const char *word);
 
 #endif

@@ -10,13 +10,13 @@
 /* Of one connection in one go, so that others get their turn. */
 #define READS_MAX 16
 
-struct connection *connection_new(struct place *place,
-                                  enum route route,
-                                  const struct transport_tls *tls,
-                                  char *error,
-                                  size_t size)
+struct node_connection *connection_new(struct place *place,
+                                       enum route route,
+                                       const struct transport_tls *tls,
+                                       char *error,
+                                       size_t size)
 {
-    struct connection *connection = heap_try_alloc(sizeof *connection);
+    struct node_connection *connection = heap_try_alloc(sizeof *connection);
     struct ticket *tickets = heap_try_alloc(TICKETS_MAX * sizeof *tickets);
     if (connection == NULL || tickets == NULL) {
         heap_try_free(connection);
@@ -36,11 +36,11 @@ struct connection *connection_new(struct place *place,
     return connection;
 }
 
-void connection_free(struct connection *connection)
+void connection_free(struct node_connection *connection)
 {
     transport_close(&connection->transport);
-    stream_deinit(&connection->in);
-    stream_deinit(&connection->out);
+    byte_queue_deinit(&connection->in);
+    byte_queue_deinit(&connection->out);
     quorate_reply_free(connection->refusal);
     heap_try_free(connection->tickets);
     heap_try_free(connection);
@@ -48,50 +48,50 @@ void connection_free(struct connection *connection)
 
 /* ---- tickets ---- */
 
-bool connection_has_room(const struct connection *connection, size_t count)
+bool connection_has_room(const struct node_connection *connection, size_t count)
 {
     return connection->next_ticket - connection->first_ticket + count <= TICKETS_MAX &&
-           stream_bytes(&connection->out).size < OUTPUT_MAX;
+           byte_queue_bytes(&connection->out).size < OUTPUT_MAX;
 }
 
-void connection_expect(struct connection *connection,
+void connection_expect(struct node_connection *connection,
                        enum ticket_kind kind,
-                       struct request *request)
+                       struct client_request *request)
 {
-    connection->written = connection->sent + stream_bytes(&connection->out).size;
+    connection->written = connection->sent + byte_queue_bytes(&connection->out).size;
     connection->tickets[connection->next_ticket++ % TICKETS_MAX] =
         (struct ticket){.kind = kind, .request = request, .ends_at = connection->written};
 }
 
-struct ticket *connection_ticket(struct connection *connection, uint64_t number)
+struct ticket *connection_ticket(struct node_connection *connection, uint64_t number)
 {
     return &connection->tickets[number % TICKETS_MAX];
 }
 
-bool connection_is_idle(const struct connection *connection)
+bool connection_is_idle(const struct node_connection *connection)
 {
     return connection->first_ticket == connection->next_ticket;
 }
 
 /* ---- bytes ---- */
 
-bool connection_send(struct connection *connection)
+bool connection_send(struct node_connection *connection)
 {
     for (;;) {
         const ssize_t size =
-            transport_write(&connection->transport, stream_bytes(&connection->out));
+            transport_write(&connection->transport, byte_queue_bytes(&connection->out));
         if (size <= 0) {
             return size == 0;
         }
         connection->sent += (uint64_t)size;
-        stream_consume(&connection->out, (size_t)size);
+        byte_queue_consume(&connection->out, (size_t)size);
     }
 }
 
-bool connection_receive(struct connection *connection)
+bool connection_receive(struct node_connection *connection)
 {
     for (int i = 0; i < READS_MAX; i++) {
-        uint8_t *room = stream_reserve(&connection->in, READ_SIZE);
+        uint8_t *room = byte_queue_reserve(&connection->in, READ_SIZE);
         if (room == NULL) {
             errno = ENOMEM;
             return false;
@@ -100,7 +100,7 @@ bool connection_receive(struct connection *connection)
         if (size < 0) {
             return false;
         }
-        stream_added(&connection->in, (size_t)size);
+        byte_queue_added(&connection->in, (size_t)size);
         if ((size_t)size < READ_SIZE) {
             return true;
         }

@@ -35,21 +35,21 @@ enum ticket_kind {
     TICKET_AFTER  /* Q.AFTER: a refusal is the token's fault, not the connection's. */
 };
 
-struct request;
+struct client_request;
 
 struct ticket {
     enum ticket_kind kind;
-    struct request *request; /* NULL: given up. */
-    uint64_t ends_at;        /* In all that was ever written. */
-    uint64_t token;          /* TOKEN: the newest that it includes; AFTER: which one. */
+    struct client_request *request; /* NULL: given up. */
+    uint64_t ends_at;               /* In all that was ever written. */
+    uint64_t token;                 /* TOKEN: the newest that it includes; AFTER: which one. */
 };
 
-struct connection {
+struct node_connection {
     struct list link; /* In the handle's. */
     uint64_t number;  /* In the handle. */
     struct place *place;
     enum route route;
-    bool is_scout;
+    bool is_discovery;
     struct transport transport;
     bool is_ready;    /* All of the setup was answered. */
     bool is_silent;   /* The node answers nobody; until something comes. */
@@ -61,9 +61,9 @@ struct connection {
     uint32_t watched;
     uint64_t quiet_since_ms; /* Nothing has moved since, though something is awaited. */
 
-    struct stream in;
+    struct byte_queue in;
     struct resp_reply_scanner scanner;
-    struct stream out;
+    struct byte_queue out;
     uint64_t written; /* Bytes ever put into `out`. */
     uint64_t sent;
 
@@ -82,28 +82,28 @@ struct connection {
 };
 
 /* Begins to connect. NULL after writing why to `error`; the caller owns the result. */
-struct connection *connection_new(struct place *place,
-                                  enum route route,
-                                  const struct transport_tls *tls,
-                                  char *error,
-                                  size_t size);
+struct node_connection *connection_new(struct place *place,
+                                       enum route route,
+                                       const struct transport_tls *tls,
+                                       char *error,
+                                       size_t size);
 /* Has let go of its requests before. */
-void connection_free(struct connection *connection);
+void connection_free(struct node_connection *connection);
 
 /* Is there room for `count` more commands? */
-bool connection_has_room(const struct connection *connection, size_t count);
+bool connection_has_room(const struct node_connection *connection, size_t count);
 /* What was put into `out` since the last ticket has this one. There is room. */
-void connection_expect(struct connection *connection,
+void connection_expect(struct node_connection *connection,
                        enum ticket_kind kind,
-                       struct request *request);
+                       struct client_request *request);
 /* The ticket of a number that is not answered yet. */
-struct ticket *connection_ticket(struct connection *connection, uint64_t number);
-bool connection_is_idle(const struct connection *connection);
+struct ticket *connection_ticket(struct node_connection *connection, uint64_t number);
+bool connection_is_idle(const struct node_connection *connection);
 
 /* Writes as much as fits. False: the connection has failed, and errno says why (0: it was closed).
  */
-bool connection_send(struct connection *connection);
+bool connection_send(struct node_connection *connection);
 /* Reads what has come, or a part of it. As connection_send. */
-bool connection_receive(struct connection *connection);
+bool connection_receive(struct node_connection *connection);
 
 #endif

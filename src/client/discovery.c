@@ -73,7 +73,7 @@ static size_t find_keyspace(struct keyspace *keyspace, struct bytes text, bool *
     return count;
 }
 
-bool learn_is_same(const struct quorate *db, const struct quorate_reply *reply)
+bool discovery_is_same_keyspace(const struct quorate *db, const struct quorate_reply *reply)
 {
     bool is_found = false;
     struct keyspace now = db->keyspace;
@@ -84,13 +84,13 @@ bool learn_is_same(const struct quorate *db, const struct quorate_reply *reply)
 }
 
 /* The scout has done its duty. Its node lives, however long it is silent otherwise. */
-static void dismiss(struct quorate *db, struct connection *scout)
+static void release_discovery(struct quorate *db, struct node_connection *discovery)
 {
-    scout->place->failures = 0;
-    scout->is_dead = true;
-    db->scout = NULL;
+    discovery->place->failures = 0;
+    discovery->is_dead = true;
+    db->discovery = NULL;
     for (size_t i = 0; i < ROUTE_COUNT; i++) {
-        struct connection *connection = scout->place->connections[i];
+        struct node_connection *connection = discovery->place->connections[i];
         if (connection != NULL) {
             connection->quiet_since_ms = clock_monotonic_ms();
             connection->is_silent = false;
@@ -109,35 +109,35 @@ static void refuse_all(struct quorate *db)
     requests_refuse_waiting(db, why);
 }
 
-static void ask_for_slots(const struct quorate *db, struct connection *scout)
+static void ask_for_slots(const struct quorate *db, struct node_connection *discovery)
 {
     char number[8];
     (void)snprintf(number, sizeof number, "%u", (unsigned)db->keyspace.number);
-    stream_command(&scout->out, 2);
-    stream_word_text(&scout->out, "SELECT");
-    stream_word_text(&scout->out, number);
-    connection_expect(scout, TICKET_SETUP, NULL);
-    stream_command(&scout->out, 2);
-    stream_word_text(&scout->out, "CLUSTER");
-    stream_word_text(&scout->out, "SLOTS");
-    connection_expect(scout, TICKET_SLOTS, NULL);
+    byte_queue_command(&discovery->out, 2);
+    byte_queue_word_text(&discovery->out, "SELECT");
+    byte_queue_word_text(&discovery->out, number);
+    connection_expect(discovery, TICKET_SETUP, NULL);
+    byte_queue_command(&discovery->out, 2);
+    byte_queue_word_text(&discovery->out, "CLUSTER");
+    byte_queue_word_text(&discovery->out, "SLOTS");
+    connection_expect(discovery, TICKET_SLOTS, NULL);
 }
 
 static void learn_keyspace(struct quorate *db,
-                           struct connection *scout,
+                           struct node_connection *discovery,
                            const struct quorate_reply *reply)
 {
     bool is_found = false;
     const size_t count = find_keyspace(&db->keyspace, reply_text(reply), &is_found);
     if (is_found) {
         db->missing_since_ms = 0;
-        ask_for_slots(db, scout);
+        ask_for_slots(db, discovery);
         return;
     }
     if (count == 0) {
-        answer_connection_failed(db, scout,
-                                 "it is not part of a cluster yet, or this is its stand-alone port "
-                                 "or its Redis Cluster port");
+        on_connection_failed(db, discovery,
+                             "it is not part of a cluster yet, or this is its stand-alone port "
+                             "or its Redis Cluster port");
         return;
     }
     const uint64_t now_ms = clock_monotonic_ms();
@@ -145,7 +145,7 @@ static void learn_keyspace(struct quorate *db,
     if (now_ms - db->missing_since_ms >= MISSING_MS) {
         refuse_all(db);
     }
-    dismiss(db, scout);
+    release_discovery(db, discovery);
 }
 
 /* ---- the rest ---- */
@@ -163,32 +163,32 @@ static void learn_time(struct quorate *db, const struct quorate_reply *reply)
 }
 
 static void learn_slots(struct quorate *db,
-                        struct connection *scout,
+                        struct node_connection *discovery,
                         const struct quorate_reply *reply)
 {
     if (!routes_learn(&db->routes, reply)) {
-        answer_connection_failed(db, scout, "it does not answer as a node of Quorate does");
+        on_connection_failed(db, discovery, "it does not answer as a node of Quorate does");
         return;
     }
     db->has_learnt = true;
-    dismiss(db, scout);
+    release_discovery(db, discovery);
     if (db->keyspace.is_leaderless ||
         (db->keyspace.is_causal && db->level == QUORATE_LEVEL_DEFAULT)) {
         dispatch_keep_tokens(db);
     }
 }
 
-void learn_answer(struct quorate *db,
-                  struct connection *scout,
-                  enum ticket_kind kind,
-                  const struct quorate_reply *reply)
+void discovery_take_reply(struct quorate *db,
+                          struct node_connection *discovery,
+                          enum ticket_kind kind,
+                          const struct quorate_reply *reply)
 {
     if (kind == TICKET_KEYSPACES) {
-        learn_keyspace(db, scout, reply);
+        learn_keyspace(db, discovery, reply);
     } else if (kind == TICKET_TIME) {
         learn_time(db, reply);
     } else {
-        learn_slots(db, scout, reply);
+        learn_slots(db, discovery, reply);
     }
 }
 
@@ -206,28 +206,29 @@ static struct place *find_teacher(struct quorate *db, uint64_t now_ms)
     return NULL;
 }
 
-void learn(struct quorate *db)
+void discover_cluster(struct quorate *db)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     const bool is_needed = db->request_count > 0 && (!db->has_learnt || db->wants_to_learn ||
                                                      now_ms - db->learnt_at_ms >= LEARN_EVERY_MS);
-    if (!is_needed || db->scout != NULL || now_ms - db->learnt_at_ms < LEARN_PAUSE_MS) {
+    if (!is_needed || db->discovery != NULL || now_ms - db->learnt_at_ms < LEARN_PAUSE_MS) {
         return;
     }
     struct place *place = find_teacher(db, now_ms);
-    struct connection *scout = place != NULL ? dispatch_connect(db, place, ROUTE_DIRECT) : NULL;
-    if (scout == NULL) {
+    struct node_connection *discovery =
+        place != NULL ? dispatch_connect(db, place, ROUTE_DIRECT) : NULL;
+    if (discovery == NULL) {
         return;
     }
-    scout->is_scout = true;
-    db->scout = scout;
+    discovery->is_discovery = true;
+    db->discovery = discovery;
     db->wants_to_learn = false;
     db->learnt_at_ms = now_ms;
-    stream_command(&scout->out, 1);
-    stream_word_text(&scout->out, "TIME");
-    connection_expect(scout, TICKET_TIME, NULL);
-    stream_command(&scout->out, 2);
-    stream_word_text(&scout->out, "INFO");
-    stream_word_text(&scout->out, "keyspace");
-    connection_expect(scout, TICKET_KEYSPACES, NULL);
+    byte_queue_command(&discovery->out, 1);
+    byte_queue_word_text(&discovery->out, "TIME");
+    connection_expect(discovery, TICKET_TIME, NULL);
+    byte_queue_command(&discovery->out, 2);
+    byte_queue_word_text(&discovery->out, "INFO");
+    byte_queue_word_text(&discovery->out, "keyspace");
+    connection_expect(discovery, TICKET_KEYSPACES, NULL);
 }

@@ -13,19 +13,19 @@ static const char *level_text(int level)
 
 /* ---- connections ---- */
 
-static void set_on_error(struct connection *connection, const char *mode)
+static void set_on_error(struct node_connection *connection, const char *mode)
 {
-    stream_command(&connection->out, 3);
-    stream_word_text(&connection->out, "CLIENT");
-    stream_word_text(&connection->out, "ON-ERROR");
-    stream_word_text(&connection->out, mode);
+    byte_queue_command(&connection->out, 3);
+    byte_queue_word_text(&connection->out, "CLIENT");
+    byte_queue_word_text(&connection->out, "ON-ERROR");
+    byte_queue_word_text(&connection->out, mode);
     connection_expect(connection, TICKET_NOTE, NULL);
 }
 
 /* After an error the node refuses what is behind it until this is sent again, so that a request
  * that is repeated is not overtaken. Nodes before 0.4.0 refuse STRICT, and those of 0.1.0 also
  * HALT. Leaderless writes are never repeated after a lost reply, so they do not need STRICT. */
-static void resume(const struct quorate *db, struct connection *connection)
+static void resume(const struct quorate *db, struct node_connection *connection)
 {
     connection->resumed_at = connection->next_ticket;
     connection->is_halted = false;
@@ -37,54 +37,54 @@ static void resume(const struct quorate *db, struct connection *connection)
 
 /* What a new connection says first. Nothing else is sent before it was answered: a request must not
  * end up in another keyspace. */
-static void introduce(const struct quorate *db, struct connection *connection)
+static void introduce(const struct quorate *db, struct node_connection *connection)
 {
-    struct stream *out = &connection->out;
+    struct byte_queue *out = &connection->out;
     char number[8];
     (void)snprintf(number, sizeof number, "%u", (unsigned)db->keyspace.number);
-    stream_command(out, 4);
-    stream_word_text(out, "CLIENT");
-    stream_word_text(out, "SETINFO");
-    stream_word_text(out, "LIB-NAME");
-    stream_word_text(out, "libquorate");
+    byte_queue_command(out, 4);
+    byte_queue_word_text(out, "CLIENT");
+    byte_queue_word_text(out, "SETINFO");
+    byte_queue_word_text(out, "LIB-NAME");
+    byte_queue_word_text(out, "libquorate");
     connection_expect(connection, TICKET_NOTE, NULL);
-    stream_command(out, 2);
-    stream_word_text(out, "CLIENT");
-    stream_word_text(out, "TRAILING-OPTIONS");
+    byte_queue_command(out, 2);
+    byte_queue_word_text(out, "CLIENT");
+    byte_queue_word_text(out, "TRAILING-OPTIONS");
     connection_expect(connection, TICKET_OPTIONS, NULL);
     resume(db, connection);
     if (connection->route == ROUTE_DIRECT) {
         /* Has no other effect than that MOVED is answered. */
-        stream_command(out, 1);
-        stream_word_text(out, "ASKING");
+        byte_queue_command(out, 1);
+        byte_queue_word_text(out, "ASKING");
         connection_expect(connection, TICKET_SETUP, NULL);
     }
-    stream_command(out, 2);
-    stream_word_text(out, "SELECT");
-    stream_word_text(out, number);
+    byte_queue_command(out, 2);
+    byte_queue_word_text(out, "SELECT");
+    byte_queue_word_text(out, number);
     connection_expect(connection, TICKET_SETUP, NULL);
-    stream_command(out, 2); /* The number may be another keyspace's by now. */
-    stream_word_text(out, "INFO");
-    stream_word_text(out, "keyspace");
+    byte_queue_command(out, 2); /* The number may be another keyspace's by now. */
+    byte_queue_word_text(out, "INFO");
+    byte_queue_word_text(out, "keyspace");
     connection_expect(connection, TICKET_CHECK, NULL);
 }
 
 /* Any answer to PING shows that the node lives: only then is the login waited for at length. */
-static void log_in(const struct quorate *db, struct connection *connection)
+static void log_in(const struct quorate *db, struct node_connection *connection)
 {
-    stream_command(&connection->out, 1);
-    stream_word_text(&connection->out, "PING");
+    byte_queue_command(&connection->out, 1);
+    byte_queue_word_text(&connection->out, "PING");
     connection_expect(connection, TICKET_NOTE, NULL);
-    stream_command(&connection->out, 3);
-    stream_word_text(&connection->out, "AUTH");
-    stream_word_text(&connection->out, db->user);
-    stream_word_text(&connection->out, db->password);
+    byte_queue_command(&connection->out, 3);
+    byte_queue_word_text(&connection->out, "AUTH");
+    byte_queue_word_text(&connection->out, db->user);
+    byte_queue_word_text(&connection->out, db->password);
     connection_expect(connection, TICKET_LOGIN, NULL);
 }
 
-struct connection *dispatch_connect(struct quorate *db, struct place *place, enum route route)
+struct node_connection *dispatch_connect(struct quorate *db, struct place *place, enum route route)
 {
-    struct connection *connection = NULL;
+    struct node_connection *connection = NULL;
     if (db->lacks_tls) {
         (void)snprintf(db->trouble, sizeof db->trouble, "quorate_set_tls has failed");
     } else {
@@ -101,12 +101,12 @@ struct connection *dispatch_connect(struct quorate *db, struct place *place, enu
     if (db->user[0] != '\0') {
         log_in(db, connection);
     }
-    watch_soon(db);
+    schedule_timeout_check(db);
     return connection;
 }
 
 /* Has it one, or is one on its way? */
-static struct connection *reach(struct quorate *db, uint16_t at, enum route route)
+static struct node_connection *reach(struct quorate *db, uint16_t at, enum route route)
 {
     struct place *place = &db->routes.places[at];
     if (place->connections[route] == NULL) {
@@ -144,7 +144,9 @@ static uint16_t find_home(struct quorate *db, uint16_t shunned, uint64_t now_ms)
 }
 
 /* The connection for a request; NULL: there is none yet, or it is full. */
-static struct connection *choose(struct quorate *db, const struct request *request, uint64_t now_ms)
+static struct node_connection *choose(struct quorate *db,
+                                      const struct client_request *request,
+                                      uint64_t now_ms)
 {
     /* Only one connection can keep order across shards. */
     const bool is_routed = order_slot(db, request) != SLOT_NONE && !db->keyspace.is_fully_ordered;
@@ -152,7 +154,7 @@ static struct connection *choose(struct quorate *db, const struct request *reque
     /* Nodes that send it around know less than whoever sends it on. */
     if (leader != PLACE_NONE && leader != request->shunned && request->moved_count < 5 &&
         !place_is_avoided(&db->routes.places[leader], now_ms)) {
-        struct connection *direct = reach(db, leader, ROUTE_DIRECT);
+        struct node_connection *direct = reach(db, leader, ROUTE_DIRECT);
         /* One that could not be reached is tried again, but nobody waits for that: the address may
          * mean nothing here. */
         if (direct != NULL && (direct->is_ready || db->routes.places[leader].failures == 0)) {
@@ -168,7 +170,7 @@ static struct connection *choose(struct quorate *db, const struct request *reque
 
 /* <unix ms>-<24 hex digits of this handle>_<a count>: at most 40 characters behind the first '-'.
  */
-static void make_id(struct quorate *db, struct request *request)
+static void make_id(struct quorate *db, struct client_request *request)
 {
     const uint64_t now_ms = clock_wall_ms() + (uint64_t)db->clock_ahead_ms;
     (void)snprintf(request->id, sizeof request->id, "%llu-%016llx%08llx_%llx",
@@ -178,7 +180,7 @@ static void make_id(struct quorate *db, struct request *request)
 }
 
 /* The level that goes along; LEVEL_DEFAULT: none. */
-static int level_of(const struct quorate *db, const struct request *request)
+static int level_of(const struct quorate *db, const struct client_request *request)
 {
     int level = request->level;
     if (level == QUORATE_LEVEL_DEFAULT && (!request->tries.writes || db->keyspace.is_leaderless)) {
@@ -192,7 +194,9 @@ static int level_of(const struct quorate *db, const struct request *request)
                : level;
 }
 
-static bool is_level_served(const struct quorate *db, const struct request *request, int level)
+static bool is_level_served(const struct quorate *db,
+                            const struct client_request *request,
+                            int level)
 {
     const bool is_of_raft = level == QUORATE_LINEARIZABLE || level == QUORATE_LOCAL;
     return level == QUORATE_CAUSAL || (is_of_raft != db->keyspace.is_leaderless &&
@@ -200,8 +204,8 @@ static bool is_level_served(const struct quorate *db, const struct request *requ
 }
 
 static void write_request(struct quorate *db,
-                          struct connection *connection,
-                          struct request *request)
+                          struct node_connection *connection,
+                          struct client_request *request)
 {
     const struct encoded_command *command = &request->command;
     const bool has_options =
@@ -219,8 +223,8 @@ static void write_request(struct quorate *db,
         .is_level_served = is_level_served(db, request, level),
         .max_stale_ms = level == QUORATE_LOCAL ? request->max_stale_ms : 0,
         .id = request->id[0] != '\0' ? request->id : NULL};
-    struct stream *out = &connection->out;
-    stream_append(out, stream_bytes(&request->before));
+    struct byte_queue *out = &connection->out;
+    byte_queue_append(out, byte_queue_bytes(&request->before));
     for (size_t i = 0; i < request->before_count; i++) {
         connection_expect(connection, TICKET_QUEUED, NULL);
     }
@@ -230,14 +234,14 @@ static void write_request(struct quorate *db,
 
 /* ---- causality ---- */
 
-static void write_tokens(struct quorate *db, struct connection *connection)
+static void write_tokens(struct quorate *db, struct node_connection *connection)
 {
     for (size_t i = 0; i < db->tokens.count; i++) {
         const struct token_text *token = &db->tokens.texts[i];
         if (token->number > connection->given && token->source != connection->number) {
-            stream_command(&connection->out, 2);
-            stream_word_text(&connection->out, "Q.AFTER");
-            stream_word_text(&connection->out, token->text);
+            byte_queue_command(&connection->out, 2);
+            byte_queue_word_text(&connection->out, "Q.AFTER");
+            byte_queue_word_text(&connection->out, token->text);
             connection_expect(connection, TICKET_AFTER, NULL);
             connection_ticket(connection, connection->next_ticket - 1)->token = token->number;
         }
@@ -245,10 +249,10 @@ static void write_tokens(struct quorate *db, struct connection *connection)
     connection->given = db->tokens.last_number;
 }
 
-static void ask_for_token(struct connection *connection)
+static void ask_for_token(struct node_connection *connection)
 {
-    stream_command(&connection->out, 1);
-    stream_word_text(&connection->out, "Q.TOKEN");
+    byte_queue_command(&connection->out, 1);
+    byte_queue_word_text(&connection->out, "Q.TOKEN");
     connection_expect(connection, TICKET_TOKEN, NULL);
     connection_ticket(connection, connection->next_ticket - 1)->token = connection->given;
     connection->has_more = false;
@@ -261,7 +265,7 @@ void dispatch_keep_tokens(struct quorate *db)
     }
     db->keeps_tokens = true;
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
-        struct connection *connection = LIST_ITEM(link, struct connection, link);
+        struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         connection->awaits_token = connection->has_more && !connection->is_dead;
     }
 }
@@ -270,7 +274,7 @@ void dispatch_keep_tokens(struct quorate *db)
 static bool has_all_tokens(const struct quorate *db)
 {
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
-        const struct connection *connection = LIST_ITEM(link, struct connection, link);
+        const struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         if (connection->awaits_token) {
             return false;
         }
@@ -279,14 +283,14 @@ static bool has_all_tokens(const struct quorate *db)
 }
 
 /* Q.TOKEN has to tell of everything. False: not yet, or it was refused. */
-static bool may_have_token(struct quorate *db, struct request *request)
+static bool may_have_token(struct quorate *db, struct client_request *request)
 {
     const bool is_token =
         request->name == &command_rows[CMD_Q_TOKEN] && request->command.word_count == 1;
     if (!is_token || !db->lost_token) {
         return true;
     }
-    if (!cover_begin(db)) {
+    if (!token_recovery_begin(db)) {
         db->lost_token = db->keyspace.has_slots && !db->keyspace.is_leaderless;
         request_explain(request, "a connection broke before its token was taken: read again what "
                                  "matters, then ask for the token again");
@@ -297,7 +301,9 @@ static bool may_have_token(struct quorate *db, struct request *request)
 
 /* ---- all that waits ---- */
 
-static void send_request(struct quorate *db, struct connection *connection, struct request *request)
+static void send_request(struct quorate *db,
+                         struct node_connection *connection,
+                         struct client_request *request)
 {
     if (db->keeps_tokens) {
         write_tokens(db, connection);
@@ -316,7 +322,7 @@ static void send_request(struct quorate *db, struct connection *connection, stru
 static void flush(struct quorate *db)
 {
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
-        struct connection *connection = LIST_ITEM(link, struct connection, link);
+        struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         if (connection->is_dead || !connection->transport.is_connected) {
             poll_register(db, connection);
             continue;
@@ -325,13 +331,13 @@ static void flush(struct quorate *db)
             ask_for_token(connection);
         }
         if (!connection_is_idle(connection)) {
-            watch_soon(db);
+            schedule_timeout_check(db);
         }
         const uint64_t sent = connection->sent;
         if (connection->out.has_failed) {
-            answer_connection_failed(db, connection, "out of memory");
+            on_connection_failed(db, connection, "out of memory");
         } else if (!connection_send(connection)) {
-            answer_connection_broke(db, connection);
+            on_connection_broken(db, connection);
         } else if (connection->sent != sent) {
             connection->quiet_since_ms = clock_monotonic_ms();
         }
@@ -340,8 +346,8 @@ static void flush(struct quorate *db)
 }
 
 void dispatch_request(struct quorate *db,
-                      struct request *request,
-                      struct connection *only,
+                      struct client_request *request,
+                      struct node_connection *only,
                       bool may_forward,
                       uint64_t now_ms)
 {
@@ -350,7 +356,7 @@ void dispatch_request(struct quorate *db,
     }
     const bool follows =
         may_forward && only != NULL && only->route == ROUTE_PLAIN && !only->is_silent;
-    struct connection *connection = follows ? only : choose(db, request, now_ms);
+    struct node_connection *connection = follows ? only : choose(db, request, now_ms);
     if (connection != NULL && (only == NULL || connection == only) && connection->is_ready &&
         !connection->is_halted &&
         connection_has_room(connection, db->tokens.count + request->before_count + 2)) {
@@ -361,7 +367,7 @@ void dispatch_request(struct quorate *db,
 static void resume_halted(struct quorate *db)
 {
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
-        struct connection *connection = LIST_ITEM(link, struct connection, link);
+        struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         if (connection->is_halted && connection->is_ready && !connection->is_dead &&
             connection_has_room(connection, 2)) {
             resume(db, connection);

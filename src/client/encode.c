@@ -58,17 +58,17 @@ void encode_prepare(struct encoded_command *command, const struct command_line *
         command->has_id |= bytes_equal_word(word_at(line->words, i), "REQID");
     }
     for (size_t i = 1; i < first; i++) {
-        stream_word(&command->options, word_at(line->words, i));
+        byte_queue_word(&command->options, word_at(line->words, i));
         command->option_count++;
     }
     size_t own_size = 0;
     for (size_t i = first; i < line->count; i++) {
-        stream_word(&command->words, word_at(line->words, i));
-        own_size = i < own_end ? stream_bytes(&command->words).size : own_size;
+        byte_queue_word(&command->words, word_at(line->words, i));
+        own_size = i < own_end ? byte_queue_bytes(&command->words).size : own_size;
     }
     command->word_count = line->count - first;
     command->padding_count = line->padding_count;
-    command->padding_size = stream_bytes(&command->words).size - own_size;
+    command->padding_size = byte_queue_bytes(&command->words).size - own_size;
     command->ends_like_option = ends_like_option(line->words + first, own_end - first);
     command->may_have_trailing = line->is_raw && first == 0 && command->ends_like_option;
     /* In the trailing form the program's options would not be checked, but might be stored. */
@@ -78,8 +78,8 @@ void encode_prepare(struct encoded_command *command, const struct command_line *
 
 void encode_deinit(struct encoded_command *command)
 {
-    stream_deinit(&command->words);
-    stream_deinit(&command->options);
+    byte_queue_deinit(&command->words);
+    byte_queue_deinit(&command->options);
 }
 
 static size_t count_added(const struct added_options *added)
@@ -88,21 +88,21 @@ static size_t count_added(const struct added_options *added)
            (added->id != NULL ? 2U : 0U);
 }
 
-static void append_added(const struct added_options *added, struct stream *out)
+static void append_added(const struct added_options *added, struct byte_queue *out)
 {
     if (added->level != NULL) {
-        stream_word_text(out, "LEVEL");
-        stream_word_text(out, added->level);
+        byte_queue_word_text(out, "LEVEL");
+        byte_queue_word_text(out, added->level);
     }
     if (added->max_stale_ms > 0) {
         char age[16];
         (void)snprintf(age, sizeof age, "%u", added->max_stale_ms);
-        stream_word_text(out, "MAXSTALE");
-        stream_word_text(out, age);
+        byte_queue_word_text(out, "MAXSTALE");
+        byte_queue_word_text(out, age);
     }
     if (added->id != NULL) {
-        stream_word_text(out, "REQID");
-        stream_word_text(out, added->id);
+        byte_queue_word_text(out, "REQID");
+        byte_queue_word_text(out, added->id);
     }
 }
 
@@ -120,12 +120,12 @@ static bool uses_trailing_form(const struct encoded_command *command,
 void encode_append(const struct encoded_command *command,
                    const struct added_options *added,
                    enum option_support support,
-                   struct stream *out)
+                   struct byte_queue *out)
 {
-    const struct bytes words = stream_bytes(&command->words);
+    const struct bytes words = byte_queue_bytes(&command->words);
     if (uses_trailing_form(command, added, support)) {
-        stream_command(out, command->word_count + count_added(added));
-        stream_append(out, words);
+        byte_queue_command(out, command->word_count + count_added(added));
+        byte_queue_append(out, words);
         append_added(added, out);
         return;
     }
@@ -133,12 +133,12 @@ void encode_append(const struct encoded_command *command,
     const size_t own_count = command->word_count - command->padding_count;
     const bool is_data_at_risk = command->ends_like_option && support != SUPPORT_PREFIX_ONLY;
     if (option_count > 0 || is_data_at_risk) {
-        stream_command(out, 1 + option_count + own_count);
-        stream_word_text(out, "Q.WITH");
-        stream_append(out, stream_bytes(&command->options));
+        byte_queue_command(out, 1 + option_count + own_count);
+        byte_queue_word_text(out, "Q.WITH");
+        byte_queue_append(out, byte_queue_bytes(&command->options));
         append_added(added, out);
     } else {
-        stream_command(out, own_count);
+        byte_queue_command(out, own_count);
     }
-    stream_append(out, bytes_of(words.data, words.size - command->padding_size));
+    byte_queue_append(out, bytes_of(words.data, words.size - command->padding_size));
 }

@@ -29,11 +29,11 @@ struct command_line {
 
 /* A command, ready to be sent any number of times. All zero = empty. */
 struct encoded_command {
-    struct stream words; /* With the padding, without the prefix. */
+    struct byte_queue words; /* With the padding, without the prefix. */
     size_t word_count;
     size_t padding_count;
     size_t padding_size;
-    struct stream options; /* Those of the program's own Q.WITH. */
+    struct byte_queue options; /* Those of the program's own Q.WITH. */
     size_t option_count;
     bool has_level; /* Among them. */
     bool has_id;
@@ -60,6 +60,6 @@ void encode_deinit(struct encoded_command *command);
 void encode_append(const struct encoded_command *command,
                    const struct added_options *added,
                    enum option_support support,
-                   struct stream *out);
+                   struct byte_queue *out);
 
 #endif

@@ -70,11 +70,11 @@ static void end_all(struct quorate *db, struct list *requests)
 {
     struct list *link = list_first(requests);
     while (link != NULL) {
-        struct request *request = LIST_ITEM(link, struct request, link);
-        const enum verdict verdict =
-            verdict_of_deadline(&request->tries, request->connection != NULL);
+        struct client_request *request = LIST_ITEM(link, struct client_request, link);
+        const enum retry_action action =
+            retry_after_deadline(&request->tries, request->connection != NULL);
         request_explain(request, "the handle was closed");
-        request_complete(db, request, verdict == VERDICT_UNKNOWN ? QUORATE_UNKNOWN : QUORATE_CLOSED,
+        request_complete(db, request, action == RETRY_UNKNOWN ? QUORATE_UNKNOWN : QUORATE_CLOSED,
                          NULL);
         link = list_first(requests);
     }
@@ -90,8 +90,8 @@ void quorate_close(struct quorate *db)
     end_all(db, &db->out);
     struct list *link = list_first(&db->connections);
     while (link != NULL) {
-        struct connection *connection = LIST_ITEM(link, struct connection, link);
-        answer_release(db, connection);
+        struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
+        receive_release(db, connection);
         list_remove(&connection->link);
         connection_free(connection);
         link = list_first(&db->connections);

@@ -18,7 +18,7 @@
  * is known order.c    keeps requests in order handle.c   open, close, settings calls.c,
  * multi_key.c, transaction.c encode.c   a command with its options, as bytes
  *
- * Connections end in one place (answer_connection_failed) and are freed in another, between turns:
+ * Connections end in one place (on_connection_failed) and are freed in another, between turns:
  * until then pointers to them stay good.
  */
 #ifndef Q_CLIENT_HANDLE_H
@@ -52,11 +52,11 @@ struct caller {
     bool is_unlimited; /* Requests that fill the handle wait for this one: it is never refused. */
 };
 
-struct request {
+struct client_request {
     struct list order_link; /* In the handle's `unfinished`. */
     struct list link;       /* In one of the handle's, or a connection's `held`. */
     struct encoded_command command;
-    struct stream before;       /* Of a transaction: what comes before EXEC, whole commands, */
+    struct byte_queue before;   /* Of a transaction: what comes before EXEC, whole commands, */
     size_t before_count;        /* ... and how many. */
     size_t key_at;              /* Where its first key stands in `before`. */
     const struct command *name; /* NULL: not known to the library. */
@@ -79,9 +79,9 @@ struct request {
     bool has_made_id; /* The library chose it: the program cannot repeat it. */
 
     /* While it is out. */
-    struct connection *connection;
+    struct node_connection *connection;
     uint64_t ticket;
-    struct connection *holder; /* While it waits there for the token behind its answer. */
+    struct node_connection *holder; /* While it waits there for the token behind its answer. */
 
     struct caller caller;
     int result;                  /* When it is done. */
@@ -132,9 +132,9 @@ struct quorate {
     uint64_t connection_count; /* Ever made. */
 
     /* Learning. */
-    struct connection *scout;  /* Borrowed: it is in `connections`. */
-    uint64_t learnt_at_ms;     /* When that last began. */
-    uint64_t missing_since_ms; /* No node knows the keyspace; 0: one did. */
+    struct node_connection *discovery; /* Borrowed: it is in `connections`. */
+    uint64_t learnt_at_ms;             /* When that last began. */
+    uint64_t missing_since_ms;         /* No node knows the keyspace; 0: one did. */
     uint16_t next_teacher;
     bool has_learnt;
     bool wants_to_learn;
@@ -164,18 +164,18 @@ struct quorate {
  * False: these are no options. */
 bool request_options(const struct quorate_options *given, struct quorate_options *out);
 /* What is wrong with a command; NULL: nothing. */
-const char *request_words_mistake(const struct quorate_bytes *words, size_t count);
+const char *request_check_words(const struct quorate_bytes *words, size_t count);
 /* The slot of all its keys, if they have one; SLOT_NONE. */
 int32_t request_slot(const struct quorate_bytes *words, size_t count);
 /* The index of its first key in `words`; `count` if it has none. */
 size_t request_key_position(const struct quorate_bytes *words, size_t count);
 /* A request without words and slot yet, for request_start; NULL: *out_result says why not. */
-struct request *request_new(struct quorate *db,
-                            const struct quorate_options *given,
-                            const struct command *name,
-                            int *out_result);
+struct client_request *request_new(struct quorate *db,
+                                   const struct quorate_options *given,
+                                   const struct command *name,
+                                   int *out_result);
 /* Takes it over, and begins with it or gives it back. */
-int request_start(struct quorate *db, struct request *request, const struct caller *caller);
+int request_start(struct quorate *db, struct client_request *request, const struct caller *caller);
 /* Begins a request; as quorate_send. */
 int request_begin(struct quorate *db,
                   const struct command_line *line,
@@ -187,15 +187,17 @@ int request_begin(struct quorate *db,
 int request_await(struct quorate *db, struct answer *answer, struct quorate_reply **out_reply);
 /* It is over: takes it out of wherever it is. Takes over `reply`. */
 void request_complete(struct quorate *db,
-                      struct request *request,
+                      struct client_request *request,
                       int result,
                       struct quorate_reply *reply);
 /* Notes why a try has failed. */
-void request_explain(struct request *request, const char *why);
+void request_explain(struct client_request *request, const char *why);
 /* To be sent again, after so long. */
-void request_again(struct quorate *db, struct request *request, uint64_t pause_ms);
+void request_requeue(struct quorate *db, struct client_request *request, uint64_t pause_ms);
 /* Acts on what the verdict on a failed try says. */
-void request_judge(struct quorate *db, struct request *request, enum verdict verdict);
+void request_apply_action(struct quorate *db,
+                          struct client_request *request,
+                          enum retry_action action);
 /* Ends all that wait to be sent: they would wait in vain. */
 void requests_refuse_waiting(struct quorate *db, const char *why);
 /* Calls back whoever is done. How many that were. */
@@ -208,13 +210,13 @@ void dispatch(struct quorate *db);
 /* From now on each answer waits for its token. */
 void dispatch_keep_tokens(struct quorate *db);
 /* A new connection, registered. NULL: it failed at once, which is noted. */
-struct connection *dispatch_connect(struct quorate *db, struct place *place, enum route route);
+struct node_connection *dispatch_connect(struct quorate *db, struct place *place, enum route route);
 
 /* Sends it if the connection that it needs is ready and is `only`; NULL = any. With `may_forward`,
  * it takes `only` instead of its leader's connection if that node forwards requests. */
 void dispatch_request(struct quorate *db,
-                      struct request *request,
-                      struct connection *only,
+                      struct client_request *request,
+                      struct node_connection *only,
                       bool may_forward,
                       uint64_t now_ms);
 
@@ -223,59 +225,59 @@ void dispatch_request(struct quorate *db,
 /* Sends the requests that wait, as far as their order allows. */
 void order_dispatch(struct quorate *db, uint64_t now_ms);
 /* The slot that decides its lane and its node; SLOT_NONE if it may use several shards, or none. */
-int32_t order_slot(const struct quorate *db, const struct request *request);
+int32_t order_slot(const struct quorate *db, const struct client_request *request);
 /* Remembers a write that ends in doubt, so that it is withdrawn before a later one is sent. */
-void order_note_doubt(struct quorate *db, const struct request *request);
+void order_note_doubt(struct quorate *db, const struct client_request *request);
 void order_deinit(struct quorate *db);
 
 /* ---- receive.c ---- */
 
 /* Takes all whole replies that have come. */
-void answer_take(struct quorate *db, struct connection *connection);
+void receive_replies(struct quorate *db, struct node_connection *connection);
 /* The connection is over: what it carried is judged. The place is avoided for a while. */
-void answer_connection_failed(struct quorate *db, struct connection *connection, const char *why);
+void on_connection_failed(struct quorate *db, struct node_connection *connection, const char *why);
 /* The same for a system call that has failed: errno says why, 0: the other side has hung up. */
-void answer_connection_broke(struct quorate *db, struct connection *connection);
+void on_connection_broken(struct quorate *db, struct node_connection *connection);
 /* Its node does not answer anybody: what may be sent again is sent elsewhere, the rest waits on. */
-void answer_connection_silent(struct quorate *db, struct connection *connection);
+void on_connection_silent(struct quorate *db, struct node_connection *connection);
 
 /* What was answered is done, with its token or without. */
-void answer_release(struct quorate *db, struct connection *connection);
+void receive_release(struct quorate *db, struct node_connection *connection);
 
 /* ---- token_recovery.c ---- */
 
 /* Begins to make up for a lost token, unless it is on the way. False: that cannot be done, or was
  * tried in vain. */
-bool cover_begin(struct quorate *db);
+bool token_recovery_begin(struct quorate *db);
 
 /* ---- discovery.c ---- */
 
 /* Begins to ask some node when that is due. */
-void learn(struct quorate *db);
+void discover_cluster(struct quorate *db);
 /* The answer to a ticket of the scout, in `reply`. */
-void learn_answer(struct quorate *db,
-                  struct connection *scout,
-                  enum ticket_kind kind,
-                  const struct quorate_reply *reply);
+void discovery_take_reply(struct quorate *db,
+                          struct node_connection *discovery,
+                          enum ticket_kind kind,
+                          const struct quorate_reply *reply);
 /* Does INFO keyspace still give our keyspace the number that was selected? */
-bool learn_is_same(const struct quorate *db, const struct quorate_reply *reply);
+bool discovery_is_same_keyspace(const struct quorate *db, const struct quorate_reply *reply);
 
 /* ---- timeouts.c ---- */
 
 /* Ends what is late, and doubts nodes that are silent. */
-void watch(struct quorate *db);
+void check_timeouts(struct quorate *db);
 /* Something is awaited of a connection: it is looked at soon. */
-void watch_soon(struct quorate *db);
+void schedule_timeout_check(struct quorate *db);
 /* A node that is not to be asked just now? */
 bool place_is_avoided(const struct place *place, uint64_t now_ms);
 
 /* ---- poll.c ---- */
 
 /* Tells the poller what is wanted of a connection. */
-void poll_register(struct quorate *db, struct connection *connection);
+void poll_register(struct quorate *db, struct node_connection *connection);
 /* Before its socket is closed. The poller would go on to tell of a socket that a forked process has
  * open, too. */
-void poll_forget(struct quorate *db, struct connection *connection);
+void poll_forget(struct quorate *db, struct node_connection *connection);
 /* Something is to be done soon: whoever watches the descriptor has to know. */
 void poll_wake(struct quorate *db);
 void poll_deinit(struct quorate *db);

@@ -135,7 +135,7 @@ int quorate_set_many(struct quorate *db,
 struct quorate_scan {
     struct quorate *db;
     struct quorate_options options;
-    struct stream pattern;
+    struct byte_queue pattern;
     char cursor[32];
     struct quorate_reply *page; /* [cursor, keys]; NULL: none yet. */
     size_t at;                  /* The next key of it. */
@@ -152,13 +152,13 @@ int quorate_scan_open(struct quorate *db,
         return handle_fail(db, QUORATE_MISUSE, "%s", REQUEST_NO_OPTIONS);
     }
     struct quorate_scan *scan = heap_try_alloc(sizeof *scan);
-    uint8_t *room = scan != NULL ? stream_reserve(&scan->pattern, 2 * prefix.size + 1) : NULL;
+    uint8_t *room = scan != NULL ? byte_queue_reserve(&scan->pattern, 2 * prefix.size + 1) : NULL;
     if (room == NULL) {
         heap_try_free(scan);
         return handle_fail(db, QUORATE_NO_MEMORY, "out of memory");
     }
-    stream_added(&scan->pattern, glob_quote(bytes_of(prefix.data, prefix.size), room));
-    stream_append_text(&scan->pattern, "*");
+    byte_queue_added(&scan->pattern, glob_quote(bytes_of(prefix.data, prefix.size), room));
+    byte_queue_append_text(&scan->pattern, "*");
     scan->db = db;
     scan->options = own;
     scan->cursor[0] = '0';
@@ -170,7 +170,7 @@ static int next_page(struct quorate_scan *scan)
 {
     struct words words = {0};
     struct quorate_reply *page = NULL;
-    const struct bytes pattern = stream_bytes(&scan->pattern);
+    const struct bytes pattern = byte_queue_bytes(&scan->pattern);
     words_add_text(&words, "SCAN");
     words_add_text(&words, scan->cursor);
     words_add_text(&words, "MATCH");
@@ -216,7 +216,7 @@ void quorate_scan_close(struct quorate_scan *scan)
 {
     if (scan != NULL) {
         quorate_reply_free(scan->page);
-        stream_deinit(&scan->pattern);
+        byte_queue_deinit(&scan->pattern);
         heap_try_free(scan);
     }
 }

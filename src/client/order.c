@@ -28,7 +28,7 @@ struct doubt {
 
 /* Where the unfinished requests of a lane are, as far as a walk has come. All zero = none. */
 struct lane {
-    struct connection *connection;
+    struct node_connection *connection;
     uint64_t ticket;
     bool is_blocked;
     bool has_read;
@@ -51,13 +51,13 @@ static int lane_of_slot(const struct quorate *db, int32_t slot)
     return db->keyspace.has_slots ? db->routes.lanes[slot] : 0;
 }
 
-int32_t order_slot(const struct quorate *db, const struct request *request)
+int32_t order_slot(const struct quorate *db, const struct client_request *request)
 {
     const bool has_one_lane = !db->keyspace.has_slots || db->routes.run_count == 1;
     return request->has_other_slots && !has_one_lane ? SLOT_NONE : request->slot;
 }
 
-static int lane_of(const struct quorate *db, const struct request *request)
+static int lane_of(const struct quorate *db, const struct client_request *request)
 {
     if (order_slot(db, request) != SLOT_NONE) {
         return lane_of_slot(db, request->slot);
@@ -71,7 +71,7 @@ static int lane_of(const struct quorate *db, const struct request *request)
 
 /* ---- writes in doubt ---- */
 
-/* The next word of what stream_command and stream_word have written. */
+/* The next word of what byte_queue_command and byte_queue_word have written. */
 static struct bytes next_word(struct bytes *in)
 {
     const uint8_t *at = (const uint8_t *)memchr(in->data, '$', in->size) + 1;
@@ -86,7 +86,7 @@ static struct bytes next_word(struct bytes *in)
 }
 
 /* Without memory the write stays in doubt, as the program was told. */
-static void add_doubt(struct quorate *db, const struct request *request, struct bytes key)
+static void add_doubt(struct quorate *db, const struct client_request *request, struct bytes key)
 {
     struct doubt *doubt = heap_try_alloc(sizeof *doubt + key.size);
     if (doubt != NULL) {
@@ -110,20 +110,20 @@ static bool is_key_at(const struct key_ranges *keys, size_t index)
     return is_key;
 }
 
-void order_note_doubt(struct quorate *db, const struct request *request)
+void order_note_doubt(struct quorate *db, const struct client_request *request)
 {
     /* An id that the program chose is left alone: it may repeat the write with it. */
     if (!request->has_made_id || db->is_closing) {
         return;
     }
     if (request->before_count > 0) {
-        const struct bytes before = stream_bytes(&request->before);
+        const struct bytes before = byte_queue_bytes(&request->before);
         struct bytes rest = bytes_of(before.data + request->key_at, before.size - request->key_at);
         add_doubt(db, request, next_word(&rest));
         return;
     }
     const size_t count = request->command.word_count - request->command.padding_count;
-    struct bytes words = stream_bytes(&request->command.words);
+    struct bytes words = byte_queue_bytes(&request->command.words);
     for (size_t i = 0; i < count; i++) {
         const struct bytes word = next_word(&words);
         if (i > 0 && is_key_at(&request->keys, i - 1)) {
@@ -151,7 +151,7 @@ static void on_outcome(struct quorate *db,
     }
 }
 
-static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request *write)
+static void ask_outcome(struct quorate *db, struct doubt *doubt, struct client_request *write)
 {
     const struct quorate_bytes words[] = {
         quorate_text("Q.OUTCOME"), {doubt->key, doubt->key_size}, quorate_text(doubt->id)};
@@ -162,7 +162,8 @@ static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request 
     if (request_begin(db, &line, &options, &caller) != QUORATE_OK) {
         return;
     }
-    struct request *question = LIST_ITEM(db->unfinished.previous, struct request, order_link);
+    struct client_request *question =
+        LIST_ITEM(db->unfinished.previous, struct client_request, order_link);
     question->deadline_ms = write->deadline_ms;
     list_remove(&question->order_link);
     list_append(&write->order_link, &question->order_link);
@@ -170,7 +171,7 @@ static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request 
 }
 
 /* True: a write in doubt could still land after this one, which has to wait. */
-static bool awaits_outcomes(struct quorate *db, struct request *request, int lane)
+static bool awaits_outcomes(struct quorate *db, struct client_request *request, int lane)
 {
     if (!request->tries.writes || request->caller.callback == on_outcome) {
         return false;
@@ -201,9 +202,10 @@ void order_deinit(struct quorate *db)
 
 /* ---- lanes ---- */
 
-static void lane_add(struct lane *lane, const struct request *request)
+static void lane_add(struct lane *lane, const struct client_request *request)
 {
-    struct connection *connection = request->holder != NULL ? request->holder : request->connection;
+    struct node_connection *connection =
+        request->holder != NULL ? request->holder : request->connection;
     const bool is_in_order =
         connection != NULL && (lane->connection == NULL ||
                                (lane->connection == connection && lane->ticket < request->ticket));
@@ -215,7 +217,7 @@ static void lane_add(struct lane *lane, const struct request *request)
 
 static void try_to_send(struct quorate *db,
                         const struct walk *walk,
-                        struct request *request,
+                        struct client_request *request,
                         int number,
                         uint64_t now_ms)
 {
@@ -238,7 +240,7 @@ void order_dispatch(struct quorate *db, uint64_t now_ms)
     struct walk walk = {0};
     struct list *link = db->unfinished.next;
     while (link != &db->unfinished && !list_is_empty(&db->waiting)) {
-        struct request *request = LIST_ITEM(link, struct request, order_link);
+        struct client_request *request = LIST_ITEM(link, struct client_request, order_link);
         link = link->next;
         const int number = lane_of(db, request);
         const bool is_waiting = request->connection == NULL && request->holder == NULL;

@@ -15,10 +15,11 @@
 /* Descriptors that nobody has looked at for so long are, before anything is sent. */
 #define STALE_MS 50
 
-void poll_register(struct quorate *db, struct connection *connection)
+void poll_register(struct quorate *db, struct node_connection *connection)
 {
-    const bool writes = connection->transport.is_connected ? stream_bytes(&connection->out).size > 0
-                                                           : !connection->transport.awaits_input;
+    const bool writes = connection->transport.is_connected
+                            ? byte_queue_bytes(&connection->out).size > 0
+                            : !connection->transport.awaits_input;
     const uint32_t wanted = EPOLLIN | (writes ? (uint32_t)EPOLLOUT : 0);
     if (connection->is_dead || connection->transport.fd < 0 || connection->watched == wanted) {
         return;
@@ -26,13 +27,13 @@ void poll_register(struct quorate *db, struct connection *connection)
     struct epoll_event event = {.events = wanted, .data = {.ptr = connection}};
     const int how = connection->watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
     if (epoll_ctl(db->poller, how, connection->transport.fd, &event) != 0) {
-        answer_connection_broke(db, connection);
+        on_connection_broken(db, connection);
         return;
     }
     connection->watched = wanted;
 }
 
-void poll_forget(struct quorate *db, struct connection *connection)
+void poll_forget(struct quorate *db, struct node_connection *connection)
 {
     if (connection->watched != 0) {
         (void)epoll_ctl(db->poller, EPOLL_CTL_DEL, connection->transport.fd,
@@ -104,7 +105,9 @@ int quorate_descriptor(struct quorate *db)
 
 /* ---- a turn ---- */
 
-static void serve(struct quorate *db, struct connection *connection, uint32_t events)
+static void serve_connection(struct quorate *db,
+                             struct node_connection *connection,
+                             uint32_t events)
 {
     if (connection->is_dead) {
         return;
@@ -112,7 +115,7 @@ static void serve(struct quorate *db, struct connection *connection, uint32_t ev
     if (!connection->transport.is_connected) {
         poll_forget(db, connection); /* It may get another socket. */
         if (!transport_advance(&connection->transport, db->trouble, sizeof db->trouble)) {
-            answer_connection_failed(db, connection, db->trouble);
+            on_connection_failed(db, connection, db->trouble);
             return;
         }
     }
@@ -121,10 +124,10 @@ static void serve(struct quorate *db, struct connection *connection, uint32_t ev
         const int reason = errno;
         connection->quiet_since_ms = clock_monotonic_ms();
         connection->is_silent = false;
-        answer_take(db, connection); /* What came before the end counts. */
+        receive_replies(db, connection); /* What came before the end counts. */
         errno = reason;
         if (!is_open) {
-            answer_connection_broke(db, connection);
+            on_connection_broken(db, connection);
         }
     }
 }
@@ -135,7 +138,7 @@ static void receive(struct quorate *db, int wait_ms)
     const int count = epoll_wait(db->poller, events, EVENTS_MAX, wait_ms);
     for (int i = 0; i < count; i++) {
         if (events[i].data.ptr != NULL) {
-            serve(db, events[i].data.ptr, events[i].events);
+            serve_connection(db, events[i].data.ptr, events[i].events);
             continue;
         }
         uint64_t times = 0;
@@ -145,11 +148,11 @@ static void receive(struct quorate *db, int wait_ms)
 }
 
 /* Nobody looks at connections between two turns. */
-static void bury(struct quorate *db)
+static void free_closed_connections(struct quorate *db)
 {
     struct list *link = db->connections.next;
     while (link != &db->connections) {
-        struct connection *connection = LIST_ITEM(link, struct connection, link);
+        struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         link = link->next;
         if (connection->is_dead) {
             list_remove(&connection->link);
@@ -160,12 +163,12 @@ static void bury(struct quorate *db)
 }
 
 /* Everything that can be done without waiting for anybody. */
-static void advance(struct quorate *db)
+static void advance_handle(struct quorate *db)
 {
-    watch(db);
-    learn(db);
+    check_timeouts(db);
+    discover_cluster(db);
     dispatch(db);
-    bury(db);
+    free_closed_connections(db);
 }
 
 /* Until there was a callback, nothing is in flight, or the time is up. */
@@ -176,7 +179,7 @@ static void poll_for(struct quorate *db, uint64_t until_ms)
     if (clock_monotonic_ms() - db->polled_at_ms > STALE_MS) {
         receive(db, 0);
     }
-    advance(db);
+    advance_handle(db);
     size_t called = requests_call_back(db);
     while (called == 0 && !is_last) {
         const uint64_t now_ms = clock_monotonic_ms();
@@ -184,11 +187,11 @@ static void poll_for(struct quorate *db, uint64_t until_ms)
         const uint64_t wait_ms = next_ms > now_ms ? next_ms - now_ms : 0;
         is_last = now_ms >= until_ms || db->request_count == 0;
         receive(db, is_last ? 0 : (int)(wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS));
-        advance(db);
+        advance_handle(db);
         called = requests_call_back(db);
     }
     if (called > 0) { /* Callbacks begin requests. */
-        advance(db);
+        advance_handle(db);
     }
     set_timer(db, next_time(db));
     db->polled_at_ms = clock_monotonic_ms();

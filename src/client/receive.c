@@ -16,22 +16,24 @@
 
 /* ---- requests ---- */
 
-static void follow(struct quorate *db, struct request *request, const struct quorate_reply *reply)
+static void follow_redirect(struct quorate *db,
+                            struct client_request *request,
+                            const struct quorate_reply *reply)
 {
     const bool is_known = routes_moved(&db->routes, reply_text(reply));
     request->moved_count++;
     db->wants_to_learn = true;
-    request_again(db, request, is_known && request->moved_count < 3 ? 0 : 20);
+    request_requeue(db, request, is_known && request->moved_count < 3 ? 0 : 20);
 }
 
-static void judge_error(struct quorate *db,
-                        struct connection *connection,
-                        struct request *request,
+static void check_error(struct quorate *db,
+                        struct node_connection *connection,
+                        struct client_request *request,
                         const struct quorate_reply *reply)
 {
-    const enum verdict verdict = verdict_of_reply(&request->tries, reply);
-    if (verdict == VERDICT_MOVED) {
-        follow(db, request, reply);
+    const enum retry_action action = retry_after_reply(&request->tries, reply);
+    if (action == RETRY_MOVED) {
+        follow_redirect(db, request, reply);
         return;
     }
     if (reply_has_prefix(reply, "ERR the keyspace was dropped")) { /* It may be there again. */
@@ -39,16 +41,16 @@ static void judge_error(struct quorate *db,
         connection->is_outdated = true;
     }
     request_explain(request, quorate_reply_bytes(reply).data);
-    if (verdict != VERDICT_HALTED) {
+    if (action != RETRY_HALTED) {
         request->shunned = (uint16_t)(connection->place - db->routes.places);
     }
     db->wants_to_learn = db->wants_to_learn || reply_has_prefix(reply, "CLUSTERDOWN");
-    request_judge(db, request, verdict);
+    request_apply_action(db, request, action);
 }
 
 static void take_reply(struct quorate *db,
-                       struct connection *connection,
-                       struct request *request,
+                       struct node_connection *connection,
+                       struct client_request *request,
                        struct quorate_reply *reply)
 {
     request->connection = NULL;        /* The ticket is gone. */
@@ -58,7 +60,7 @@ static void take_reply(struct quorate *db,
         connection->refusal = NULL;
     }
     if (quorate_reply_type(reply) == QUORATE_ERROR) {
-        judge_error(db, connection, request, reply);
+        check_error(db, connection, request, reply);
         quorate_reply_free(reply);
     } else if (db->keeps_tokens) {
         request->reply = reply;
@@ -72,11 +74,11 @@ static void take_reply(struct quorate *db,
 
 /* ---- tokens ---- */
 
-void answer_release(struct quorate *db, struct connection *connection)
+void receive_release(struct quorate *db, struct node_connection *connection)
 {
     struct list *link = list_first(&connection->held);
     while (link != NULL) {
-        struct request *request = LIST_ITEM(link, struct request, link);
+        struct client_request *request = LIST_ITEM(link, struct client_request, link);
         request_complete(db, request, QUORATE_OK, request->reply);
         link = list_first(&connection->held);
     }
@@ -84,7 +86,7 @@ void answer_release(struct quorate *db, struct connection *connection)
 
 /* False: it could not be taken, and *out_why says why. */
 static bool take_token(struct quorate *db,
-                       struct connection *connection,
+                       struct node_connection *connection,
                        uint64_t known,
                        const struct quorate_reply *reply,
                        const char **out_why)
@@ -99,7 +101,7 @@ static bool take_token(struct quorate *db,
         return false;
     }
     connection->awaits_token = false;
-    answer_release(db, connection);
+    receive_release(db, connection);
     return true;
 }
 
@@ -107,7 +109,7 @@ static bool take_token(struct quorate *db,
 
 /* Notes the error as a trouble of its node. */
 static void note_trouble(struct quorate *db,
-                         const struct connection *connection,
+                         const struct node_connection *connection,
                          const struct quorate_reply *reply)
 {
     (void)snprintf(db->trouble, sizeof db->trouble, "%s: %s", connection->place->address,
@@ -116,7 +118,7 @@ static void note_trouble(struct quorate *db,
 
 /* True when the node will not have a new connection, which is noted. */
 static bool is_turned_away(struct quorate *db,
-                           const struct connection *connection,
+                           const struct node_connection *connection,
                            enum ticket_kind kind,
                            const struct quorate_reply *reply)
 {
@@ -144,11 +146,11 @@ static enum option_support option_support_of(const struct quorate_reply *reply)
 }
 
 /* False: the connection is of no more use, and *out_why says why. */
-static bool take(struct quorate *db,
-                 struct connection *connection,
-                 const struct ticket *ticket,
-                 struct quorate_reply *reply,
-                 const char **out_why)
+static bool dispatch_reply(struct quorate *db,
+                           struct node_connection *connection,
+                           const struct ticket *ticket,
+                           struct quorate_reply *reply,
+                           const char **out_why)
 {
     bool is_fine = true;
     if (!connection->is_ready && is_turned_away(db, connection, ticket->kind, reply)) {
@@ -156,7 +158,7 @@ static bool take(struct quorate *db,
         *out_why = db->trouble;
         return false;
     }
-    if (quorate_reply_type(reply) == QUORATE_ERROR && verdict_halts(reply) &&
+    if (quorate_reply_type(reply) == QUORATE_ERROR && retry_is_halted(reply) &&
         connection->first_ticket > connection->resumed_at) {
         connection->is_halted = true;
     }
@@ -186,7 +188,7 @@ static bool take(struct quorate *db,
         }
         break;
     case TICKET_CHECK:
-        if (!learn_is_same(db, reply)) {
+        if (!discovery_is_same_keyspace(db, reply)) {
             db->has_learnt = false;
             *out_why = "the keyspace has changed";
             is_fine = false;
@@ -204,36 +206,36 @@ static bool take(struct quorate *db,
         break;
     case TICKET_KEYSPACES:
     case TICKET_TIME:
-    case TICKET_SLOTS: learn_answer(db, connection, ticket->kind, reply); break;
+    case TICKET_SLOTS: discovery_take_reply(db, connection, ticket->kind, reply); break;
     }
     quorate_reply_free(reply);
     return is_fine;
 }
 
-void answer_take(struct quorate *db, struct connection *connection)
+void receive_replies(struct quorate *db, struct node_connection *connection)
 {
     while (!connection->is_dead) {
-        const struct bytes in = stream_bytes(&connection->in);
+        const struct bytes in = byte_queue_bytes(&connection->in);
         const int result = resp_reply_scan(&connection->scanner, in);
         if (result == Q_EAGAIN) {
             return;
         }
         if (result != Q_OK || connection_is_idle(connection)) {
-            answer_connection_failed(db, connection, NO_NODE);
+            on_connection_failed(db, connection, NO_NODE);
             return;
         }
         struct quorate_reply *reply = reply_of(in, &connection->scanner);
         if (reply == NULL) {
-            answer_connection_failed(db, connection, "out of memory");
+            on_connection_failed(db, connection, "out of memory");
             return;
         }
-        stream_consume(&connection->in, connection->scanner.size);
+        byte_queue_consume(&connection->in, connection->scanner.size);
         connection->scanner = (struct resp_reply_scanner){0};
         const struct ticket ticket = *connection_ticket(connection, connection->first_ticket);
         connection->first_ticket++;
         const char *why = "the keyspace was dropped";
-        if (!take(db, connection, &ticket, reply, &why) || connection->is_outdated) {
-            answer_connection_failed(db, connection, why);
+        if (!dispatch_reply(db, connection, &ticket, reply, &why) || connection->is_outdated) {
+            on_connection_failed(db, connection, why);
         }
     }
 }
@@ -241,16 +243,16 @@ void answer_take(struct quorate *db, struct connection *connection)
 /* ---- failures ---- */
 
 /* These were answered, but what they depend on has not been told. Returns how many stay. */
-static size_t lose_held(struct quorate *db, struct connection *connection, bool is_over)
+static size_t lose_held(struct quorate *db, struct node_connection *connection, bool is_over)
 {
     size_t kept = 0;
     struct list *link = connection->held.next;
     while (link != &connection->held) {
-        struct request *request = LIST_ITEM(link, struct request, link);
+        struct client_request *request = LIST_ITEM(link, struct client_request, link);
         link = link->next;
         if (request->tries.is_repeatable) { /* The same answer, and a token with it. */
             request->tries.is_in_doubt = request->tries.writes;
-            request_again(db, request, 0);
+            request_requeue(db, request, 0);
         } else if (is_over) {
             db->lost_token = true;
             request_complete(db, request, QUORATE_OK, request->reply);
@@ -261,7 +263,7 @@ static size_t lose_held(struct quorate *db, struct connection *connection, bool 
     return kept;
 }
 
-static size_t lose_out(struct quorate *db, struct connection *connection, bool is_over)
+static size_t fail_pending(struct quorate *db, struct node_connection *connection, bool is_over)
 {
     size_t kept = 0;
     for (uint64_t i = connection->first_ticket; i < connection->next_ticket; i++) {
@@ -277,20 +279,21 @@ static size_t lose_out(struct quorate *db, struct connection *connection, bool i
          * part. */
         const bool was_sent = !is_over || ticket.ends_at <= connection->sent;
         request_explain(ticket.request, db->trouble);
-        request_judge(db, ticket.request, verdict_of_loss(&ticket.request->tries, was_sent));
+        request_apply_action(db, ticket.request,
+                             retry_after_loss(&ticket.request->tries, was_sent));
     }
     return kept;
 }
 
-void answer_connection_silent(struct quorate *db, struct connection *connection)
+void on_connection_silent(struct quorate *db, struct node_connection *connection)
 {
     connection->is_silent = true;
-    if (lose_held(db, connection, false) + lose_out(db, connection, false) == 0) {
-        answer_connection_failed(db, connection, "it has fallen silent");
+    if (lose_held(db, connection, false) + fail_pending(db, connection, false) == 0) {
+        on_connection_failed(db, connection, "it has fallen silent");
     }
 }
 
-void answer_connection_failed(struct quorate *db, struct connection *connection, const char *why)
+void on_connection_failed(struct quorate *db, struct node_connection *connection, const char *why)
 {
     char text[ERROR_SIZE];
     if (connection->is_dead) {
@@ -306,9 +309,9 @@ void answer_connection_failed(struct quorate *db, struct connection *connection,
     connection->is_dead = true;
     connection->awaits_token = false;
     (void)lose_held(db, connection, true);
-    (void)lose_out(db, connection, true);
-    if (connection == db->scout) {
-        db->scout = NULL;
+    (void)fail_pending(db, connection, true);
+    if (connection == db->discovery) {
+        db->discovery = NULL;
     } else {
         place->connections[connection->route] = NULL;
     }
@@ -318,7 +321,7 @@ void answer_connection_failed(struct quorate *db, struct connection *connection,
     db->wants_to_learn = true;
 }
 
-void answer_connection_broke(struct quorate *db, struct connection *connection)
+void on_connection_broken(struct quorate *db, struct node_connection *connection)
 {
-    answer_connection_failed(db, connection, transport_failure(&connection->transport, errno));
+    on_connection_failed(db, connection, transport_failure(&connection->transport, errno));
 }

@@ -57,7 +57,7 @@ static struct key_ranges keys_of(const struct quorate_bytes *words, size_t count
     return name != NULL ? key_spec_locate(&name->keys, &args) : (struct key_ranges){0};
 }
 
-const char *request_words_mistake(const struct quorate_bytes *words, size_t count)
+const char *request_check_words(const struct quorate_bytes *words, size_t count)
 {
     size_t size = 0;
     for (size_t i = 0; i < count; i++) {
@@ -125,10 +125,10 @@ int32_t request_slot(const struct quorate_bytes *words, size_t count)
     return slot;
 }
 
-static void request_free(struct request *request)
+static void request_free(struct client_request *request)
 {
     encode_deinit(&request->command);
-    stream_deinit(&request->before);
+    byte_queue_deinit(&request->before);
     quorate_reply_free(request->reply);
     heap_try_free(request->why);
     heap_try_free(request);
@@ -142,10 +142,10 @@ static bool has_effect(const struct command *name)
            name->id == CMD_SPUBLISH;
 }
 
-struct request *request_new(struct quorate *db,
-                            const struct quorate_options *given,
-                            const struct command *name,
-                            int *out_result)
+struct client_request *request_new(struct quorate *db,
+                                   const struct quorate_options *given,
+                                   const struct command *name,
+                                   int *out_result)
 {
     struct quorate_options options;
     const char *mistake = REQUEST_NO_OPTIONS;
@@ -156,7 +156,7 @@ struct request *request_new(struct quorate *db,
         *out_result = handle_fail(db, QUORATE_MISUSE, "%s", mistake);
         return NULL;
     }
-    struct request *request = heap_try_alloc(sizeof *request);
+    struct client_request *request = heap_try_alloc(sizeof *request);
     if (request == NULL) {
         *out_result = handle_fail(db, QUORATE_NO_MEMORY, "out of memory; nothing was sent");
         return NULL;
@@ -178,12 +178,12 @@ struct request *request_new(struct quorate *db,
     return request;
 }
 
-static size_t size_of(const struct request *request)
+static size_t size_of(const struct client_request *request)
 {
-    return stream_bytes(&request->command.words).size + stream_bytes(&request->before).size;
+    return byte_queue_bytes(&request->command.words).size + byte_queue_bytes(&request->before).size;
 }
 
-int request_start(struct quorate *db, struct request *request, const struct caller *caller)
+int request_start(struct quorate *db, struct client_request *request, const struct caller *caller)
 {
     if (request->command.words.has_failed || request->command.options.has_failed ||
         request->before.has_failed) {
@@ -222,12 +222,12 @@ int request_begin(struct quorate *db,
     const struct quorate_bytes *words = line->words;
     const size_t count = line->count;
     int result = QUORATE_OK;
-    const char *mistake = request_words_mistake(words, count);
+    const char *mistake = request_check_words(words, count);
     if (mistake != NULL) {
         return handle_fail(db, QUORATE_MISUSE, "%s", mistake);
     }
     const struct command *name = name_of(words, count);
-    struct request *request = request_new(db, given, name, &result);
+    struct client_request *request = request_new(db, given, name, &result);
     if (request == NULL) {
         return result;
     }
@@ -243,7 +243,7 @@ int request_begin(struct quorate *db,
 
 /* ---- after a try ---- */
 
-void request_explain(struct request *request, const char *why)
+void request_explain(struct client_request *request, const char *why)
 {
     const size_t size = strlen(why) + 1;
     char *copy = heap_try_alloc(size);
@@ -255,7 +255,7 @@ void request_explain(struct request *request, const char *why)
 }
 
 /* Its ticket stays, to swallow the answer. */
-static void take_back(struct request *request)
+static void detach_request(struct client_request *request)
 {
     if (request->connection != NULL) {
         connection_ticket(request->connection, request->ticket)->request = NULL;
@@ -266,11 +266,11 @@ static void take_back(struct request *request)
 }
 
 void request_complete(struct quorate *db,
-                      struct request *request,
+                      struct client_request *request,
                       int result,
                       struct quorate_reply *reply)
 {
-    take_back(request);
+    detach_request(request);
     if (request->reply != reply) {
         quorate_reply_free(request->reply);
     }
@@ -283,9 +283,9 @@ void request_complete(struct quorate *db,
     list_append(&db->done, &request->link);
 }
 
-void request_again(struct quorate *db, struct request *request, uint64_t pause_ms)
+void request_requeue(struct quorate *db, struct client_request *request, uint64_t pause_ms)
 {
-    take_back(request);
+    detach_request(request);
     quorate_reply_free(request->reply);
     request->reply = NULL;
     request->not_before_ms = pause_ms > 0 ? clock_monotonic_ms() + pause_ms : 0;
@@ -298,25 +298,27 @@ static uint64_t pause_after(uint32_t tries)
     return UINT64_C(10) << (tries < 5 ? tries : 5);
 }
 
-void request_judge(struct quorate *db, struct request *request, enum verdict verdict)
+void request_apply_action(struct quorate *db,
+                          struct client_request *request,
+                          enum retry_action action)
 {
-    switch (verdict) {
-    case VERDICT_AGAIN:
-    case VERDICT_MOVED: request_again(db, request, pause_after(request->try_count)); break;
-    case VERDICT_HALTED:
+    switch (action) {
+    case RETRY_AGAIN:
+    case RETRY_MOVED: request_requeue(db, request, pause_after(request->try_count)); break;
+    case RETRY_HALTED:
         request->try_count--; /* Another request has failed, so this one does not back off. */
-        request_again(db, request, 0);
+        request_requeue(db, request, 0);
         break;
-    case VERDICT_UNKNOWN: request_complete(db, request, QUORATE_UNKNOWN, NULL); break;
-    case VERDICT_GIVE_UP: request_complete(db, request, QUORATE_UNAVAILABLE, NULL); break;
-    case VERDICT_DONE: request_complete(db, request, QUORATE_REFUSED, NULL); break;
+    case RETRY_UNKNOWN: request_complete(db, request, QUORATE_UNKNOWN, NULL); break;
+    case RETRY_GIVE_UP: request_complete(db, request, QUORATE_UNAVAILABLE, NULL); break;
+    case RETRY_DONE: request_complete(db, request, QUORATE_REFUSED, NULL); break;
     }
 }
 
 /* ---- callbacks ---- */
 
 /* What quorate_error says of it. */
-static void say(struct quorate *db, const struct request *request)
+static void set_error_text(struct quorate *db, const struct client_request *request)
 {
     const char *why = request->why != NULL ? request->why : "no node has answered";
     switch (request->result) {
@@ -336,7 +338,7 @@ static void say(struct quorate *db, const struct request *request)
     }
 }
 
-static void tell(struct quorate *db, struct request *request)
+static void run_callback(struct quorate *db, struct client_request *request)
 {
     const struct caller *caller = &request->caller;
     if (caller->answer != NULL) {
@@ -351,7 +353,7 @@ void requests_refuse_waiting(struct quorate *db, const char *why)
 {
     struct list *link = list_first(&db->waiting);
     while (link != NULL) {
-        struct request *request = LIST_ITEM(link, struct request, link);
+        struct client_request *request = LIST_ITEM(link, struct client_request, link);
         request_explain(request, why);
         request_complete(db, request,
                          request->tries.is_in_doubt ? QUORATE_UNKNOWN : QUORATE_REFUSED, NULL);
@@ -366,15 +368,15 @@ size_t requests_call_back(struct quorate *db)
     db->is_calling = true;
     bool is_awaited = false; /* Whoever waits is to find its own error in quorate_error. */
     while (link != NULL && !is_awaited) {
-        struct request *request = LIST_ITEM(link, struct request, link);
+        struct client_request *request = LIST_ITEM(link, struct client_request, link);
         is_awaited = request->caller.answer != NULL;
         list_remove(&request->link);
         db->request_count--;
         db->request_bytes -= size_of(request);
         if (request->result < 0) {
-            say(db, request);
+            set_error_text(db, request);
         }
-        tell(db, request);
+        run_callback(db, request);
         request_free(request);
         count++;
         link = list_first(&db->done);

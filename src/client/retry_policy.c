@@ -22,7 +22,7 @@ static bool is_halted(const struct quorate_reply *reply)
     return reply_has_prefix(reply, "HALTED an earlier command of this connection");
 }
 
-bool verdict_halts(const struct quorate_reply *reply)
+bool retry_is_halted(const struct quorate_reply *reply)
 {
     return is_passing(&(struct tries){.writes = true}, reply) || reply_has_prefix(reply, "MOVED") ||
            is_halted(reply) || reply_has_prefix(reply, "OUTCOMEUNKNOWN");
@@ -34,41 +34,41 @@ static bool mentions(const struct quorate_reply *reply, const char *word)
     return strstr(text.data, word) != NULL;
 }
 
-enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *reply)
+enum retry_action retry_after_reply(struct tries *tries, const struct quorate_reply *reply)
 {
     if (quorate_reply_type(reply) != QUORATE_ERROR) {
-        return VERDICT_DONE;
+        return RETRY_DONE;
     }
     if (reply_has_prefix(reply, "MOVED")) {
-        return VERDICT_MOVED;
+        return RETRY_MOVED;
     }
     if (is_halted(reply)) {
-        return VERDICT_HALTED;
+        return RETRY_HALTED;
     }
     if (is_passing(tries, reply)) {
-        return VERDICT_AGAIN;
+        return RETRY_AGAIN;
     }
     if (reply_has_prefix(reply, "OUTCOMEUNKNOWN")) {
         tries->is_in_doubt = tries->writes;
         /* Where the id has expired, the same id would never be answered otherwise. */
-        return tries->is_repeatable && !mentions(reply, "REQIDEXPIRED") ? VERDICT_AGAIN
-                                                                        : VERDICT_UNKNOWN;
+        return tries->is_repeatable && !mentions(reply, "REQIDEXPIRED") ? RETRY_AGAIN
+                                                                        : RETRY_UNKNOWN;
     }
     /* These say nothing of an earlier try. All others would have been said of it, too. */
     const bool is_blind = reply_has_prefix(reply, "REQIDEXPIRED") ||
                           reply_has_prefix(reply, "NOSPACE") || reply_has_prefix(reply, "NOPERM") ||
                           reply_has_prefix(reply, "NOAUTH") ||
                           reply_has_prefix(reply, "ERR the keyspace was dropped");
-    return is_blind && tries->is_in_doubt ? VERDICT_UNKNOWN : VERDICT_DONE;
+    return is_blind && tries->is_in_doubt ? RETRY_UNKNOWN : RETRY_DONE;
 }
 
-enum verdict verdict_of_loss(struct tries *tries, bool was_sent)
+enum retry_action retry_after_loss(struct tries *tries, bool was_sent)
 {
     tries->is_in_doubt = tries->is_in_doubt || (was_sent && tries->writes);
-    return tries->is_repeatable || !was_sent ? VERDICT_AGAIN : VERDICT_UNKNOWN;
+    return tries->is_repeatable || !was_sent ? RETRY_AGAIN : RETRY_UNKNOWN;
 }
 
-enum verdict verdict_of_deadline(const struct tries *tries, bool is_out)
+enum retry_action retry_after_deadline(const struct tries *tries, bool is_out)
 {
-    return tries->writes && (tries->is_in_doubt || is_out) ? VERDICT_UNKNOWN : VERDICT_GIVE_UP;
+    return tries->writes && (tries->is_in_doubt || is_out) ? RETRY_UNKNOWN : RETRY_GIVE_UP;
 }

@@ -12,13 +12,13 @@
 #include <quorate/quorate.h>
 #include <stdbool.h>
 
-enum verdict {
-    VERDICT_DONE,   /* It was answered, perhaps with an error that is final: nothing was written. */
-    VERDICT_MOVED,  /* Ask the node that the error names. */
-    VERDICT_AGAIN,  /* Send it again, after a while. */
-    VERDICT_HALTED, /* Send it again at once: the node has refused another request. */
-    VERDICT_UNKNOWN, /* Nobody knows whether it has happened. */
-    VERDICT_GIVE_UP  /* Nothing was written, and the time is up. */
+enum retry_action {
+    RETRY_DONE,    /* It was answered, perhaps with an error that is final: nothing was written. */
+    RETRY_MOVED,   /* Ask the node that the error names. */
+    RETRY_AGAIN,   /* Send it again, after a while. */
+    RETRY_HALTED,  /* Send it again at once: the node has refused another request. */
+    RETRY_UNKNOWN, /* Nobody knows whether it has happened. */
+    RETRY_GIVE_UP  /* Nothing was written, and the time is up. */
 };
 
 /* Of one request. */
@@ -29,12 +29,12 @@ struct tries {
 };
 
 /* A reply came. Sets tries->is_in_doubt. */
-enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *reply);
+enum retry_action retry_after_reply(struct tries *tries, const struct quorate_reply *reply);
 /* No reply will come of this try. `was_sent`: the server may have seen all of it. */
-enum verdict verdict_of_loss(struct tries *tries, bool was_sent);
+enum retry_action retry_after_loss(struct tries *tries, bool was_sent);
 /* The time is up. `is_out`: a try is under way. */
-enum verdict verdict_of_deadline(const struct tries *tries, bool is_out);
+enum retry_action retry_after_deadline(const struct tries *tries, bool is_out);
 /* Whether this reply shows that the connection is halted at its node (CLIENT ON-ERROR). */
-bool verdict_halts(const struct quorate_reply *reply);
+bool retry_is_halted(const struct quorate_reply *reply);
 
 #endif

@@ -24,7 +24,7 @@
 /* Requests of one lane are kept in order (order.c). */
 #define LANE_COUNT 512
 
-struct connection;
+struct node_connection;
 
 /* What to speak of: on a routed connection a node answers MOVED when another one leads the key; on
  * a plain one it sends the request there. */
@@ -37,7 +37,7 @@ struct place {
     bool is_member;             /* In the last CLUSTER SLOTS. */
     uint32_t failures;          /* Since it last answered. */
     uint64_t avoid_until_ms;
-    struct connection *connections[ROUTE_COUNT]; /* Borrowed; NULL = none. */
+    struct node_connection *connections[ROUTE_COUNT]; /* Borrowed; NULL = none. */
 };
 
 struct routes {

@@ -39,7 +39,7 @@ static void watch_requests(struct quorate *db, struct list *requests, uint64_t n
 {
     struct list *link = requests->next;
     while (link != requests) {
-        struct request *request = LIST_ITEM(link, struct request, link);
+        struct client_request *request = LIST_ITEM(link, struct client_request, link);
         link = link->next;
         if (request->deadline_ms > now_ms) {
             note(&db->look_at_ms, request->deadline_ms);
@@ -49,19 +49,19 @@ static void watch_requests(struct quorate *db, struct list *requests, uint64_t n
             request_explain(request, db->trouble);
         }
         /* What the connection has not sent yet it will still send. */
-        request_judge(db, request,
-                      verdict_of_deadline(&request->tries, request->connection != NULL));
+        request_apply_action(db, request,
+                             retry_after_deadline(&request->tries, request->connection != NULL));
     }
 }
 
 /* These are done; only a token is missing, and nobody waits for that longer than for the answer. */
-static void watch_held(struct quorate *db, struct connection *connection, uint64_t now_ms)
+static void watch_held(struct quorate *db, struct node_connection *connection, uint64_t now_ms)
 {
     for (struct list *link = connection->held.next; link != &connection->held; link = link->next) {
-        const struct request *request = LIST_ITEM(link, struct request, link);
+        const struct client_request *request = LIST_ITEM(link, struct client_request, link);
         if (request->deadline_ms <= now_ms) {
             db->lost_token = true;
-            answer_release(db, connection);
+            receive_release(db, connection);
             return;
         }
         note(&db->look_at_ms, request->deadline_ms);
@@ -74,16 +74,18 @@ static void watch_held(struct quorate *db, struct connection *connection, uint64
 static void leave_place(struct quorate *db, struct place *place, uint64_t now_ms)
 {
     for (size_t i = 0; i < ROUTE_COUNT; i++) {
-        struct connection *connection = place->connections[i];
+        struct node_connection *connection = place->connections[i];
         if (connection != NULL && !connection_is_idle(connection) &&
             now_ms - connection->quiet_since_ms >= QUIET_MS) {
-            answer_connection_silent(db, connection);
+            on_connection_silent(db, connection);
         }
     }
 }
 
 /* A name may have an address where nobody is, before the one where the node is. */
-static bool try_next_address(struct quorate *db, struct connection *connection, uint64_t now_ms)
+static bool try_next_address(struct quorate *db,
+                             struct node_connection *connection,
+                             uint64_t now_ms)
 {
     if (connection->transport.is_connected || connection->transport.next == NULL) {
         return false;
@@ -93,31 +95,33 @@ static bool try_next_address(struct quorate *db, struct connection *connection, 
     return transport_try_next(&connection->transport, ETIMEDOUT, db->trouble, sizeof db->trouble);
 }
 
-static void watch_connection(struct quorate *db, struct connection *connection, uint64_t now_ms)
+static void watch_connection(struct quorate *db,
+                             struct node_connection *connection,
+                             uint64_t now_ms)
 {
     const uint64_t quiet_ms = now_ms - connection->quiet_since_ms;
-    if (connection->is_scout || !connection->is_ready) {
+    if (connection->is_discovery || !connection->is_ready) {
         const bool logs_in =
             connection_ticket(connection, connection->first_ticket)->kind == TICKET_LOGIN;
         if (quiet_ms >= (logs_in ? LOGIN_MS : CONNECT_MS) &&
             !try_next_address(db, connection, now_ms)) {
-            answer_connection_failed(db, connection, "it does not answer");
+            on_connection_failed(db, connection, "it does not answer");
             leave_place(db, connection->place, now_ms);
         }
     } else if (connection->is_silent) {
-        answer_connection_silent(db, connection); /* What was waited for may be over. */
-    } else if (quiet_ms >= QUIET_MS && db->scout == NULL) {
+        on_connection_silent(db, connection); /* What was waited for may be over. */
+    } else if (quiet_ms >= QUIET_MS && db->discovery == NULL) {
         db->next_teacher = (uint16_t)(connection->place - db->routes.places);
         db->wants_to_learn = true;
     }
 }
 
-void watch_soon(struct quorate *db)
+void schedule_timeout_check(struct quorate *db)
 {
     note(&db->look_at_ms, clock_monotonic_ms() + LOOK_EVERY_MS);
 }
 
-void watch(struct quorate *db)
+void check_timeouts(struct quorate *db)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     if (now_ms < db->look_at_ms) {
@@ -127,14 +131,14 @@ void watch(struct quorate *db)
     watch_requests(db, &db->waiting, now_ms);
     watch_requests(db, &db->out, now_ms);
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
-        struct connection *connection = LIST_ITEM(link, struct connection, link);
+        struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         if (connection->is_dead) {
             continue;
         }
         watch_held(db, connection, now_ms);
         if (!connection_is_idle(connection)) {
             watch_connection(db, connection, now_ms);
-            watch_soon(db);
+            schedule_timeout_check(db);
         }
     }
 }

@@ -39,7 +39,7 @@ static void read_run(struct quorate *db, const char *key)
     }
 }
 
-bool cover_begin(struct quorate *db)
+bool token_recovery_begin(struct quorate *db)
 {
     if (db->cover_left > 0) {
         return true;

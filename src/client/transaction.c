@@ -13,7 +13,7 @@ static const char *find_mistake(const struct quorate_words *commands, size_t cou
         return "a transaction has 1 to 500 commands";
     }
     for (size_t i = 0; i < count; i++) {
-        const char *mistake = request_words_mistake(commands[i].words, commands[i].count);
+        const char *mistake = request_check_words(commands[i].words, commands[i].count);
         if (mistake != NULL) {
             return mistake;
         }
@@ -38,25 +38,25 @@ static int begin(struct quorate *db,
     if (mistake != NULL) {
         return handle_fail(db, QUORATE_MISUSE, "%s", mistake);
     }
-    struct request *request = request_new(db, options, &command_rows[CMD_EXEC], &result);
+    struct client_request *request = request_new(db, options, &command_rows[CMD_EXEC], &result);
     if (request == NULL) {
         return result;
     }
     request->slot = request_slot(commands[0].words, commands[0].count);
     request->before_count = count + 1;
-    stream_command(&request->before, 1);
-    stream_word_text(&request->before, "MULTI");
+    byte_queue_command(&request->before, 1);
+    byte_queue_word_text(&request->before, "MULTI");
     const size_t key_position = request_key_position(commands[0].words, commands[0].count);
     for (size_t i = 0; i < count; i++) {
         request->has_other_slots |=
             request_slot(commands[i].words, commands[i].count) != request->slot;
-        stream_command(&request->before, commands[i].count);
+        byte_queue_command(&request->before, commands[i].count);
         for (size_t j = 0; j < commands[i].count; j++) {
             const struct quorate_bytes word = commands[i].words[j];
             if (i == 0 && j == key_position) {
-                request->key_at = stream_bytes(&request->before).size;
+                request->key_at = byte_queue_bytes(&request->before).size;
             }
-            stream_word(&request->before, bytes_of(word.data, word.size));
+            byte_queue_word(&request->before, bytes_of(word.data, word.size));
         }
     }
     const struct quorate_bytes exec = quorate_text("EXEC");

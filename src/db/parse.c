@@ -42,7 +42,7 @@ Q_NOINLINE static bool take_integers(struct parse *parse, const struct encoding 
     return true;
 }
 
-static bool encode(struct parse *parse)
+static bool encode_request(struct parse *parse)
 {
     const struct encoding *encoding = &encodings[parse->command->id];
     struct request *request = parse->request;
@@ -107,7 +107,7 @@ bool command_parse(struct parse *parse)
         request->b = (int64_t)(parse->seed >> 1);
     }
     if (command->op < OP_FIRST_COMMAND) {
-        return encode(parse);
+        return encode_request(parse);
     }
     if (command->id == CMD_RESTORE_DUMP) {
         request->a = (int64_t)parse->value_size_max;

@@ -200,17 +200,17 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
 
 #define ELSEWHERE "ELSEWHERE "
 
-void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere)
+void reply_redirect(struct buf *out, struct reply_redirect redirect)
 {
     /* Both in one number: a map has fewer than 2^48 versions, and there are 2^14 slots. */
     reply_error(out, "ELSEWHERE", "%llu",
-                (unsigned long long)(elsewhere.job << 15 | elsewhere.passed | elsewhere.cause));
-    if (elsewhere.key.size > 0) {
-        reply_bulk(out, elsewhere.key);
+                (unsigned long long)(redirect.job << 15 | redirect.passed | redirect.cause));
+    if (redirect.key.size > 0) {
+        reply_bulk(out, redirect.key);
     }
 }
 
-Q_NOINLINE bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere)
+Q_NOINLINE bool reply_is_redirect(struct bytes reply, struct reply_redirect *out_redirect)
 {
     const struct bytes word = bytes_of_text(ELSEWHERE);
     struct reader r = reader_of(reply);
@@ -222,15 +222,15 @@ Q_NOINLINE bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *o
                         &both)) {
         return false;
     }
-    if (both > 0 && both <= ELSEWHERE_SPANS) { /* No reshard has the number 0. */
-        *out_elsewhere = (struct reply_elsewhere){.cause = (enum elsewhere_cause)both};
+    if (both > 0 && both <= REDIRECT_SPANS) { /* No reshard has the number 0. */
+        *out_redirect = (struct reply_redirect){.cause = (enum redirect_cause)both};
         if (reply_read(&r, &item) && item.kind == REPLY_BULK) {
-            out_elsewhere->key = item.bytes;
+            out_redirect->key = item.bytes;
         }
         return true;
     }
-    *out_elsewhere =
-        (struct reply_elsewhere){.job = (uint64_t)both >> 15, .passed = (uint16_t)(both & 0x7fff)};
+    *out_redirect =
+        (struct reply_redirect){.job = (uint64_t)both >> 15, .passed = (uint16_t)(both & 0x7fff)};
     return true;
 }
 

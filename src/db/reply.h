@@ -89,21 +89,21 @@ void reply_write(struct buf *out, struct reply_item item);
 /* Not for clients: the shard does not have the keys, or they are on their way to another one, and
  * nothing was done. In the reshard `job`, the newest that it knows, it has handed over what is
  * below slot `passed`. */
-enum elsewhere_cause {
-    ELSEWHERE_MOVED,
+enum redirect_cause {
+    REDIRECT_MOVED,
     /* Cluster version 3. These have no `job` and no `passed`. */
-    ELSEWHERE_LOCKED, /* A transaction holds a key. */
-    ELSEWHERE_PAUSED, /* One holds the whole shard. */
-    ELSEWHERE_SPANS   /* A script has named a key of another shard. */
+    REDIRECT_LOCKED, /* A transaction holds a key. */
+    REDIRECT_PAUSED, /* One holds the whole shard. */
+    REDIRECT_SPANS   /* A script has named a key of another shard. */
 };
-struct reply_elsewhere {
-    enum elsewhere_cause cause;
+struct reply_redirect {
+    enum redirect_cause cause;
     uint64_t job;
     uint16_t passed;
-    struct bytes key; /* ELSEWHERE_LOCKED: the locked key, borrowed. Release 0.3.0 names none. */
+    struct bytes key; /* REDIRECT_LOCKED: the locked key, borrowed. Release 0.3.0 names none. */
 };
-void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere);
-bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere);
+void reply_redirect(struct buf *out, struct reply_redirect redirect);
+bool reply_is_redirect(struct bytes reply, struct reply_redirect *out_redirect);
 
 /* Next item; false at the end or when malformed (then r->failed). */
 bool reply_read(struct reader *r, struct reply_item *out_item);

@@ -13,7 +13,7 @@ enum reply_outcome {
     REPLY_OUTCOME_FAILED,     /* An error that a repeat would get again. */
     REPLY_OUTCOME_NO_SPACE,   /* Nothing was done: a disk is full, or a quota is reached. */
     REPLY_OUTCOME_ID_EXPIRED, /* Nothing was done now; the id is too old to tell about before. */
-    REPLY_OUTCOME_ELSEWHERE,  /* Nothing was done; reply_is_elsewhere tells why. */
+    REPLY_OUTCOME_REDIRECT,   /* Nothing was done; reply_is_redirect tells why. */
     /* The rest are transient. */
     REPLY_OUTCOME_IN_DOUBT,  /* A write may or may not take effect. */
     REPLY_OUTCOME_NO_LEADER, /* Nothing was done: no leader with a majority answered. */

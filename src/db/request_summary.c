@@ -10,7 +10,7 @@
 /* Larger requests are not decoded, which bounds the work for a page of entries. */
 #define DECODED_SIZE_MAX ((size_t)64 * 1024)
 
-static void append(struct request_summary *summary, const char *separator, struct bytes word)
+static void append_word(struct request_summary *summary, const char *separator, struct bytes word)
 {
     const struct bytes parts[] = {bytes_of_text(summary->text_size > 0 ? separator : ""), word};
     for (size_t i = 0; i < 2; i++) {
@@ -28,7 +28,7 @@ static void append_number(struct request_summary *summary, const char *separator
 {
     char text[24];
     (void)snprintf(text, sizeof text, "%lld", (long long)number);
-    append(summary, separator, bytes_of_text(text));
+    append_word(summary, separator, bytes_of_text(text));
 }
 
 static bool add_key(void *context, struct bytes key)
@@ -69,7 +69,7 @@ static void append_operands(struct request_summary *summary, const struct reques
     }
     for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
         if ((command->flags & options[i].flag) != 0) {
-            append(summary, " ", bytes_of_text(options[i].name));
+            append_word(summary, " ", bytes_of_text(options[i].name));
         }
     }
 }
@@ -79,7 +79,7 @@ static bool add_command(void *context, const struct request *command)
     struct request_summary *summary = context;
     const enum op op = command->op;
     const struct op_info *info = &op_infos[op];
-    append(summary, "; ", bytes_of_text(info->name));
+    append_word(summary, "; ", bytes_of_text(info->name));
     if (!op_writes(op) || !key_spec_has_keys(&info->keys) || op_has(op, COMMAND_MAY_HAVE_SCRIPT)) {
         return !summary->is_cut;
     }
@@ -87,8 +87,8 @@ static bool add_command(void *context, const struct request *command)
     const char *condition = command->b == CONDITION_NOT ? " IFNE " : " IFEQ ";
     for (size_t i = 0; i < command->arg_count; i++) {
         const bool is_expected = (op == OP_SET && i == 2) || (op == OP_DELETE_IF && i == 1);
-        append(summary, is_expected ? condition : " ",
-               command->args[i].size > 0 ? command->args[i] : bytes_of_text("\"\""));
+        append_word(summary, is_expected ? condition : " ",
+                    command->args[i].size > 0 ? command->args[i] : bytes_of_text("\"\""));
         if (i == 0 && (op == OP_LSET || op == OP_SETRANGE)) {
             append_number(summary, " ", command->a);
         }
@@ -130,7 +130,7 @@ void request_summarize(struct bytes encoded, struct request_summary *out_summary
     heap_free(args);
     const size_t op = request_peek_op(encoded);
     if (out_summary->text_size == 0 && op < OP_LIMIT && op_infos[op].name != NULL) {
-        append(out_summary, "", bytes_of_text(op_infos[op].name));
+        append_word(out_summary, "", bytes_of_text(op_infos[op].name));
     }
 }
 

@@ -84,7 +84,7 @@ static void write_upper(struct buf *out, const char *text)
 }
 
 /* A bar would end the table's cell. */
-static void write_cell(struct buf *out, struct bytes text)
+static void write_column(struct buf *out, struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {
         const struct bytes byte = bytes_of(text.data + i, 1);
@@ -125,7 +125,7 @@ static void write_command(struct buf *out, const char *parent, const struct comm
     buf_append_text(out, parent[0] == '\0' ? "" : " ");
     write_upper(out, command->name);
     buf_append_text(out, command->arguments[0] == '\0' ? "" : " ");
-    write_cell(out, bytes_of_text(command->arguments));
+    write_column(out, bytes_of_text(command->arguments));
     buf_append_format(out, "` | %s | ", command->summary);
     write_options(out, command);
     buf_append_text(out, " |\n");

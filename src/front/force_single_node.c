@@ -11,16 +11,16 @@ static uint64_t now_ms(const struct front *front)
     return front->env->monotonic_ms(front->env->context);
 }
 
-static void finish(struct front *front, bool is_alone)
+static void finish_request(struct front *front, bool is_alone)
 {
-    struct going_alone *going = front->going_alone;
-    front->going_alone = NULL;
+    struct force_single_node *going = front->force_single_node;
+    front->force_single_node = NULL;
     going->done(going, is_alone);
 }
 
-bool going_alone_turn(struct front *front)
+bool force_single_node_turn(struct front *front)
 {
-    const struct going_alone *going = front->going_alone;
+    const struct force_single_node *going = front->force_single_node;
     if (going == NULL) {
         return false;
     }
@@ -28,12 +28,12 @@ bool going_alone_turn(struct front *front)
     const bool is_late = now_ms(front) >= going->until_ms;
     if (going->is_alone) {
         if (is_late || node_takes_writes(node->control)) {
-            finish(front, true);
+            finish_request(front, true);
         }
         return false;
     }
-    if (is_late || !node_can_go_on_alone(node->ctx, going->lost)) {
-        finish(front, false);
+    if (is_late || !node_can_force_single(node->ctx, going->lost)) {
+        finish_request(front, false);
         return false;
     }
     /* The restart would fail the requests that are waiting. */
@@ -42,15 +42,15 @@ bool going_alone_turn(struct front *front)
     return links_silent_ms(node->links, going->lost) >= ALONE_SILENCE_MS && status.waiting == 0;
 }
 
-void going_alone_restarted(struct front *front, bool is_alone)
+void force_single_node_restarted(struct front *front, bool is_alone)
 {
-    front->going_alone->is_alone = is_alone;
+    front->force_single_node->is_alone = is_alone;
     if (!is_alone) {
-        finish(front, false);
+        finish_request(front, false);
     }
 }
 
-uint64_t going_alone_deadline(const struct front *front)
+uint64_t force_single_node_deadline(const struct front *front)
 {
-    return front->going_alone != NULL ? now_ms(front) + POLL_MS : UINT64_MAX;
+    return front->force_single_node != NULL ? now_ms(front) + POLL_MS : UINT64_MAX;
 }

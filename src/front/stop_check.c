@@ -41,10 +41,10 @@ static struct objection find_objection(const struct node *node, node_id id)
     return objection;
 }
 
-static void explain(struct buf *out,
-                    const struct node *node,
-                    node_id id,
-                    const struct objection *objection)
+static void explain_objection(struct buf *out,
+                              const struct node *node,
+                              node_id id,
+                              const struct objection *objection)
 {
     const struct cluster_map *map = node_map(node->ctx);
     const struct cluster_shard *shard = objection->shard;
@@ -64,7 +64,7 @@ static void explain(struct buf *out,
         if (health.state != REPLICA_CURRENT &&
             !nodes_stop_together(node->control, health.node, id)) {
             buf_append_text(out, "; ");
-            refill_describe(out, &health);
+            lagging_replica_describe(out, &health);
         }
     }
     if (objection->count > 1) {
@@ -72,12 +72,12 @@ static void explain(struct buf *out,
     }
 }
 
-enum stop_verdict stop_verdict_of(const struct node *node, node_id id, struct buf *reason)
+enum stop_check stop_check_node(const struct node *node, node_id id, struct buf *reason)
 {
     const struct objection objection = find_objection(node, id);
     if (objection.count == 0) {
         return STOP_ALLOWED;
     }
-    explain(reason, node, id, &objection);
+    explain_objection(reason, node, id, &objection);
     return objection.is_permanent ? STOP_NO_SPARE : STOP_NOT_YET;
 }

@@ -9,10 +9,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-static bool resolve(const char *host,
-                    uint16_t number,
-                    int flags,
-                    struct sockaddr_storage *out_socket_address)
+static bool resolve_host(const char *host,
+                         uint16_t number,
+                         int flags,
+                         struct sockaddr_storage *out_socket_address)
 {
     const struct addrinfo hints = {.ai_flags = flags, .ai_socktype = SOCK_STREAM};
     char port[8];
@@ -40,12 +40,12 @@ static bool lacks_ipv6(void)
 
 bool address_resolve(const struct address *address, struct sockaddr_storage *out_socket_address)
 {
-    if (!resolve(address->host, address->port, 0, out_socket_address)) {
+    if (!resolve_host(address->host, address->port, 0, out_socket_address)) {
         return false;
     }
     if (out_socket_address->ss_family == AF_INET6 && address_is_wildcard(out_socket_address) &&
         lacks_ipv6()) {
-        return resolve("0.0.0.0", address->port, AI_NUMERICHOST, out_socket_address);
+        return resolve_host("0.0.0.0", address->port, AI_NUMERICHOST, out_socket_address);
     }
     return true;
 }
@@ -84,13 +84,13 @@ bool address_is_wildcard(const struct sockaddr_storage *socket_address)
 bool address_is_numeric(const char *host)
 {
     struct sockaddr_storage where;
-    return resolve(host, 0, AI_NUMERICHOST, &where);
+    return resolve_host(host, 0, AI_NUMERICHOST, &where);
 }
 
 bool address_names_wildcard(const char *host)
 {
     struct sockaddr_storage where;
-    return resolve(host, 0, AI_NUMERICHOST, &where) && address_is_wildcard(&where);
+    return resolve_host(host, 0, AI_NUMERICHOST, &where) && address_is_wildcard(&where);
 }
 
 void address_print(const struct sockaddr_storage *socket_address, char *out)

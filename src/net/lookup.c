@@ -22,7 +22,7 @@ struct lookup {
     unsigned owner_count; /* Likewise: the loop, and the thread. */
 };
 
-static void release(struct lookup *lookup)
+static void release_lookup(struct lookup *lookup)
 {
     Q_CHECK(pthread_mutex_lock(&lookup->mutex) == 0);
     const bool is_last = --lookup->owner_count == 0;
@@ -33,7 +33,7 @@ static void release(struct lookup *lookup)
     }
 }
 
-static void resolve(struct lookup *lookup, int flags)
+static void resolve_name(struct lookup *lookup, int flags)
 {
     const struct addrinfo hints = {.ai_flags = flags, .ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
@@ -53,16 +53,16 @@ static void resolve(struct lookup *lookup, int flags)
     freeaddrinfo(found);
 }
 
-static void *run(void *context)
+static void *run_thread(void *context)
 {
     struct lookup *lookup = context;
-    resolve(lookup, 0);
+    resolve_name(lookup, 0);
     Q_CHECK(pthread_mutex_lock(&lookup->mutex) == 0);
     if (!lookup->is_closing) {
         (void)uv_async_send(&lookup->async); /* Cannot fail. */
     }
     Q_CHECK(pthread_mutex_unlock(&lookup->mutex) == 0);
-    release(lookup);
+    release_lookup(lookup);
     return NULL;
 }
 
@@ -71,7 +71,7 @@ static bool start_thread(struct lookup *lookup)
 {
     pthread_t thread;
     lookup->owner_count = 2;
-    const bool is_started = thread_start(&thread, run, lookup) == 0;
+    const bool is_started = thread_start(&thread, run_thread, lookup) == 0;
     if (!is_started) {
         lookup->owner_count = 1;
         lookup->status = EAI_MEMORY;
@@ -83,7 +83,7 @@ static bool start_thread(struct lookup *lookup)
 
 static void on_closed(uv_handle_t *handle)
 {
-    release(handle->data);
+    release_lookup(handle->data);
 }
 
 static void on_resolved(uv_async_t *async)
@@ -110,7 +110,7 @@ struct lookup *lookup_start(struct loop *loop,
     Q_CHECK(pthread_mutex_init(&lookup->mutex, NULL) == 0);
     Q_CHECK(uv_async_init(loop_uv(loop), &lookup->async, on_resolved) == 0);
     lookup->async.data = lookup;
-    resolve(lookup, AI_NUMERICHOST);
+    resolve_name(lookup, AI_NUMERICHOST);
     if (lookup->status == 0 || !start_thread(lookup)) {
         (void)uv_async_send(&lookup->async); /* Cannot fail. */
     }

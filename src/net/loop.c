@@ -33,7 +33,7 @@ static void stop_idling(uv_idle_t *idle)
     (void)uv_idle_stop(idle);
 }
 
-static void arm(struct loop *loop)
+static void arm_timer(struct loop *loop)
 {
     const uint64_t deadline_ms = loop->owner.next_deadline(loop->owner.context);
     if (deadline_ms == loop->armed_for_ms) {
@@ -86,7 +86,7 @@ static void end_turn(uv_prepare_t *prepare)
         loop->yields = false;
         (void)sched_yield(); /* It cannot fail on Linux. */
     }
-    arm(loop);
+    arm_timer(loop);
 }
 
 struct loop *loop_new(const struct loop_owner *owner)

@@ -31,7 +31,7 @@ struct worker {
     bool is_busy; /* The loop's thread alone. */
 };
 
-static void *run(void *memory)
+static void *run_thread(void *memory)
 {
     struct worker *thread = memory;
     for (;;) {
@@ -83,7 +83,7 @@ struct worker *worker_new(struct loop *loop, const char *name, const struct work
     Q_CHECK(uv_poll_init(loop_uv(loop), &thread->poll, thread->done_fd) == 0);
     thread->poll.data = thread;
     Q_CHECK(uv_poll_start(&thread->poll, UV_READABLE, on_readable) == 0);
-    const int result = thread_start(&thread->thread, run, thread);
+    const int result = thread_start(&thread->thread, run_thread, thread);
     Q_CHECK(result == 0);
     (void)pthread_setname_np(thread->thread, name);
     return thread;

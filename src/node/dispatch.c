@@ -58,7 +58,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
         const bool known_before = peer->incarnation != 0;
         peer->incarnation = header->from_incarnation;
         leaderless_ignore_peer_until(peer, 0);
-        resume_driver_meet(node->groups, from, header->from_incarnation);
+        rollback_driver_on_peer_restart(node->groups, from, header->from_incarnation);
         peer->asked_at_ms = 0;
         router_peer_restarted(peer);
         if (known_before) {
@@ -67,7 +67,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
             node_peer_exited(node->groups, from);
         }
         liveness_renewed(node->ctx, peer);
-        about_tell(node->ctx, peer, true);
+        advertise_send(node->ctx, peer, true);
     }
     return true;
 }
@@ -161,7 +161,7 @@ static void receive_rebuild(struct groups *groups, node_id from, struct reader *
     rebuild_request_read(r, &request);
     struct replica *replica = r->failed ? NULL : groups_replica(groups, request.group);
     if (replica != NULL && replica->resume.is_done) {
-        fence_request_receive(replica, from, &request);
+        quarantine_request_receive(replica, from, &request);
     }
 }
 
@@ -183,19 +183,19 @@ static void receive_by_type(struct node *node,
     case PEER_VERSION: return; /* upgrade_admits. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node->groups, from, header->type, r); return;
-    case PEER_RESUME: resume_driver_question(node->groups, from, header, r); return;
-    case PEER_RESUME_ANSWER: resume_driver_answer(node->groups, from, r); return;
+    case PEER_RESUME: rollback_driver_receive_question(node->groups, from, header, r); return;
+    case PEER_RESUME_ANSWER: rollback_driver_receive_answer(node->groups, from, r); return;
     case PEER_FORWARD:
     case PEER_FORWARD_ORDERED: forward_receive(node->router, from, header, r); return;
     case PEER_FORWARD_CHECK: forward_check_receive(node->router, from, header, r); return;
     case PEER_PIECE: large_replies_receive(node->router, from, header->via, r); return;
-    case PEER_OUTCOMES: resolver_receive(node->router, from, header, r); return;
+    case PEER_OUTCOMES: outcome_lookup_receive(node->router, from, header, r); return;
     case PEER_RELAY: return; /* receive_relayed. */
     case PEER_BROADCAST: broadcasts_receive(node->links, from, header, r); return;
     case PEER_BROADCAST_ACK: broadcasts_acknowledged(node->links, from, header, r); return;
     case PEER_WAIT:
     case PEER_WAIT_REPLY: blocking_receive(node->router, from, header, r); return;
-    case PEER_ABOUT: about_receive(node->control, from, r); return;
+    case PEER_ABOUT: advertise_receive(node->control, from, r); return;
     case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
@@ -207,13 +207,13 @@ static void receive_by_type(struct node *node,
     case PEER_TERMS: log_feed_receive(node->control, from, r); return;
     case PEER_ARCHIVES: archive_holds_receive(node->groups, from, r); return;
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
-    case PEER_BUSY: busy_receive(node->groups, from, r); return;
+    case PEER_BUSY: stall_receive(node->groups, from, r); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;
     case PEER_ECHO: resend_receive_echo(node->links, from, r); return;
     case PEER_CHANNELS: link_channels_receive(node->links, from, r); return;
     case PEER_HEALTH: replica_health_receive(node->control, from, header, r); return;
-    case PEER_MAP_ASK: map_asked(node->control, from, r); return;
-    case PEER_MAP: map_answered(node->control, r); return;
+    case PEER_MAP_ASK: map_receive_request(node->control, from, r); return;
+    case PEER_MAP: map_receive_answer(node->control, r); return;
     case PEER_FORWARD_REPLY:
         if (header->to_incarnation == node->ctx->identity.incarnation) {
             forward_reply_receive(node->router, from, r);
@@ -258,15 +258,15 @@ static bool receive_from_anybody(struct node *node,
     if (header->type == PEER_HELLO) {
         boot_driver_receive(node->control, read_bytes(r, reader_left(r)));
     } else if (header->type == PEER_JOIN) {
-        hosting_receive(node->control, from, cluster_id, header, r);
+        join_handler_receive(node->control, from, cluster_id, header, r);
     } else if (header->type == PEER_INVITE) {
         joining_invited(node->control, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER && node->ctx->booted) {
-        rescued_told(node->ctx, cluster_id, r);
+        excluded_nodes_receive_notice(node->ctx, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER) {
         joining_answered(node->control, r);
     } else if (header->type == PEER_CLAIM) {
-        claims_receive(node->control, from, cluster_id, r);
+        split_brain_receive(node->control, from, cluster_id, r);
     } else if (header->type == PEER_PROBE || header->type == PEER_PROBE_ANSWER) {
         policy_receive_probe(node->control, from, cluster_id, header, r);
     } else if (header->type == PEER_SET_ASIDE) {
@@ -274,7 +274,8 @@ static bool receive_from_anybody(struct node *node,
     } else if (header->type == PEER_WHO) {
         joining_asked_who(node->control, cluster_id, r);
     } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {
-        map_answered(node->control, r); /* From a member that joined while this node was down. */
+        map_receive_answer(node->control,
+                           r); /* From a member that joined while this node was down. */
     } else if (header->type == PEER_MAP && !node->ctx->booted) {
         removal_receive_map(node->ctx, read_bytes(r, reader_left(r)));
     } else {
@@ -297,7 +298,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
         return;
     }
     if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {
-        rescued_hear(node->control, from, cluster_id);
+        excluded_nodes_on_message(node->control, from, cluster_id);
     }
     if (epoch_fence_refuses(node->control, from, cluster_id, &header, &r) ||
         receive_from_anybody(node, from, cluster_id, &header, &r)) {
@@ -305,7 +306,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     }
     const bool is_ours = cluster_id == node_cluster_id(node->ctx);
     if (!is_ours) {
-        claims_infer(node->control, cluster_id, &header);
+        split_brain_infer(node->control, cluster_id, &header);
     }
     Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->ctx->booted);
     if (!node->ctx->booted || !is_ours || links_peer(node->links, from) == NULL ||
@@ -320,7 +321,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     } else {
         receive_by_type(node, from, &header, &r);
     }
-    map_heard(node->control, from, header.map_version);
+    map_note_peer_version(node->control, from, header.map_version);
 }
 
 void node_peer_changed(struct node *node, node_id id, bool connected)
@@ -334,7 +335,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     peer->connected = connected;
     peer->channels.failed_checks = 0;
     peer->may_have_restarted = true;
-    about_tell(node->ctx, peer, false);
+    advertise_send(node->ctx, peer, false);
     if (!node->ctx->booted) {
         return;
     }
@@ -342,11 +343,11 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     if (connected) {
         forward_check_reconnected(node->router, id);
         archive_holds_compare(node->groups, id);
-        claims_connected(node->control, id);
+        split_brain_connected(node->control, id);
         leader_notices_renew(node->groups);
-        leaderless_shards_met(node->leaderless, id);
+        leaderless_shards_on_peer_connected(node->leaderless, id);
         leaderless_shards_rejoin(node->leaderless, id);
-        resume_driver_hurry(node->groups); /* The peer may have missed the last query. */
+        rollback_driver_ask_now(node->groups); /* The peer may have missed the last query. */
     } else {
         forward_peer_lost(node->router, id);
     }

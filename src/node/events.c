@@ -55,7 +55,7 @@ static void time_settled(void *owner)
 static bool takes_part(void *owner)
 {
     struct node *node = owner;
-    return node_takes_part(node->groups);
+    return node_is_active(node->groups);
 }
 
 static enum reply_demand reply_advanced(void *owner, node_id from, uint64_t id, size_t reply_size)
@@ -94,7 +94,7 @@ static bool entry_due(void *owner,
                       struct buf *replies)
 {
     struct node *node = owner;
-    if (replica->machine.handover.tables != NULL && clean_ahead_holds(replica, entry)) {
+    if (replica->machine.ownership.tables != NULL && delete_prefetch_holds(replica, entry)) {
         replica->awaits_scan = true;
         return false;
     }
@@ -107,7 +107,7 @@ static bool entry_due(void *owner,
 static void entries_logged(void *owner, struct replica *replica, raft_index first, raft_index last)
 {
     struct node *node = owner;
-    fetching_warm_entries(node->router, replica, first, last);
+    async_read_warm_entries(node->router, replica, first, last);
     blocking_entries_logged(node->router, replica);
 }
 
@@ -135,14 +135,14 @@ static void state_advanced(void *owner, struct replica *replica)
 {
     struct node *node = owner;
     requests_serve_ready(node->router, replica);
-    expiring_applied(node->router, replica);
+    time_tick_applied(node->router, replica);
     blocking_serve(node->router);
 }
 
 static void replica_acknowledged(void *owner, struct replica *replica)
 {
     struct node *node = owner;
-    expiring_applied(node->router, replica);
+    time_tick_applied(node->router, replica);
 }
 
 static void reads_confirmed(void *owner,
@@ -159,20 +159,20 @@ static void role_changed(void *owner, struct replica *replica)
     struct node *node = owner;
     requests_role_changed(node->router, replica);
     blocking_replica_changed(node->router, replica, false);
-    placing_role_changed(node->control, replica);
-    resharding_look(node->control, replica);
+    reconfig_role_changed(node->control, replica);
+    resharding_schedule(node->control, replica);
 }
 
 static void replica_fenced(void *owner, struct replica *replica)
 {
     struct node *node = owner;
-    requests_fenced(node->router, replica);
+    requests_on_quarantine(node->router, replica);
 }
 
 static void snapshot_installed(void *owner, struct replica *replica, raft_index index)
 {
     struct node *node = owner;
-    requests_jumped(node->router, replica, index);
+    requests_on_snapshot(node->router, replica, index);
 }
 
 struct groups_events node_groups_events(struct node *node)

@@ -21,13 +21,13 @@ void node_memory_turn(struct node *node)
     if (ledger->capacity == 0 || ctx->now_ms < ledger->tick_at_ms || ctx->failure != Q_OK) {
         return;
     }
-    compaction_follow_ledger(node->control);
+    log_compaction_follow_ledger(node->control);
     ledger->accounts[LEDGER_BULK].used =
         bulk_scans_memory(ctx->scans) + memory_of_snapshots(node->groups);
-    ledger->accounts[LEDGER_BULK].is_draining = cuts_follow_ledger(node->control);
+    ledger->accounts[LEDGER_BULK].is_draining = backup_snapshots_follow_ledger(node->control);
     ledger->accounts[LEDGER_LOG].used = ctx->log_memory;
     /* The log is cut before a tick, so it shrinks one tick after the flush or the compaction. */
-    ledger->accounts[LEDGER_LOG].is_draining = ledger->accounts[LEDGER_TABLE].is_draining ||
+    ledger->accounts[LEDGER_LOG].is_draining = ledger->accounts[LEDGER_WRITE_CACHE].is_draining ||
                                                ledger->accounts[LEDGER_COMPACTION].is_draining;
     ledger->accounts[LEDGER_REQUESTS].used =
         requests_load(node->router).bytes + (wal_appended(ctx->wal) - wal_durable(ctx->wal));
@@ -38,15 +38,15 @@ void node_memory_turn(struct node *node)
     } else if (ctx->claims_from_ms == 0) {
         ctx->claims_from_ms = ctx->now_ms;
     } else if (ctx->now_ms >= ctx->claims_from_ms + BUSY_MS) {
-        busy_announce(node->groups);
+        stall_announce(node->groups);
     }
-    fetching_poll_memory(node->router);
-    assemblies_poll(node->router);
+    async_read_poll_memory(node->router);
+    gather_memory_poll(node->router);
 }
 
 uint64_t node_memory_deadline(const struct node *node)
 {
     const struct memory_ledger *ledger = node->ctx->ledger;
-    return ledger->capacity != 0 && assemblies_exist(node->router) ? ledger->tick_at_ms
-                                                                   : ledger_deadline(ledger);
+    return ledger->capacity != 0 && gather_memory_is_used(node->router) ? ledger->tick_at_ms
+                                                                        : ledger_deadline(ledger);
 }

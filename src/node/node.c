@@ -50,13 +50,13 @@ void node_free(struct node *node)
         return;
     }
     joining_stop(node->control);
-    hosting_stop(node->control);
+    join_handler_stop(node->control);
     retry_stop(node->leaderless);
     requests_stop(node->router);
     map_change_stop(node->router);
     policy_stop(node->control);
-    planning_stop(node->control);
-    cuts_stop(node->control);
+    planner_driver_stop(node->control);
+    backup_snapshots_stop(node->control);
     log_feed_stop(node->control);
     scan_snapshots_stop(node->router);
     snapshot_send_stop(node->groups);

@@ -36,7 +36,7 @@ void node_clock_status(const struct node *node, struct node_clock_status *out_st
 uint64_t node_clock_ms(const struct node *node, group_id group)
 {
     const struct replica *replica = groups_replica(node->groups, group);
-    return replica != NULL ? expiring_clock_ms(node->router, replica) : 0;
+    return replica != NULL ? time_tick_clock_ms(node->router, replica) : 0;
 }
 
 void node_load(const struct node *node, struct node_load *out_load)
@@ -135,9 +135,9 @@ void node_status(const struct node *node, struct node_status *out_status)
     if (replica == NULL) {
         return;
     }
-    if (!groups_take_part(node->groups) && out_status->waiting_for[0] == '\0') {
-        (void)resume_driver_text(node->groups, out_status->waiting_for,
-                                 sizeof out_status->waiting_for);
+    if (!groups_are_active(node->groups) && out_status->waiting_for[0] == '\0') {
+        (void)rollback_driver_text(node->groups, out_status->waiting_for,
+                                   sizeof out_status->waiting_for);
     }
     const struct raft *raft = &replica->raft;
     out_status->leader = raft->leader;

@@ -62,10 +62,10 @@
 /* The map has just been stored: the groups can start, from an empty log. */
 static void start_groups(struct node *node)
 {
-    struct recovery *recovery = recovery_empty();
+    struct startup *recovery = startup_empty();
     char error[512] = "";
     const int err = groups_start(node->control, recovery, error, sizeof error);
-    recovery_free(recovery);
+    startup_free(recovery);
     if (err != Q_OK) {
         node_fail(node->ctx, err, "%s", error);
         return;
@@ -84,13 +84,13 @@ static void start_groups(struct node *node)
     X(control, set_aside_tick, set_aside_deadline)                                                 \
     X(control, joining_tick, joining_deadline)                                                     \
     X(control, auto_join_tick, auto_join_deadline)                                                 \
-    X(control, hosting_tick, hosting_deadline)                                                     \
+    X(control, join_handler_tick, join_handler_deadline)                                           \
     X(links, nonmembers_tick, nonmembers_deadline)
 
 /* These run once the node has its cluster. */
 #define MEMBER_TASKS(X)                                                                            \
     X(links, cluster_clock_tick, cluster_clock_deadline)                                           \
-    X(groups, resume_driver_tick, resume_driver_deadline)                                          \
+    X(groups, rollback_driver_tick, rollback_driver_deadline)                                      \
     X(groups, liveness_tick, liveness_deadline)                                                    \
     X(control, peer_ping_tick, peer_ping_deadline)                                                 \
     X(control, reachability_tick, reachability_deadline)                                           \
@@ -101,20 +101,20 @@ static void start_groups(struct node *node)
     X(groups, schedule_tick, schedule_deadline)                                                    \
     X(groups, snapshot_receive_tick, snapshot_receive_deadline)                                    \
     X(groups, snapshot_send_tick, snapshot_send_deadline)                                          \
-    X(control, about_tick, about_next_deadline)                                                    \
-    X(control, claims_tick, claims_deadline)                                                       \
+    X(control, advertise_tick, advertise_next_deadline)                                            \
+    X(control, split_brain_tick, split_brain_deadline)                                             \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
     X(router, largest_keys_turn, largest_keys_deadline)                                            \
     X(control, log_feed_turn, log_feed_deadline)                                                   \
     X(groups, archive_holds_tick, archive_holds_deadline)                                          \
-    X(control, cuts_turn, cuts_deadline)                                                           \
+    X(control, backup_snapshots_turn, backup_snapshots_deadline)                                   \
     X(router, scan_snapshots_turn, scan_snapshots_deadline)                                        \
     X(groups, checksum_turn, checksum_deadline)                                                    \
-    X(groups, fence_turn, fence_deadline)                                                          \
-    X(control, placing_turn, placing_deadline)                                                     \
+    X(groups, quarantine_turn, quarantine_deadline)                                                \
+    X(control, reconfig_turn, reconfig_deadline)                                                   \
     X(control, resharding_turn, resharding_deadline)                                               \
-    X(control, planning_turn, planning_deadline)                                                   \
+    X(control, planner_driver_turn, planner_driver_deadline)                                       \
     X(control, replica_drop_tick, replica_drop_deadline)                                           \
     X(control, retire_tick, retire_deadline)                                                       \
     X(links, pieces_turn, pieces_deadline)                                                         \
@@ -127,7 +127,7 @@ static void start_groups(struct node *node)
 #define REQUEST_TASKS(X)                                                                           \
     X(router, map_change_turn, map_change_deadline)                                                \
     X(control, policy_turn, policy_deadline)                                                       \
-    X(router, elsewhere_turn, elsewhere_deadline)                                                  \
+    X(router, redirect_turn, redirect_deadline)                                                    \
     X(router, blocking_turn, blocking_deadline)                                                    \
     X(router, long_scripts_turn, long_scripts_deadline)                                            \
     X(router, requests_tick, requests_deadline)                                                    \
@@ -155,7 +155,7 @@ static void run_member_tasks(struct node *node)
 static void start_log(struct node *node)
 {
     struct node_context *ctx = node->ctx;
-    if (ctx->failure == Q_OK && !gathering_holds_log(node->groups) && wal_job_begin(ctx->wal)) {
+    if (ctx->failure == Q_OK && !group_commit_holds_log(node->groups) && wal_job_begin(ctx->wal)) {
         const uint64_t size = wal_appended(ctx->wal) - wal_durable(ctx->wal);
         if (size >= LOG_WRITE_LARGE) {
             ctx->log_due_ms = ctx->now_ms + size / LOG_BYTES_PER_MS_MIN;
@@ -179,8 +179,8 @@ static void give_head_start(struct node *node)
 /* When a leader next has an entry of its own to propose. */
 static uint64_t proposal_deadline(struct router *router, struct replica *replica)
 {
-    const uint64_t expiring_ms = expiring_deadline(router, replica);
-    const uint64_t maintenance_ms = maintenance_deadline(replica);
+    const uint64_t expiring_ms = time_tick_deadline(router, replica);
+    const uint64_t maintenance_ms = layout_migration_deadline(replica);
     return min_u64(expiring_ms, maintenance_ms);
 }
 
@@ -189,14 +189,14 @@ static uint64_t proposal_deadline(struct router *router, struct replica *replica
 static bool find_work(struct node *node)
 {
     if (!schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
-        linger_release(node->groups);
+        append_batching_release(node->groups);
     }
     return schedule_has_work(node->groups);
 }
 
 /* Carries out the effects of the touched replicas, in the order in which they were touched. Those
  * left when the time is up go first in the next turn. */
-static void collect(struct node *node)
+static void collect_output(struct node *node)
 {
     bool in_time = true;
     while (schedule_has_work(node->groups) && epoch_fence_holds_raft(node->control)) {
@@ -205,10 +205,10 @@ static void collect(struct node *node)
     while (in_time && node->ctx->failure == Q_OK && find_work(node)) {
         struct replica *replica = schedule_take(node->groups);
         replica_tick(replica);
-        expiring_turn(node->router, replica);
-        maintenance_turn(replica);
-        leasing_turn(replica);
-        requests_go_on_reading(node->router, replica);
+        time_tick_turn(node->router, replica);
+        layout_migration_turn(replica);
+        lease_read_turn(replica);
+        requests_continue_reads(node->router, replica);
         in_time = replica_collect(replica) && !router_has_read_enough(node->router);
         replica_schedule(replica, replica_is_running(replica)
                                       ? proposal_deadline(node->router, replica)
@@ -223,9 +223,9 @@ static void run_turn(struct node *node)
 {
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     requests_begin_turn(node->router);
-    linger_note_touched(node->groups);
-    gathering_turn(node->groups);
-    linger_release(node->groups);
+    append_batching_note_touched(node->groups);
+    group_commit_turn(node->groups);
+    append_batching_release(node->groups);
     if (schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
         give_head_start(node);
     }
@@ -243,12 +243,12 @@ static void run_turn(struct node *node)
     if (node->ctx->booted) {
         epoch_fence_turn(node->control);
     }
-    collect(node);
+    collect_output(node);
     if (node->ctx->failure == Q_OK && !epoch_fence_holds_raft(node->control)) {
-        root_turn(node->control);
+        map_group_turn(node->control);
     }
     if (node->ctx->failure == Q_OK) {
-        compaction_tick(node->control);
+        log_compaction_tick(node->control);
         log_sender_turn(node->groups);
     }
     node_memory_turn(node);
@@ -279,9 +279,9 @@ uint64_t node_next_deadline(const struct node *node)
     if (node->ctx->booted) {
         MEMBER_TASKS(NOTE_DEADLINE)
         at_ms = min_u64(at_ms, bulk_scans_deadline(node->ctx->scans));
-        at_ms = min_u64(at_ms, linger_deadline(node->groups));
-        at_ms = min_u64(at_ms, gathering_deadline(node->groups));
-        at_ms = min_u64(at_ms, compaction_deadline(node->control));
+        at_ms = min_u64(at_ms, append_batching_deadline(node->groups));
+        at_ms = min_u64(at_ms, group_commit_deadline(node->groups));
+        at_ms = min_u64(at_ms, log_compaction_deadline(node->control));
     }
     return at_ms;
 }

@@ -40,23 +40,24 @@ static size_t resp_clients(const struct server *server)
 
 static void *opened(void *context, struct connection *connection, const char *peer)
 {
-    struct door *door = context;
-    if (door->kind == SESSION_HTTP) {
+    struct client_listener *listener = context;
+    if (listener->kind == SESSION_HTTP) {
         struct session *session =
-            session_new(&door->server->front, door->kind, peer, clients_wake, connection);
-        session_set_dialect(session, door->dialect);
+            session_new(&listener->server->front, listener->kind, peer, clients_wake, connection);
+        session_set_dialect(session, listener->dialect);
         return session;
     }
-    if (door->kind == SESSION_RING) {
-        return session_new(&door->server->front, door->kind, peer, clients_wake, connection);
+    if (listener->kind == SESSION_RING) {
+        return session_new(&listener->server->front, listener->kind, peer, clients_wake,
+                           connection);
     }
     /* The limit is one for all listeners; each looks at its own connections only. */
-    if (resp_clients(door->server) >= door->server->config.connections_max) {
+    if (resp_clients(listener->server) >= listener->server->config.connections_max) {
         return NULL;
     }
     struct session *session =
-        session_new(&door->server->front, door->kind, peer, clients_wake, connection);
-    session_set_listener(session, door->front);
+        session_new(&listener->server->front, listener->kind, peer, clients_wake, connection);
+    session_set_listener(session, listener->front);
     char local[ADDRESS_TEXT_SIZE_MAX];
     connection_print_local(connection, local);
     session_set_socket(session, local, connection_descriptor(connection));
@@ -207,27 +208,27 @@ void clients_set_tls(struct listener_options *options,
     options->plain_refusal = bytes_of_text(kind == SESSION_HTTP ? HTTP_NEEDS_TLS : RESP_NEEDS_TLS);
 }
 
-static int open_door(struct server *server,
-                     struct door *door,
-                     const struct address *address,
-                     char *error,
-                     size_t error_size)
+static int open_listener(struct server *server,
+                         struct client_listener *listener,
+                         const struct address *address,
+                         char *error,
+                         size_t error_size)
 {
-    door->server = server;
+    listener->server = server;
     struct listener_options options = {
         .address = *address,
         .awaits_address = server->config.profile != NULL,
-        .limits = clients_limits(door->kind),
-        .refusal = bytes_of_text(refusal_of(door->kind)),
-        .overrun = bytes_of_text(door->kind == SESSION_RESP ? RESP_OVERRUN : ""),
-        .owner = clients_owner(door, opened),
+        .limits = clients_limits(listener->kind),
+        .refusal = bytes_of_text(refusal_of(listener->kind)),
+        .overrun = bytes_of_text(listener->kind == SESSION_RESP ? RESP_OVERRUN : ""),
+        .owner = clients_owner(listener, opened),
         .budget = &server->client_memory,
-        .send_thread = door->kind == SESSION_RESP ? server->send_thread : NULL,
+        .send_thread = listener->kind == SESSION_RESP ? server->send_thread : NULL,
     };
-    clients_set_tls(&options, door->kind, &server->certificates);
-    options.limits.connections_max = door->connections_max;
+    clients_set_tls(&options, listener->kind, &server->certificates);
+    options.limits.connections_max = listener->connections_max;
     options.limits.idle_ms = server->config.idle_timeout_ms;
-    return listener_new(server->loop, &options, &door->listener, error, error_size);
+    return listener_new(server->loop, &options, &listener->listener, error, error_size);
 }
 
 void server_follow_idle_timeout(struct server *server)
@@ -237,25 +238,26 @@ void server_follow_idle_timeout(struct server *server)
     }
 }
 
-void server_adopt_client(void *context, size_t door, int fd)
+void server_adopt_client(void *context, size_t listener, int fd)
 {
     struct server *server = context;
-    listener_adopt(server->resp[door].listener, fd);
+    listener_adopt(server->resp[listener].listener, fd);
 }
 
 /* To each cell in turn, but for those that take none now. The first takes them at any time. */
-static void deal_out(void *context, int fd)
+static void distribute_client(void *context, int fd)
 {
-    struct door *door = context;
-    struct server *server = door->server;
-    size_t cell = server->endpoint != NULL ? door->dealt_count++ % server->config.cell_count : 0;
+    struct client_listener *listener = context;
+    struct server *server = listener->server;
+    size_t cell =
+        server->endpoint != NULL ? listener->dealt_count++ % server->config.cell_count : 0;
     while (cell != 0) {
-        if (endpoint_hand_over(server->endpoint, cell, (size_t)(door - server->resp), fd)) {
+        if (endpoint_pass_client(server->endpoint, cell, (size_t)(listener - server->resp), fd)) {
             return;
         }
-        cell = door->dealt_count++ % server->config.cell_count;
+        cell = listener->dealt_count++ % server->config.cell_count;
     }
-    listener_adopt(door->listener, fd);
+    listener_adopt(listener->listener, fd);
 }
 
 static int open_shared(struct server *server, size_t place, char *error, size_t error_size)
@@ -263,26 +265,27 @@ static int open_shared(struct server *server, size_t place, char *error, size_t 
     if (server->endpoint == NULL || server->place.cell > 0) {
         return Q_OK;
     }
-    struct door *door = &server->resp[place];
+    struct client_listener *listener = &server->resp[place];
     const struct listener_options options = {.address =
                                                  server->place.process->listeners[place].listen,
                                              .limits = connection_limits_default(),
-                                             .owner = {.context = door},
-                                             .hand_over = deal_out};
-    return listener_new(server->loop, &options, &door->shared, error, error_size);
+                                             .owner = {.context = listener},
+                                             .hand_over = distribute_client};
+    return listener_new(server->loop, &options, &listener->shared, error, error_size);
 }
 
-static int open_unix_socket(struct door *door, char *error, size_t error_size)
+static int open_unix_socket(struct client_listener *listener, char *error, size_t error_size)
 {
-    if (door->front->unix_path == NULL || door->server->place.cell > 0) {
+    if (listener->front->unix_path == NULL || listener->server->place.cell > 0) {
         return Q_OK;
     }
-    const struct listener_options options = {.unix_path = door->front->unix_path,
-                                             .unix_mode = door->front->unix_mode,
+    const struct listener_options options = {.unix_path = listener->front->unix_path,
+                                             .unix_mode = listener->front->unix_mode,
                                              .limits = connection_limits_default(),
-                                             .owner = {.context = door},
-                                             .hand_over = deal_out};
-    return listener_new(door->server->loop, &options, &door->unix_socket, error, error_size);
+                                             .owner = {.context = listener},
+                                             .hand_over = distribute_client};
+    return listener_new(listener->server->loop, &options, &listener->unix_socket, error,
+                        error_size);
 }
 
 static void close_shared(struct server *server)
@@ -307,7 +310,7 @@ static void fill_address(struct client_address *out,
     (void)snprintf(out->host, sizeof out->host, "%s", told->host);
 }
 
-void server_tell_addresses(struct server *server)
+void server_publish_addresses(struct server *server)
 {
     struct client_address addresses[LISTENERS_MAX];
     size_t count = 0;
@@ -321,7 +324,7 @@ void server_tell_addresses(struct server *server)
                   (unsigned)addresses[count - 1].port);
     }
     for (size_t i = 0; i < server->config.http_count; i++) {
-        const struct http_door_config *config = &server->config.http[i];
+        const struct http_listener_config *config = &server->config.http[i];
         if (config->kind == SESSION_HTTP && !address_names_wildcard(config->advertise.host)) {
             fill_address(&addresses[count++], CLIENT_HTTP, config->name, &config->advertise,
                          listener_port(server->http[i].listener));
@@ -334,64 +337,66 @@ void server_tell_addresses(struct server *server)
     node_advertise(server->node->control, addresses, count);
 }
 
-static int open_http_doors(struct server *server, char *error, size_t error_size)
+static int open_http_listeners(struct server *server, char *error, size_t error_size)
 {
     int result = Q_OK;
     for (size_t i = 0; i < server->config.http_count && result == Q_OK; i++) {
-        struct door *door = &server->http[i];
-        door->kind = server->config.http[i].kind;
-        door->dialect = server->config.http[i].dialect;
+        struct client_listener *listener = &server->http[i];
+        listener->kind = server->config.http[i].kind;
+        listener->dialect = server->config.http[i].dialect;
         /* The native pages are for probes and people; a profile's port is what all clients use. */
-        door->connections_max =
-            door->dialect == &http_native ? HTTP_CLIENTS_MAX : server->config.connections_max;
-        result = open_door(server, door, &server->config.http[i].listen, error, error_size);
+        listener->connections_max =
+            listener->dialect == &http_native ? HTTP_CLIENTS_MAX : server->config.connections_max;
+        result = open_listener(server, listener, &server->config.http[i].listen, error, error_size);
     }
     return result;
 }
 
-int server_open_doors(struct server *server, char *error, size_t error_size)
+int server_open_listeners(struct server *server, char *error, size_t error_size)
 {
     struct front *front = &server->front;
     front->listener_count = server->config.listener_count;
     for (size_t i = 0; i < server->config.listener_count; i++) {
         const struct listener_config *config = &server->config.listeners[i];
-        struct door *door = &server->resp[i];
-        door->kind = SESSION_RESP;
-        door->connections_max = server->config.connections_max;
-        door->front = &front->listeners[i];
-        door->front->moved = config->moved;
-        door->front->mode = config->mode;
-        door->front->master =
+        struct client_listener *listener = &server->resp[i];
+        listener->kind = SESSION_RESP;
+        listener->connections_max = server->config.connections_max;
+        listener->front = &front->listeners[i];
+        listener->front->moved = config->moved;
+        listener->front->mode = config->mode;
+        listener->front->master =
             config->mode == LISTENER_SENTINEL ? &front->listeners[config->master] : NULL;
-        door->front->shows_two_masters =
+        listener->front->shows_two_masters =
             server->config.has_default_shards && config->mode != LISTENER_REDIS_CLUSTER;
-        door->front->ignores_trailing = config->ignores_trailing;
-        door->front->names_redis = config->names_redis;
-        door->front->unix_path = config->unix_path[0] != '\0' ? config->unix_path : NULL;
-        door->front->unix_mode = config->unix_mode;
-        (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
+        listener->front->ignores_trailing = config->ignores_trailing;
+        listener->front->names_redis = config->names_redis;
+        listener->front->unix_path = config->unix_path[0] != '\0' ? config->unix_path : NULL;
+        listener->front->unix_mode = config->unix_mode;
+        (void)snprintf(listener->front->name, sizeof listener->front->name, "%s", config->name);
         if (server->endpoint != NULL) {
-            door->front->shared_port = server->place.process->listeners[i].listen.port;
+            listener->front->shared_port = server->place.process->listeners[i].listen.port;
         }
         int result = open_shared(server, i, error, error_size);
         if (result == Q_OK) {
-            result = open_door(server, door, &config->listen, error, error_size);
+            result = open_listener(server, listener, &config->listen, error, error_size);
         }
         if (result == Q_OK) {
-            result = open_unix_socket(door, error, error_size);
+            result = open_unix_socket(listener, error, error_size);
         }
         if (result != Q_OK) {
             return result;
         }
     }
-    const int result = open_http_doors(server, error, error_size);
+    const int result = open_http_listeners(server, error, error_size);
     if (result == Q_OK) {
-        server_tell_addresses(server);
+        server_publish_addresses(server);
     }
     return result;
 }
 
-struct door *server_door_at(struct server *server, size_t place, const char **out_name)
+struct client_listener *server_listener_at(struct server *server,
+                                           size_t place,
+                                           const char **out_name)
 {
     const struct config *config = &server->config;
     if (place < config->listener_count) {
@@ -406,21 +411,21 @@ struct door *server_door_at(struct server *server, size_t place, const char **ou
     return NULL;
 }
 
-void server_drain_doors(struct server *server)
+void server_drain_listeners(struct server *server)
 {
     close_shared(server);
     const char *name = NULL;
-    for (size_t i = 0; server_door_at(server, i, &name) != NULL; i++) {
-        listener_drain(server_door_at(server, i, &name)->listener);
+    for (size_t i = 0; server_listener_at(server, i, &name) != NULL; i++) {
+        listener_drain(server_listener_at(server, i, &name)->listener);
     }
 }
 
-void server_close_doors(struct server *server)
+void server_close_listeners(struct server *server)
 {
     close_shared(server);
     const char *name = NULL;
-    for (size_t i = 0; server_door_at(server, i, &name) != NULL; i++) {
-        listener_close(server_door_at(server, i, &name)->listener);
+    for (size_t i = 0; server_listener_at(server, i, &name) != NULL; i++) {
+        listener_close(server_listener_at(server, i, &name)->listener);
     }
 }
 

@@ -55,16 +55,16 @@ static void dump_state(struct server *server)
                   (unsigned long long)sent.dropped);
     }
     const char *name = NULL;
-    const struct door *door = server_door_at(server, 0, &name);
-    for (size_t i = 1; door != NULL; i++) {
-        const struct listener_stats stats = listener_stats(door->listener);
+    const struct client_listener *listener = server_listener_at(server, 0, &name);
+    for (size_t i = 1; listener != NULL; i++) {
+        const struct listener_stats stats = listener_stats(listener->listener);
         log_event(LOG_INFO, "state_clients",
                   "door=%s open=%zu accepted=%llu refused=%llu slow_closed=%llu silent_closed=%llu "
                   "memory_closed=%llu",
                   name, stats.open, (unsigned long long)stats.accepted,
                   (unsigned long long)stats.refused, (unsigned long long)stats.slow_closed,
                   (unsigned long long)stats.silent_closed, (unsigned long long)stats.memory_closed);
-        door = server_door_at(server, i, &name);
+        listener = server_listener_at(server, i, &name);
     }
 }
 
@@ -79,7 +79,7 @@ static void start_draining(struct server *server, const struct node_status *stat
         server->stay_until_ms =
             clock_monotonic_ms() + (uint64_t)STAY_HEARTBEATS * server->config.node.heartbeat_ms;
     }
-    server_drain_doors(server);
+    server_drain_listeners(server);
 }
 
 static void start_stopping(struct server *server, int number)
@@ -164,7 +164,7 @@ static void on_signal(uv_signal_t *handle, int number)
     }
 }
 
-static void tell_systemd(struct server *server)
+static void notify_systemd(struct server *server)
 {
     struct node_status status;
     node_status(server->node, &status);
@@ -197,14 +197,14 @@ static void on_housekeeping(uv_timer_t *timer)
 {
     struct server *server = timer->data;
     if (server->place.cell == 0) {
-        tell_systemd(server);
+        notify_systemd(server);
     }
     server_check_directory(server);
     server->has_set_aside =
         server->has_set_aside &&
         removed_data_report(server->config.data_directory, server->node->control);
     storage_watch_reclaim(server);
-    recent_misses_sample(&server->recent_misses, read_counts_of(table_stats(server->table)),
+    recent_misses_sample(&server->recent_misses, read_counts_of(write_cache_stats(server->table)),
                          uv_now(timer->loop));
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {

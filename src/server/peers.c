@@ -259,7 +259,7 @@ static void make_link(struct server *server,
 
 /* A node that gets another table of peers, because it was let into a cluster, begins with nobody
  * connected. Links that were up before and go on would never say so, and local ones never do. */
-static void tell_connected(struct server *server)
+static void notify_connected(struct server *server)
 {
     for (size_t i = 0; i < node_link_count(server->node->links); i++) {
         struct node_link wanted;
@@ -302,7 +302,7 @@ void server_follow_peers(struct server *server)
         }
     }
     heap_free(old);
-    tell_connected(server);
+    notify_connected(server);
     if (server->endpoint != NULL) {
         loop_again(server->loop); /* No event of a socket follows a new local link. */
     }

@@ -58,14 +58,14 @@ static bool is_own_user(int fd)
            (peer.uid == 0 || peer.uid == geteuid());
 }
 
-static enum stop_verdict judge(const struct node *node, struct buf *sentence)
+static enum stop_check check_may_stop(const struct node *node, struct buf *sentence)
 {
     const struct cluster_map *map = node != NULL ? node_map(node->ctx) : NULL;
     if (map == NULL || cluster_map_node(map, node_self(node->ctx)) == NULL) {
         buf_append_text(sentence, "this node may stop: it serves no replica");
         return STOP_ALLOWED;
     }
-    const enum stop_verdict verdict = stop_verdict_of(node, node_self(node->ctx), sentence);
+    const enum stop_check verdict = stop_check_node(node, node_self(node->ctx), sentence);
     if (verdict == STOP_ALLOWED) {
         buf_append_format(sentence, "node %u may stop", node_self(node->ctx));
     }
@@ -75,9 +75,9 @@ static enum stop_verdict judge(const struct node *node, struct buf *sentence)
 static void write_verdict(const struct probe *probe, int fd, struct buf *line)
 {
     struct buf sentence = {0};
-    enum stop_verdict verdict = STOP_NO_SPARE;
+    enum stop_check verdict = STOP_NO_SPARE;
     if (is_own_user(fd)) {
-        verdict = judge(probe->node, &sentence);
+        verdict = check_may_stop(probe->node, &sentence);
     } else {
         buf_append_text(&sentence, "only the node's user and root may ask");
     }
@@ -87,7 +87,7 @@ static void write_verdict(const struct probe *probe, int fd, struct buf *line)
     buf_deinit(&sentence);
 }
 
-static void answer(uv_poll_t *poll, int status, int events)
+static void answer_probe(uv_poll_t *poll, int status, int events)
 {
     (void)status, (void)events;
     const struct probe *probe = poll->data;
@@ -107,7 +107,7 @@ static void answer(uv_poll_t *poll, int status, int events)
     buf_deinit(&line);
 }
 
-static void closed(uv_handle_t *handle)
+static void on_closed(uv_handle_t *handle)
 {
     heap_free(handle->data);
 }
@@ -132,12 +132,15 @@ static struct probe *open_socket(struct loop *loop, const char *question, const 
     probe->fd = fd;
     (void)uv_poll_init(loop_uv(loop), &probe->poll, fd); /* Neither fails for a new socket. */
     probe->poll.data = probe;
-    (void)uv_poll_start(&probe->poll, UV_READABLE, answer);
+    (void)uv_poll_start(&probe->poll, UV_READABLE, answer_probe);
     return probe;
 }
 
 /* `text` gets the node's line; with false, the reason that there is none. */
-static bool ask(const char *question, const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE])
+static bool query_node(const char *question,
+                       const char *name,
+                       int timeout_ms,
+                       char text[PROBE_TEXT_SIZE])
 {
     struct sockaddr_un address;
     const socklen_t size = make_address(question, name, &address);
@@ -192,14 +195,14 @@ struct probe *probe_new_may_stop(struct loop *loop, const char *name, const stru
 void probe_free(struct probe *probe)
 {
     if (probe != NULL) {
-        uv_close((uv_handle_t *)&probe->poll, closed);
+        uv_close((uv_handle_t *)&probe->poll, on_closed);
         (void)close(probe->fd);
     }
 }
 
 bool probe_ask(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE])
 {
-    if (!ask(LIVENESS, name, timeout_ms, text)) {
+    if (!query_node(LIVENESS, name, timeout_ms, text)) {
         return false;
     }
     if (strcmp(text, ALIVE) != 0) {
@@ -209,10 +212,10 @@ bool probe_ask(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE])
     return true;
 }
 
-enum stop_verdict probe_ask_may_stop(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE])
+enum stop_check probe_ask_may_stop(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE])
 {
     char line[PROBE_TEXT_SIZE];
-    if (!ask(MAY_STOP, name, timeout_ms, line)) {
+    if (!query_node(MAY_STOP, name, timeout_ms, line)) {
         memcpy(text, line, strlen(line) + 1);
         return STOP_NOT_YET;
     }
@@ -221,7 +224,7 @@ enum stop_verdict probe_ask_may_stop(const char *name, int timeout_ms, char text
             const char *rest = line + strlen(VERDICTS[i]);
             const struct bytes sentence = bytes_of(rest, strcspn(rest, "\n"));
             text[utf8_copy_printable(sentence, text, PROBE_TEXT_SIZE - 1)] = '\0';
-            return (enum stop_verdict)i;
+            return (enum stop_check)i;
         }
     }
     (void)snprintf(text, PROBE_TEXT_SIZE, NOT_UNDERSTOOD);

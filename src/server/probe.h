@@ -34,6 +34,6 @@ void probe_free(struct probe *probe);
 /* Asks the node that has this name. False: `text` says why it does not count as alive. */
 bool probe_ask(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE]);
 /* `text` gets the node's sentence, or the reason for its silence, which counts as STOP_NOT_YET. */
-enum stop_verdict probe_ask_may_stop(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE]);
+enum stop_check probe_ask_may_stop(const char *name, int timeout_ms, char text[PROBE_TEXT_SIZE]);
 
 #endif

@@ -209,7 +209,7 @@ static int open_client_ports(struct process *process, char *error, size_t error_
             cell > 0 ? (size_t)snprintf(error, error_size, "cell %zu: ", cell + 1) : 0;
         if (process->cells[cell] != NULL) {
             log_as(&process->config, cell);
-            result = server_open_doors(process->cells[cell], error + used, error_size - used);
+            result = server_open_listeners(process->cells[cell], error + used, error_size - used);
         }
     }
     return result;

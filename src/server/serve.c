@@ -185,7 +185,7 @@ static int open_process(const struct config *config,
 
 static void warn_of_profile(const struct config *config)
 {
-    const struct http_door_config *own = &config->http[config->http_count - 1];
+    const struct http_listener_config *own = &config->http[config->http_count - 1];
     if (config->tls.is_on && config->tls.cert[0] != '\0' && !config->tls.allows_plain) {
         if (config->admin_password[0] == '\0' && !config->tls.checks_clients) {
             (void)fprintf(stderr,

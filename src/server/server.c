@@ -115,7 +115,7 @@ static bool mark_damage(const struct server *server, int result, const char *rea
 
 static void pace_store(struct server *server)
 {
-    const struct table_stats stats = table_stats(server->table);
+    const struct write_cache_stats stats = write_cache_stats(server->table);
     const struct rocks_foreground foreground = {
         .reads = read_counts_of(stats).reads,
         .written = stats.written,
@@ -123,7 +123,7 @@ static void pace_store(struct server *server)
     rocks_note_foreground(server->rocks, foreground);
 }
 
-static void turn(void *context)
+static void run_turn(void *context)
 {
     struct server *server = context;
     if (server->node == NULL) {
@@ -134,7 +134,7 @@ static void turn(void *context)
     node_turn(server->node);
     front_turn(&server->front);
     memory_host_turn(server);
-    if (gathering_is_on(server->node->groups)) {
+    if (group_commit_is_on(server->node->groups)) {
         loop_yield(server->loop); /* The clients and peers that it polls for may share its core. */
     }
     server_follow_idle_timeout(server);
@@ -169,7 +169,7 @@ static void turn(void *context)
         endpoint_advance(server->endpoint, CELL_SERVING);
     }
     server_advance_stop(server);
-    server_go_on_alone(server);
+    server_force_single_node(server);
 }
 
 static uint64_t next_deadline(void *context)
@@ -313,14 +313,14 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                             .cache_size = budget->block_cache,
                                             .starts_paused = storage_watch_is_tight(server),
                                             .level0_rows_max = budget->compaction_rows};
-    const int result = rocks_open_below_table(path, &settings, &server->rocks, error, error_size);
+    const int result = rocks_open_below_cache(path, &settings, &server->rocks, error, error_size);
     if (result == Q_OK) {
-        const struct table_options options = {
+        const struct write_cache_options options = {
             .memory_max = server->config.table_memory + budget->read_cache,
             .unflushed_max = budget->read_cache > 0 ? server->config.table_memory : 0,
             .hash_seed = hash_seed,
             .flusher = flush_thread_init(&server->flush_thread)};
-        server->table = table_new(server->rocks, &options);
+        server->table = write_cache_new(server->rocks, &options);
         server->recent_misses = (struct recent_misses){0};
         server->table->ingester =
             rocks_ingester_new(server->table, server->rocks, server->config.data_directory,
@@ -374,8 +374,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .flush = flush,
         .ledger = &server->memory.ledger,
     };
-    const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
-    result = rescue_alone_finish(&disk, error, error_size);
+    const struct recover_disk disk = {server->files, server->table, options->wal_segment_size};
+    result = force_single_node_finish(&disk, error, error_size);
     if (result == Q_OK) {
         result = node_start(options, &server->env, &server->node, error, error_size);
     }
@@ -426,7 +426,7 @@ static int open_everything(struct server *server, char *error, size_t error_size
         return result;
     }
     server->has_directory = true;
-    const struct loop_owner owner = {server, turn, next_deadline};
+    const struct loop_owner owner = {server, run_turn, next_deadline};
     server->loop = loop_new(&owner);
     server_open_endpoint(server);
     const struct worker_owner log_owner = {server, execute_log_job, log_job_done};
@@ -464,12 +464,15 @@ int server_new(const struct server_place *place,
 }
 
 /* "host:port" of the address and the port that was bound, or "-" when there is no such door. */
-static void print_door(const struct address *address, const struct door *door, char out[280])
+static void print_listener(const struct address *address,
+                           const struct client_listener *listener,
+                           char out[280])
 {
     (void)snprintf(out, 280, "-");
-    if (door->listener != NULL) {
-        (void)snprintf(out, 280, "%s:%u", address->host,
-                       listener_port(door->shared != NULL ? door->shared : door->listener));
+    if (listener->listener != NULL) {
+        (void)snprintf(
+            out, 280, "%s:%u", address->host,
+            listener_port(listener->shared != NULL ? listener->shared : listener->listener));
     }
 }
 
@@ -479,8 +482,8 @@ void server_run(struct server *server)
     char http[280];
     char peer[ADDRESS_SIZE_MAX];
     address_format(&server->config.peer, peer);
-    print_door(&server->config.listeners[0].listen, &server->resp[0], resp);
-    print_door(&server->config.http[0].listen, &server->http[0], http);
+    print_listener(&server->config.listeners[0].listen, &server->resp[0], resp);
+    print_listener(&server->config.http[0].listen, &server->http[0], http);
     log_event(LOG_INFO, "serving",
               "version=%s pid=%ld node=%u resp=%s http=%s profile=%s "
               "data=\"%s\" peer=%s advertise=%s",
@@ -501,7 +504,7 @@ void server_free(struct server *server)
         return;
     }
     server_close_handles(server);
-    server_close_doors(server); /* Cancels what their sessions have in flight. */
+    server_close_listeners(server); /* Cancels what their sessions have in flight. */
     send_thread_close(server->send_thread);
     server_close_peers(server);
     int result = Q_OK;

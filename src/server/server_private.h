@@ -29,7 +29,7 @@
 #define HTTP_CLIENTS_MAX 1024
 
 /* The clients of one listener. */
-struct door {
+struct client_listener {
     struct server *server;
     enum session_kind kind;
     const struct http_dialect *dialect; /* Of HTTP. */
@@ -86,8 +86,8 @@ struct server {
     struct budget client_memory; /* Shared by all doors. */
     struct metrics metrics;
     struct history_recorder history_recorder;
-    struct door resp[RESP_LISTENERS_MAX]; /* By place in config.listeners. */
-    struct door http[HTTP_DOORS_MAX];     /* By place in config.http. */
+    struct client_listener resp[RESP_LISTENERS_MAX]; /* By place in config.listeners. */
+    struct client_listener http[HTTP_LISTENERS_MAX]; /* By place in config.http. */
     struct peer_input *peer_input;
     struct server_link *links; /* Owned; sorted by id. */
     size_t link_count;
@@ -125,17 +125,19 @@ void clients_set_tls(struct listener_options *options,
 /* For session_new, with the connection as its context. */
 void clients_wake(void *context, struct session *session);
 /* Opens them all, and has the node tell where they are. */
-int server_open_doors(struct server *server, char *error, size_t error_size);
+int server_open_listeners(struct server *server, char *error, size_t error_size);
 /* Tells a node that was just started where the doors are. */
-void server_tell_addresses(struct server *server);
+void server_publish_addresses(struct server *server);
 /* For the endpoint; `context` is the server. */
-void server_adopt_client(void *context, size_t door, int fd);
+void server_adopt_client(void *context, size_t listener, int fd);
 /* Gives the RESP listeners what CONFIG SET timeout has said. */
 void server_follow_idle_timeout(struct server *server);
-void server_drain_doors(struct server *server);
-void server_close_doors(struct server *server);
+void server_drain_listeners(struct server *server);
+void server_close_listeners(struct server *server);
 /* The doors one after the other, RESP first; NULL past the last one. */
-struct door *server_door_at(struct server *server, size_t place, const char **out_name);
+struct client_listener *server_listener_at(struct server *server,
+                                           size_t place,
+                                           const char **out_name);
 /* Connections that still have a session. */
 size_t server_clients(const struct server *server);
 /* For struct metrics; `context` is the server. */
@@ -164,8 +166,8 @@ void server_stop_node(struct server *server);
 /* Ends the process if files of the running node are gone. */
 void server_check_directory(const struct server *server);
 
-/* recover/force_single_node.c: once per turn, does what front.going_alone wants. */
-void server_go_on_alone(struct server *server);
+/* recover/force_single_node.c: once per turn, does what front.force_single_node wants. */
+void server_force_single_node(struct server *server);
 uint64_t server_alone_deadline(const struct server *server);
 
 /* server.c: raises the limit of open files as far as it goes; returns how many of the clients

@@ -56,7 +56,7 @@ static void refuse(struct http_session *http, int status, const char *reason)
     http_answer_error(http, status, "bad_request", reason, bytes_of_text(""));
 }
 
-static void *opened(void *context, struct connection *connection, const char *peer)
+static void *on_opened(void *context, struct connection *connection, const char *peer)
 {
     struct standby *standby = context;
     struct session *session =
@@ -102,7 +102,7 @@ static struct standby *open_ports(const struct config *config, const char *messa
     cell_config_make(config, 0, first);
     struct listener_options options = {.address = first->http[0].listen,
                                        .limits = connection_limits_default(),
-                                       .owner = clients_owner(standby, opened)};
+                                       .owner = clients_owner(standby, on_opened)};
     char error[256];
     if (certificates_open(&standby->certificates, &config->tls, error, sizeof error) &&
         first->http_count > 0 && first->http[0].dialect == &http_native) {

@@ -49,7 +49,7 @@ struct ingester {
  * arguments are borrowed. The caller owns the result. */
 struct ingester *memory_ingester_new(struct engine *engine, struct files *files);
 
-/* For a table in front of rocks_open_below_table, both borrowed: parts are RocksDB's table files.
+/* For a table in front of rocks_open_below_cache, both borrowed: parts are RocksDB's table files.
  * `directory` is the absolute data directory. The caller owns the result. */
 struct ingester *rocks_ingester_new(struct engine *table,
                                     struct engine *rocks,

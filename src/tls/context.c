@@ -185,7 +185,7 @@ char *tls_context_chain_pem(const struct tls_context *context)
     return text;
 }
 
-const char *tls_context_judge_node(const struct tls_context *context, X509 *certificate)
+const char *tls_context_check_node(const struct tls_context *context, X509 *certificate)
 {
     if (!certificate_is_node(certificate)) {
         return "is not a node certificate: it needs the extended key usages serverAuth and "

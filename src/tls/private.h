@@ -32,6 +32,6 @@ bool tls_is_given(const char *setting);
 const char *tls_last_reason(void);
 
 /* Why a valid certificate is not accepted from a node; NULL if it is. */
-const char *tls_context_judge_node(const struct tls_context *context, X509 *certificate);
+const char *tls_context_check_node(const struct tls_context *context, X509 *certificate);
 
 #endif

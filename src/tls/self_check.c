@@ -43,7 +43,7 @@ static bool check_node(struct tls_context *context,
                        size_t error_size)
 {
     X509 *own = SSL_CTX_get0_certificate(context->ssl);
-    const char *fault = own != NULL ? tls_context_judge_node(context, own) : "is not given";
+    const char *fault = own != NULL ? tls_context_check_node(context, own) : "is not given";
     if (fault != NULL) {
         (void)snprintf(error, error_size, "%s %s", own != NULL ? settings->cert : "a certificate",
                        fault);

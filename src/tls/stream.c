@@ -77,7 +77,7 @@ BIO_METHOD *tls_stream_method_new(void)
     return method;
 }
 
-static ssize_t moved(ssize_t result)
+static ssize_t bytes_moved(ssize_t result)
 {
     return result < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : result;
 }
@@ -90,13 +90,13 @@ static ssize_t read_socket(void *context, uint8_t *memory, size_t size)
         errno = 0;
         return -1;
     }
-    return moved(result);
+    return bytes_moved(result);
 }
 
 static ssize_t write_socket(void *context, struct bytes bytes)
 {
     const struct tls_stream *stream = context;
-    return moved(send(stream->fd, bytes.data, bytes.size, MSG_NOSIGNAL));
+    return bytes_moved(send(stream->fd, bytes.data, bytes.size, MSG_NOSIGNAL));
 }
 
 /* ---- who is accepted ---- */
@@ -106,13 +106,13 @@ static bool is_between_nodes(enum tls_role role)
     return role == TLS_DIAL_NODE || role == TLS_ACCEPT_NODE;
 }
 
-static bool dials(enum tls_role role)
+static bool role_dials(enum tls_role role)
 {
     return role == TLS_DIAL || role == TLS_DIAL_NODE;
 }
 
 /* Called for each certificate of the other side's chain, its own last. */
-static int verify(int is_valid, X509_STORE_CTX *check)
+static int verify_certificate(int is_valid, X509_STORE_CTX *check)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_stream *stream = SSL_get_app_data(ssl);
@@ -124,7 +124,7 @@ static int verify(int is_valid, X509_STORE_CTX *check)
     if (!is_between_nodes(stream->role) || X509_STORE_CTX_get_error_depth(check) > 0) {
         return 1;
     }
-    const char *fault = tls_context_judge_node(stream->context, X509_STORE_CTX_get0_cert(check));
+    const char *fault = tls_context_check_node(stream->context, X509_STORE_CTX_get0_cert(check));
     if (fault != NULL) {
         (void)snprintf(stream->error, sizeof stream->error, "its certificate %s", fault);
         X509_STORE_CTX_set_error(check, X509_V_ERR_INVALID_PURPOSE);
@@ -174,14 +174,15 @@ struct tls_stream *tls_stream_new(struct tls_context *context,
     BIO_set_init(bio, 1);
     SSL_set_bio(stream->ssl, bio, bio);
     if (role != TLS_ACCEPT) {
-        SSL_set_verify(stream->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, verify);
+        SSL_set_verify(stream->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                       verify_certificate);
     }
-    if (dials(role)) {
+    if (role_dials(role)) {
         SSL_set_connect_state(stream->ssl);
     } else {
         SSL_set_accept_state(stream->ssl);
     }
-    if (dials(role) && !expect_host(stream->ssl, host)) {
+    if (role_dials(role) && !expect_host(stream->ssl, host)) {
         stream->has_ended = true;
         stream->reason = EPROTO;
         (void)snprintf(stream->error, sizeof stream->error, "its host name is not valid");
@@ -242,7 +243,7 @@ static void explain_protocol_error(struct tls_stream *stream)
 }
 
 /* What a call of OpenSSL that did not succeed means. */
-static enum tls_step judge(struct tls_stream *stream, int result)
+static enum tls_step classify_failure(struct tls_stream *stream, int result)
 {
     const int kind = SSL_get_error(stream->ssl, result);
     if (kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE) {
@@ -270,7 +271,7 @@ enum tls_step tls_stream_handshake(struct tls_stream *stream)
     }
     clear_errors();
     const int result = SSL_do_handshake(stream->ssl);
-    return result == 1 ? TLS_DONE : judge(stream, result);
+    return result == 1 ? TLS_DONE : classify_failure(stream, result);
 }
 
 ssize_t tls_stream_read(struct tls_stream *stream, uint8_t *memory, size_t size)
@@ -287,7 +288,7 @@ ssize_t tls_stream_read(struct tls_stream *stream, uint8_t *memory, size_t size)
             stream->fd >= 0 && (stream->is_drained || size - total < READ_AHEAD_MAX);
         size_t count = 0;
         if (SSL_read_ex(stream->ssl, memory + total, size - total, &count) != 1) {
-            (void)judge(stream, 0);
+            (void)classify_failure(stream, 0);
             break;
         }
         total += count;
@@ -306,7 +307,7 @@ ssize_t tls_stream_write(struct tls_stream *stream, struct bytes bytes)
         stream->is_mid_write =
             SSL_write_ex(stream->ssl, bytes.data + total, bytes.size - total, &count) != 1;
         if (stream->is_mid_write) {
-            const bool has_failed = judge(stream, 0) == TLS_FAILED;
+            const bool has_failed = classify_failure(stream, 0) == TLS_FAILED;
             errno = stream->reason;
             return has_failed && total == 0 ? -1 : (ssize_t)total;
         }

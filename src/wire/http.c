@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 
-static int fail(struct http_parser *parser, int status, const char *text)
+static int fail_request(struct http_parser *parser, int status, const char *text)
 {
     parser->status = status;
     parser->error = text;
@@ -30,11 +30,11 @@ static int on_header_field(llhttp_t *llhttp, const char *at, size_t size)
 {
     struct http_parser *parser = llhttp->data;
     if (parser->head_done) {
-        (void)fail(parser, 400, "trailers are not accepted");
+        (void)fail_request(parser, 400, "trailers are not accepted");
         return HPE_USER;
     }
     if (parser->header_count == HTTP_HEADERS_MAX) {
-        (void)fail(parser, 431, "more than 100 header fields");
+        (void)fail_request(parser, 431, "more than 100 header fields");
         return HPE_USER;
     }
     parser->names[parser->header_count] = span_of(parser, at, size);
@@ -66,7 +66,7 @@ static int on_chunk_extension(llhttp_t *llhttp, const char *at, size_t size)
 {
     (void)at;
     (void)size;
-    (void)fail(llhttp->data, 400, "chunk extensions are not accepted");
+    (void)fail_request(llhttp->data, 400, "chunk extensions are not accepted");
     return HPE_USER;
 }
 
@@ -77,7 +77,7 @@ static bool has_exact_line_ends(struct http_parser *parser, const char *end)
     const size_t size = (size_t)((const uint8_t *)end - frames);
     for (size_t i = 0; i < size; i++) {
         if ((i > 0 && frames[i - 1] == '\r') != (frames[i] == '\n')) {
-            (void)fail(parser, 400, "the chunked body is malformed");
+            (void)fail_request(parser, 400, "the chunked body is malformed");
             return false;
         }
     }
@@ -93,7 +93,7 @@ static int on_body(llhttp_t *llhttp, const char *at, size_t size)
     }
     parser->scanned += size;
     if (size > parser->body_max - parser->body_size) {
-        (void)fail(parser, 413, "the body exceeds the limit");
+        (void)fail_request(parser, 413, "the body exceeds the limit");
         return HPE_USER;
     }
     uint8_t *to = parser->body + parser->body_size;
@@ -160,14 +160,14 @@ static int check_line(struct http_parser *parser, struct bytes line)
         return Q_OK;
     }
     if (line.data[0] == ' ' || line.data[0] == '\t') {
-        return fail(parser, 400, "a header field is folded over two lines");
+        return fail_request(parser, 400, "a header field is folded over two lines");
     }
     size_t name = 0;
     while (name < line.size && is_token_char(line.data[name])) {
         name++;
     }
     if (name == 0 || name == line.size || line.data[name] != ':') {
-        return fail(parser, 400, "a header field's name is malformed");
+        return fail_request(parser, 400, "a header field's name is malformed");
     }
     return Q_OK;
 }
@@ -177,13 +177,13 @@ static int scan_head(struct http_parser *parser, struct bytes in)
 {
     while (parser->scanned < in.size) {
         if (parser->scanned == HTTP_HEAD_SIZE_MAX) {
-            return fail(parser, 431, "the head exceeds 8192 bytes");
+            return fail_request(parser, 431, "the head exceeds 8192 bytes");
         }
         const size_t at = parser->scanned;
         const uint8_t c = in.data[at];
         const bool after_cr = at > parser->line_start && in.data[at - 1] == '\r';
         if (c == 0 || after_cr != (c == '\n')) {
-            return fail(parser, 400, "a bare CR, a bare LF or a NUL in the head");
+            return fail_request(parser, 400, "a bare CR, a bare LF or a NUL in the head");
         }
         parser->scanned++;
         if (c != '\n') {
@@ -247,13 +247,13 @@ static int check_host(struct http_parser *parser)
     struct bytes host = {0};
     const size_t count = count_headers(parser, "HOST", &host);
     if (count > 1) {
-        return fail(parser, 400, "more than one Host");
+        return fail_request(parser, 400, "more than one Host");
     }
     if (count == 0 && parser->llhttp.http_minor == 1) {
-        return fail(parser, 400, "HTTP/1.1 needs a Host");
+        return fail_request(parser, 400, "HTTP/1.1 needs a Host");
     }
     if (count == 1 && !is_host(host)) {
-        return fail(parser, 400, "the Host is malformed");
+        return fail_request(parser, 400, "the Host is malformed");
     }
     return Q_OK;
 }
@@ -267,24 +267,24 @@ static int check_framing(struct http_parser *parser)
     const size_t lengths = count_headers(parser, "CONTENT-LENGTH", &length);
     const bool is_double = codings == 1 && lengths == 1;
     if (codings > 1 || lengths > 1 || is_double) {
-        return fail(parser, 400, "more than one statement of the body's length");
+        return fail_request(parser, 400, "more than one statement of the body's length");
     }
     if (codings == 1) {
         if (parser->llhttp.http_minor == 0) {
-            return fail(parser, 400, "HTTP/1.0 has no Transfer-Encoding");
+            return fail_request(parser, 400, "HTTP/1.0 has no Transfer-Encoding");
         }
         if (!bytes_equal(coding, bytes_of_text("chunked"))) {
-            return fail(parser, 400, "the only Transfer-Encoding accepted is chunked");
+            return fail_request(parser, 400, "the only Transfer-Encoding accepted is chunked");
         }
         parser->chunked = true;
     }
     int64_t value = 0;
     if (lengths == 1) {
         if (!bytes_to_int64(length, &value) || value < 0) {
-            return fail(parser, 400, "the Content-Length is malformed");
+            return fail_request(parser, 400, "the Content-Length is malformed");
         }
         if ((uint64_t)value > parser->body_max) {
-            return fail(parser, 413, "the body exceeds the limit");
+            return fail_request(parser, 413, "the body exceeds the limit");
         }
     }
     parser->body_size = (size_t)value;
@@ -313,10 +313,10 @@ static int refuse_unescaped(struct http_parser *parser, const uint8_t *at)
         write_bytes(&w, bytes_of(escape, sizeof escape));
     }
     parser->error_text[writer_size(&w)] = '\0';
-    return fail(parser, 400, parser->error_text);
+    return fail_request(parser, 400, parser->error_text);
 }
 
-static int judge_head(struct http_parser *parser)
+static int check_head(struct http_parser *parser)
 {
     const enum llhttp_errno err =
         llhttp_execute(&parser->llhttp, (const char *)parser->base, parser->head_size);
@@ -324,20 +324,20 @@ static int judge_head(struct http_parser *parser)
         return parser->status == 431 ? Q_ETOOBIG : Q_EPROTO;
     }
     if (err == HPE_INVALID_VERSION || err == HPE_PAUSED_H2_UPGRADE) {
-        return fail(parser, 505, "only HTTP/1.0 and HTTP/1.1 are spoken here");
+        return fail_request(parser, 505, "only HTTP/1.0 and HTTP/1.1 are spoken here");
     }
     if (err == HPE_INVALID_METHOD && begins_with_word(parser)) {
-        return fail(parser, 501, "this method is not known here");
+        return fail_request(parser, 501, "this method is not known here");
     }
     const uint8_t *at = (const uint8_t *)llhttp_get_error_pos(&parser->llhttp);
     if (err == HPE_INVALID_URL && at < parser->base + parser->head_size && *at >= 0x80) {
         return refuse_unescaped(parser, at);
     }
     if (err != HPE_PAUSED || !parser->head_done) {
-        return fail(parser, 400, "the request is malformed");
+        return fail_request(parser, 400, "the request is malformed");
     }
     if (parser->llhttp.http_major != 1 || parser->llhttp.http_minor > 1) {
-        return fail(parser, 505, "only HTTP/1.0 and HTTP/1.1 are spoken here");
+        return fail_request(parser, 505, "only HTTP/1.0 and HTTP/1.1 are spoken here");
     }
     const int host = check_host(parser);
     if (host != Q_OK) {
@@ -369,12 +369,12 @@ static int read_chunks(struct http_parser *parser, uint8_t *data, size_t size)
         return has_exact_line_ends(parser, end) ? Q_OK : Q_EPROTO;
     }
     if (err != HPE_OK) {
-        return fail(parser, 400, "the chunked body is malformed");
+        return fail_request(parser, 400, "the chunked body is malformed");
     }
     parser->raw = size;
     /* Otherwise one byte per chunk would make us hold six times the limit. */
     if (parser->raw > parser->head_size + 2 * parser->body_max + HTTP_CHUNK_SLACK) {
-        return fail(parser, 413, "the body exceeds the limit");
+        return fail_request(parser, 413, "the body exceeds the limit");
     }
     return Q_EAGAIN;
 }
@@ -430,7 +430,7 @@ static int strip_absolute(struct http_parser *parser, struct bytes host, struct 
     const char *scheme = target->size > 4 && target->data[4] == 's' ? "https://" : "http://";
     const size_t scheme_size = strlen(scheme);
     if (target->size < scheme_size || memcmp(target->data, scheme, scheme_size) != 0) {
-        return fail(parser, 400, "the request target must be a path");
+        return fail_request(parser, 400, "the request target must be a path");
     }
     size_t end = scheme_size;
     while (end < target->size && target->data[end] != '/' && target->data[end] != '?') {
@@ -438,10 +438,10 @@ static int strip_absolute(struct http_parser *parser, struct bytes host, struct 
     }
     const struct bytes authority = bytes_of(target->data + scheme_size, end - scheme_size);
     if (!equal_ignoring_case(authority, host)) {
-        return fail(parser, 400, "the request target names another host than Host");
+        return fail_request(parser, 400, "the request target names another host than Host");
     }
     if (end == target->size || target->data[end] != '/') {
-        return fail(parser, 400, "the request target has no path");
+        return fail_request(parser, 400, "the request target has no path");
     }
     *target = bytes_of(target->data + end, target->size - end);
     return Q_OK;
@@ -459,7 +459,7 @@ static int set_target(struct http_parser *parser, uint8_t *data, struct http_req
     size_t path_size = 0;
     while (path_size < target.size && target.data[path_size] != '?') {
         if (target.data[path_size] == '#') {
-            return fail(parser, 400, "the request target has a fragment");
+            return fail_request(parser, 400, "the request target has a fragment");
         }
         path_size++;
     }
@@ -470,7 +470,7 @@ static int set_target(struct http_parser *parser, uint8_t *data, struct http_req
     uint8_t *path = data + (target.data - data);
     size_t decoded = 0;
     if (!percent_decode(path, path_size, &decoded)) {
-        return fail(parser, 400, "a percent escape in the path is malformed");
+        return fail_request(parser, 400, "a percent escape in the path is malformed");
     }
     request->path = bytes_of(path, decoded);
     return Q_OK;
@@ -518,7 +518,7 @@ int http_parse(struct http_parser *parser,
         if (result != Q_OK) {
             return result;
         }
-        result = judge_head(parser);
+        result = check_head(parser);
         if (result != Q_OK) {
             return result;
         }

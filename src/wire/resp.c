@@ -5,7 +5,7 @@
 #include "base/inline.h"
 #include "wire/resp_inline.h"
 
-static int fail(struct resp_parser *parser, int err, const char *text)
+static int fail_request(struct resp_parser *parser, int err, const char *text)
 {
     const size_t size = strlen(text);
     Q_CHECK(size < RESP_ERROR_SIZE);
@@ -83,14 +83,15 @@ static int read_count(struct resp_parser *parser,
         length++;
     }
     if (length == limit) {
-        return limit < RESP_COUNT_LINE_MAX ? Q_EAGAIN : fail(parser, Q_EPROTO, texts->too_long);
+        return limit < RESP_COUNT_LINE_MAX ? Q_EAGAIN
+                                           : fail_request(parser, Q_EPROTO, texts->too_long);
     }
     if (length + 1 == left) {
         return Q_EAGAIN;
     }
     int64_t value = 0;
     if (line[length + 1] != '\n' || !bytes_to_int64(bytes_of(line, length), &value)) {
-        return fail(parser, Q_EPROTO, texts->invalid);
+        return fail_request(parser, Q_EPROTO, texts->invalid);
     }
     parser->at += 1 + length + 2;
     *out_value = value;
@@ -105,10 +106,10 @@ static int read_array_count(struct resp_parser *parser, struct bytes in)
         return result;
     }
     if (count > INT32_MAX) {
-        return fail(parser, Q_EPROTO, array_texts.invalid);
+        return fail_request(parser, Q_EPROTO, array_texts.invalid);
     }
     if (count > (int64_t)REQUEST_ARGS_MAX) {
-        return fail(parser, Q_ETOOBIG, TEXT_ARGS_MAX);
+        return fail_request(parser, Q_ETOOBIG, TEXT_ARGS_MAX);
     }
     /* Redis takes "*-1" and "*0" for nothing at all. */
     parser->args_expected = count > 0 ? (size_t)count : 0;
@@ -127,7 +128,7 @@ static int read_bulk_size(struct resp_parser *parser, struct bytes in)
         if (type >= ' ' && type <= '~') {
             text[sizeof text - 3] = (char)type;
         }
-        return fail(parser, Q_EPROTO, text);
+        return fail_request(parser, Q_EPROTO, text);
     }
     int64_t size = 0;
     const int result = read_count(parser, in, &bulk_texts, &size);
@@ -135,13 +136,13 @@ static int read_bulk_size(struct resp_parser *parser, struct bytes in)
         return result;
     }
     if (size < 0) {
-        return fail(parser, Q_EPROTO, bulk_texts.invalid);
+        return fail_request(parser, Q_EPROTO, bulk_texts.invalid);
     }
     if (size > (int64_t)VALUE_SIZE_MAX) {
-        return fail(parser, Q_ETOOBIG, TEXT_VALUE_MAX);
+        return fail_request(parser, Q_ETOOBIG, TEXT_VALUE_MAX);
     }
     if (parser->args_size + (size_t)size > REQUEST_SIZE_MAX) {
-        return fail(parser, Q_ETOOBIG, TEXT_REQUEST_MAX);
+        return fail_request(parser, Q_ETOOBIG, TEXT_REQUEST_MAX);
     }
     parser->bulk_size = (size_t)size;
     parser->args_size += (size_t)size;
@@ -167,7 +168,8 @@ static int read_bulks(struct resp_parser *parser,
         }
         const uint8_t *bulk = in.data + parser->at;
         if (bulk[parser->bulk_size] != '\r' || bulk[parser->bulk_size + 1] != '\n') {
-            return fail(parser, Q_EPROTO, "ERR Protocol error: expected CRLF after an argument");
+            return fail_request(parser, Q_EPROTO,
+                                "ERR Protocol error: expected CRLF after an argument");
         }
         if (parser->args_seen < args_max) {
             args[parser->args_seen] = bytes_of(bulk, parser->bulk_size);
@@ -265,13 +267,13 @@ Q_NOINLINE static int parse_inline(
     if (parser->at == limit) {
         return limit < INLINE_SIZE_MAX
                    ? Q_EAGAIN
-                   : fail(parser, Q_EPROTO, "ERR Protocol error: too big inline request");
+                   : fail_request(parser, Q_EPROTO, "ERR Protocol error: too big inline request");
     }
     const size_t length =
         parser->at > 0 && data[parser->at - 1] == '\r' ? parser->at - 1 : parser->at;
     size_t count = 0;
     if (!resp_inline_count(bytes_of(data, length), &count)) {
-        return fail(parser, Q_EPROTO, "ERR Protocol error: unbalanced quotes in request");
+        return fail_request(parser, Q_EPROTO, "ERR Protocol error: unbalanced quotes in request");
     }
     if (count > args_max) {
         parser->arg_count = count;
@@ -279,7 +281,8 @@ Q_NOINLINE static int parse_inline(
     }
     resp_inline_split(data, length, args, count);
     if (count > 0 && is_http(args[0])) {
-        return fail(parser, Q_EPROTO, "ERR Protocol error: this port speaks RESP, not HTTP");
+        return fail_request(parser, Q_EPROTO,
+                            "ERR Protocol error: this port speaks RESP, not HTTP");
     }
     start_next_command(parser, count, parser->at + 1);
     return Q_OK;

@@ -16,7 +16,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0';
 }
 
-static void put(struct cutter *c, uint8_t byte)
+static void put_byte(struct cutter *c, uint8_t byte)
 {
     if (c->out != NULL) {
         c->out[c->out_size] = byte;
@@ -33,7 +33,7 @@ static int hex_value(uint8_t c)
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-static uint8_t escaped(uint8_t c)
+static uint8_t unescape_char(uint8_t c)
 {
     switch (c) {
     case 'n': return '\n';
@@ -50,11 +50,11 @@ static void cut_escape(struct cutter *c)
 {
     const uint8_t *at = c->line + c->at;
     if (c->size - c->at >= 4 && at[1] == 'x' && hex_value(at[2]) >= 0 && hex_value(at[3]) >= 0) {
-        put(c, (uint8_t)(hex_value(at[2]) * 16 + hex_value(at[3])));
+        put_byte(c, (uint8_t)(hex_value(at[2]) * 16 + hex_value(at[3])));
         c->at += 4;
         return;
     }
-    put(c, escaped(at[1]));
+    put_byte(c, unescape_char(at[1]));
     c->at += 2;
 }
 
@@ -68,10 +68,10 @@ static bool cut_quoted(struct cutter *c)
         if (quote == '"' && c->line[c->at] == '\\' && more) {
             cut_escape(c);
         } else if (quote == '\'' && c->line[c->at] == '\\' && more && c->line[c->at + 1] == '\'') {
-            put(c, '\'');
+            put_byte(c, '\'');
             c->at += 2;
         } else {
-            put(c, c->line[c->at++]);
+            put_byte(c, c->line[c->at++]);
         }
     }
     if (c->at == c->size) {
@@ -95,7 +95,7 @@ static bool cut_word(struct cutter *c, bool *out_found)
                 return false;
             }
         } else {
-            put(c, c->line[c->at++]);
+            put_byte(c, c->line[c->at++]);
         }
     }
     return true;

@@ -36,7 +36,8 @@ PATIENT = [DEFAULT_SHARDS, "--heartbeat-ms", 500, "--election-min-ms", 4000, "--
            "--slow-log-us", 60_000_000]
 # Reading an absent key from RocksDB makes the disk look slow for so long (rocks/disk_speed.c).
 SLOW_DISK_S = 5
-TIMERS = ("on_housekeeping", "planning_turn", "compaction_tick", "disk_space_tick", "serverCron")
+TIMERS = ("on_housekeeping", "planner_driver_turn", "log_compaction_tick", "disk_space_tick",
+          "serverCron")
 STORAGE_THREAD = rb"rocksdb|flush_layer|LZ4_compress"
 COUNTING = ("--separate-threads=yes", *(f"--toggle-collect={name}" for name in TIMERS),
             "--collect-atstart=yes")

@@ -8,21 +8,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct reader r = reader_of(bytes_of(data, size));
-    struct about_list list;
-    about_list_read(&r, &list);
+    struct advertise_list list;
+    advertise_list_read(&r, &list);
     if (r.failed) {
         return 0;
     }
-    Q_CHECK(list.count <= LISTENERS_MAX && size <= ABOUT_SIZE_MAX);
+    Q_CHECK(list.count <= LISTENERS_MAX && size <= ADVERTISE_SIZE_MAX);
     for (size_t i = 0; i < list.count; i++) {
         const struct client_address *address = &list.addresses[i];
         Q_CHECK(address->port != 0 && address->host[0] != '\0' && address->name[0] != '\0');
         Q_CHECK(memchr(address->host, '\0', sizeof address->host) != NULL);
         Q_CHECK(memchr(address->name, '\0', sizeof address->name) != NULL);
     }
-    uint8_t back[ABOUT_SIZE_MAX];
+    uint8_t back[ADVERTISE_SIZE_MAX];
     struct writer w = writer_of(back, sizeof back);
-    about_list_write(&w, &list);
+    advertise_list_write(&w, &list);
     Q_CHECK(!w.failed && writer_size(&w) == size && memcmp(back, data, size) == 0);
     return 0;
 }

@@ -40,7 +40,7 @@ static void read_from(const struct object_store *store,
                       size_t offset,
                       struct buf *out)
 {
-    struct shard_stream stream;
+    struct shard_reader stream;
     struct bytes bytes;
     if (shard_stream_open(&stream, store, chain) == Q_OK &&
         shard_stream_skip(&stream, offset) == Q_OK) {

@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static struct outcome_lookup rows[OUTCOME_ROWS_MAX];
+    static struct reply_lookup rows[OUTCOME_ROWS_MAX];
     const struct bytes input = bytes_of(data, size);
     struct buf back = {0};
     struct reader r = reader_of(input);

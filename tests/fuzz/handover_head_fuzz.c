@@ -7,11 +7,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct handover_head head;
-    if (!handover_head_read(bytes_of(data, size), &head)) {
+    struct migration_head head;
+    if (!migration_head_read(bytes_of(data, size), &head)) {
         return 0;
     }
-    Q_CHECK(size <= HANDOVER_HEAD_SIZE_MAX);
+    Q_CHECK(size <= MIGRATION_HEAD_SIZE_MAX);
     struct id_ranges ranges = {.count = 1, .of = {{5000, 6000}}};
     for (size_t i = 0; i < head.evicted.count; i++) {
         id_ranges_add(&ranges, head.evicted.of[i], head.end);

@@ -9,19 +9,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void try_wish(struct reader r)
 {
-    struct join_wish wish;
-    join_wish_read(&r, &wish);
+    struct join_request wish;
+    join_request_read(&r, &wish);
     if (r.failed) {
         return;
     }
     Q_CHECK(wish.node.nonce != 0 && wish.node.peer.text[0] != '\0');
     uint8_t back[JOIN_SIZE_MAX];
     struct writer w = writer_of(back, sizeof back);
-    join_wish_write(&w, &wish);
+    join_request_write(&w, &wish);
     Q_CHECK(!w.failed);
-    struct join_wish again;
+    struct join_request again;
     r = reader_of(bytes_of(back, writer_size(&w)));
-    join_wish_read(&r, &again);
+    join_request_read(&r, &again);
     Q_CHECK(!r.failed && again.is_member == wish.is_member && again.lost_disk == wish.lost_disk &&
             again.node.nonce == wish.node.nonce && strcmp(again.alias.text, wish.alias.text) == 0 &&
             strcmp(again.node.peer.text, wish.node.peer.text) == 0);

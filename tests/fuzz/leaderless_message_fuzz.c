@@ -19,7 +19,7 @@ static void try_message(struct bytes in)
     }
     struct writer w = writer_of(back, sizeof back);
     leaderless_message_encode(&message, &w);
-    for (size_t i = 0; i < message.stretch.count + message.record_count; i++) {
+    for (size_t i = 0; i < message.range.count + message.record_count; i++) {
         leaderless_operation_encode(&operations[i], &w);
     }
     Q_CHECK(!w.failed && bytes_equal(bytes_of(back, writer_size(&w)), in));

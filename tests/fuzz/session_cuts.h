@@ -6,12 +6,13 @@
 #include "node/router/cross_shard/pause.h"
 #include "unit/front/fake_archives.h"
 
-static const struct node_cut the_cut = {.id = 7, .group = 1, .index = 9, .term = 3, .time_ms = 5};
+static const struct node_backup the_cut = {
+    .id = 7, .group = 1, .index = 9, .term = 3, .time_ms = 5};
 
 static void end_opening(struct fake_node *node)
 {
     static const int results[] = {Q_ENOTFOUND, Q_OK, Q_ENOTLEADER, Q_EUNAVAILABLE, Q_EBUSY};
-    struct cut_opening *opening = node->opening;
+    struct backup_opening *opening = node->opening;
     node->opening = NULL;
     opening->result = results[opening->group % 5];
     opening->leader = 2;
@@ -21,7 +22,7 @@ static void end_opening(struct fake_node *node)
 
 static void end_page(struct fake_node *node)
 {
-    struct cut_page *page = node->page;
+    struct backup_page *page = node->page;
     node->page = NULL;
     page->result = page->cut == the_cut.id ? Q_OK : Q_ENOTFOUND;
     page->bytes = bytes_of(&page->slot_from, sizeof page->slot_from);
@@ -52,7 +53,7 @@ void node_pause_cancel(struct router *router, struct write_pause *pause)
     (void)pause;
 }
 
-void node_cut_open(struct control *control, struct cut_opening *opening)
+void node_backup_open(struct control *control, struct backup_opening *opening)
 {
     struct fake_node *node = fake_of(control);
     Q_CHECK(node->opening == NULL);
@@ -63,34 +64,35 @@ void node_cut_open(struct control *control, struct cut_opening *opening)
 }
 
 /* As with invitations. */
-void node_cut_open_cancel(struct cut_opening *opening)
+void node_backup_open_cancel(struct backup_opening *opening)
 {
     Q_CHECK(opening == NULL);
 }
 
-void node_cut_read(struct control *control, struct cut_page *page)
+void node_backup_read(struct control *control, struct backup_page *page)
 {
     struct fake_node *node = fake_of(control);
-    Q_CHECK(node->page == NULL && page->slot_from <= CUT_SLOT_END && page->slot_to <= CUT_SLOT_END);
+    Q_CHECK(node->page == NULL && page->slot_from <= BACKUP_SLOT_END &&
+            page->slot_to <= BACKUP_SLOT_END);
     node->page = page;
     if (node->answers_at_once) {
         end_page(node);
     }
 }
 
-void node_cut_read_cancel(struct cut_page *page)
+void node_backup_read_cancel(struct backup_page *page)
 {
     Q_CHECK(page == NULL);
 }
 
-bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut)
+bool node_backup_renew(struct control *control, uint64_t id, struct node_backup *out_cut)
 {
     (void)control;
     *out_cut = the_cut;
     return id == the_cut.id;
 }
 
-bool node_cut_close(struct control *control, uint64_t id)
+bool node_backup_close(struct control *control, uint64_t id)
 {
     (void)control;
     return id == the_cut.id;

@@ -56,8 +56,8 @@ struct fake_node {
     struct cluster_map *map;   /* Never changed. */
     struct map_change *change; /* Waits for its answer, as does ... */
     struct node_invitation *invitation;
-    struct cut_opening *opening;
-    struct cut_page *page;
+    struct backup_opening *opening;
+    struct backup_page *page;
     broadcast_receiver_fn receive;
     void *receiver;
 };
@@ -385,7 +385,7 @@ bool node_sees_majority(const struct control *control)
     return true;
 }
 
-bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
+bool node_can_force_single(const struct node_context *ctx, node_id lost)
 {
     (void)ctx;
     (void)lost;

@@ -220,7 +220,7 @@ static void beat(struct equals *equals, struct equals_node *node)
     }
     for (size_t shard = 0; shard < EQUALS_SHARDS; shard++) {
         if (equals_holds(equals, node->id, shard)) {
-            leaderless_beat(&node->shards[shard], time);
+            leaderless_heartbeat(&node->shards[shard], time);
         }
     }
 }

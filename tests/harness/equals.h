@@ -103,9 +103,9 @@ struct equals_client {
     bool is_tombstone;
     hlc_time expires;
     size_t key;
-    write_id known;           /* As of the start: what quorums had shown of the key ... */
-    write_id purged;          /* ... and its newest purged deletion. */
-    struct past_round before; /* Of a write, until it is stamped. */
+    write_id known;            /* As of the start: what quorums had shown of the key ... */
+    write_id purged;           /* ... and its newest purged deletion. */
+    struct query_phase before; /* Of a write, until it is stamped. */
     struct write_round write;
     struct read_round read;
 };

@@ -99,7 +99,7 @@ static bool write_once(struct equals *equals, struct equals_client *client)
         .deps = client->token,
         .past = client->past,
     };
-    token_settle(&write->deps, node->stable.time);
+    token_drop_stable(&write->deps, node->stable.time);
     equals_judge_stamped(equals, id);
     remember(&write->past, id);
     encode(write, id);
@@ -123,7 +123,7 @@ static void begin_write(struct equals *equals, struct equals_client *client)
                           : 0;
     client->is_busy = write_round_begin(&client->write, level, &holders, client->token.map_version,
                                         equals->now_ms + DEADLINE_MS) == 0;
-    past_round_begin(&client->before, level, 0, client->write.deadline_ms);
+    query_phase_begin(&client->before, level, 0, client->write.deadline_ms);
     if (level < LEADERLESS_QUORUM) {
         client->is_busy = client->is_busy && write_once(equals, client);
     }
@@ -166,7 +166,7 @@ static void reply(struct equals *equals, struct equals_client *client, write_id 
         take_past(client, &write->past);
     }
     client->token.map_version = 1;
-    token_settle(&client->token, node->stable.time);
+    token_drop_stable(&client->token, node->stable.time);
     client->is_busy = false;
 }
 
@@ -194,10 +194,10 @@ static void learn_past(struct equals *equals,
                        struct equals_client *client,
                        const struct holders *holders)
 {
-    const enum past_outcome outcome =
-        past_round_judge(&client->before, holders, true, equals->now_ms);
-    if (outcome != PAST_WAITS) {
-        client->is_busy = outcome == PAST_DONE && write_once(equals, client);
+    const enum query_phase_outcome outcome =
+        query_phase_decide(&client->before, holders, true, equals->now_ms);
+    if (outcome != QUERY_PHASE_WAITS) {
+        client->is_busy = outcome == QUERY_PHASE_DONE && write_once(equals, client);
         return;
     }
     const struct leaderless_message message = {
@@ -207,10 +207,10 @@ static void learn_past(struct equals *equals,
         .number = 1,
         .key = equals_key(client->key),
     };
-    const bool is_due = past_round_is_due(&client->before, equals->now_ms);
+    const bool is_due = query_phase_is_due(&client->before, equals->now_ms);
     for (size_t i = 0; i < holders->count && is_due; i++) {
         const node_id to = holders->members[i].node;
-        if (!past_round_has(&client->before, to)) {
+        if (!query_phase_has(&client->before, to)) {
             equals_send(equals, client->at, to, client->key % EQUALS_SHARDS, &message);
         }
     }
@@ -220,7 +220,7 @@ static void go_on_writing(struct equals *equals,
                           struct equals_client *client,
                           const struct holders *holders)
 {
-    switch (write_round_judge(&client->write, holders, equals->now_ms)) {
+    switch (write_round_decide(&client->write, holders, equals->now_ms)) {
     case WRITE_WAITS:
         if (write_round_is_due(&client->write, equals->now_ms)) {
             ask_confirm(equals, client, holders);
@@ -278,7 +278,7 @@ static void go_on_reading(struct equals *equals,
                           struct equals_client *client,
                           const struct holders *holders)
 {
-    const enum read_outcome outcome = read_round_judge(&client->read, holders, equals->now_ms);
+    const enum read_outcome outcome = read_round_decide(&client->read, holders, equals->now_ms);
     if (outcome == READ_WAITS) {
         ask_on(equals, client, holders);
         return;

@@ -33,11 +33,11 @@ void equals_send(struct equals *equals,
     }
     struct writer w = writer_of(packet->bytes, sizeof packet->bytes);
     leaderless_message_encode(message, &w);
-    if (message->kind == LEADERLESS_MSG_STRETCH) {
+    if (message->kind == LEADERLESS_MSG_RANGE) {
         const struct origin_stream *stream =
-            leaderless_stream(&equals->nodes[from].shards[shard], message->stretch.origin);
-        for (size_t i = 0; i < message->stretch.count; i++) {
-            leaderless_operation_encode(origin_stream_at(stream, message->stretch.first + i), &w);
+            leaderless_stream(&equals->nodes[from].shards[shard], message->range.origin);
+        for (size_t i = 0; i < message->range.count; i++) {
+            leaderless_operation_encode(origin_stream_at(stream, message->range.first + i), &w);
         }
     }
     EQUALS_CHECK(equals, !w.failed, "a message is too large");
@@ -84,10 +84,10 @@ static write_id write_of(const struct equals *equals, struct bytes bytes)
 /* ---- streams ---- */
 
 static void send_stretch(
-    struct equals *equals, node_id from, node_id to, size_t shard, const struct stretch *stretch)
+    struct equals *equals, node_id from, node_id to, size_t shard, const struct origin_range *range)
 {
     const struct leaderless_message message = {
-        .kind = LEADERLESS_MSG_STRETCH, .map_version = 1, .stretch = *stretch};
+        .kind = LEADERLESS_MSG_RANGE, .map_version = 1, .range = *range};
     equals_send(equals, from, to, shard, &message);
 }
 
@@ -95,24 +95,24 @@ void equals_push(struct equals *equals, node_id id, size_t shard)
 {
     struct leaderless *replica = &equals->nodes[id].shards[shard];
     for (size_t i = 0; i < replica->peer_count; i++) {
-        struct stretch stretch;
-        enum stream_found found;
-        while ((found = leaderless_push(replica, i, equals->now_ms, STRETCH_BYTES, &stretch)) ==
-               STREAM_STRETCH) {
-            send_stretch(equals, id, replica->peers[i].node, shard, &stretch);
+        struct origin_range range;
+        enum origin_lookup found;
+        while ((found = leaderless_push(replica, i, equals->now_ms, STRETCH_BYTES, &range)) ==
+               ORIGIN_LOOKUP_RANGE) {
+            send_stretch(equals, id, replica->peers[i].node, shard, &range);
         }
-        EQUALS_CHECK(equals, found != STREAM_GONE, "a stream was trimmed that a peer needs");
+        EQUALS_CHECK(equals, found != ORIGIN_LOOKUP_GONE, "a stream was trimmed that a peer needs");
     }
 }
 
 static void take_stretch(struct equals *equals,
                          const struct equals_packet *packet,
-                         const struct stretch *stretch,
+                         const struct origin_range *range,
                          struct origin_operation *operations)
 {
     struct equals_node *node = &equals->nodes[packet->to];
     write_id writes[OPERATIONS_MAX];
-    for (size_t i = 0; i < stretch->count; i++) {
+    for (size_t i = 0; i < range->count; i++) {
         writes[i] = write_of(equals, operations[i].payload);
         const struct equals_write *write = &equals->writes[writes[i]];
         const struct bytes payload = bytes_of(write->record, write->record_size);
@@ -121,10 +121,10 @@ static void take_stretch(struct equals *equals,
     }
     size_t new = 0;
     if (leaderless_take(&node->shards[packet->shard], &node->clock, equals_wall(equals, node),
-                        stretch, operations, &new) != LEADERLESS_TAKEN) {
+                        range, operations, &new) != LEADERLESS_TAKEN) {
         return;
     }
-    for (size_t i = new; i < stretch->count; i++) {
+    for (size_t i = new; i < range->count; i++) {
         const struct equals_record record = {.kind = EQUALS_RECORD_WRITE, .write = writes[i]};
         equals_log(equals, node->id, &record);
     }
@@ -153,11 +153,11 @@ static void take_report(struct equals *equals,
                         equals->now_ms);
     for (size_t i = 0; i < replica->applied.count && message->asks; i++) {
         const origin_id origin = replica->applied.entries[i].origin;
-        struct stretch stretch;
+        struct origin_range range;
         if (origin != packet->to && origin != packet->from &&
             leaderless_relay(replica, origin, vector_time(&message->applied, origin), STRETCH_BYTES,
-                             &stretch) == STREAM_STRETCH) {
-            send_stretch(equals, packet->to, packet->from, packet->shard, &stretch);
+                             &range) == ORIGIN_LOOKUP_RANGE) {
+            send_stretch(equals, packet->to, packet->from, packet->shard, &range);
         }
     }
 }
@@ -241,7 +241,7 @@ static void take_ask(struct equals *equals,
     }
     /* Nothing is written here up to now: who asks may depend on that. */
     if (origin_clock_stamp(&node->clock, equals_wall(equals, node), 0, &time) == 0) {
-        leaderless_beat(&node->shards[packet->shard], time);
+        leaderless_heartbeat(&node->shards[packet->shard], time);
     }
     equals_answer(equals, packet->to, message->key.data[0], message->asks, &answer_to);
 }
@@ -260,9 +260,9 @@ static void take_answer(struct equals *equals,
                      "a record is malformed");
     }
     if (client->is_write) {
-        const struct past_answer past = {packet->from, message->map_version, &message->applied,
-                                         record.version.dot.hlc};
-        past_round_answered(&client->before, &past);
+        const struct query_answer past = {packet->from, message->map_version, &message->applied,
+                                          record.version.dot.hlc};
+        query_phase_answered(&client->before, &past);
         return;
     }
     const struct read_answer answer = {
@@ -286,9 +286,7 @@ static void take(struct equals *equals,
     struct stable *stable = &equals->nodes[packet->to].stable;
     const struct stable_report report = {packet->from, message->map_version, message->low};
     switch (message->kind) {
-    case LEADERLESS_MSG_STRETCH:
-        take_stretch(equals, packet, &message->stretch, operations);
-        return;
+    case LEADERLESS_MSG_RANGE: take_stretch(equals, packet, &message->range, operations); return;
     case LEADERLESS_MSG_REPORT: take_report(equals, packet, message); return;
     case LEADERLESS_MSG_STABLE:
         stable_reported(stable, &report);

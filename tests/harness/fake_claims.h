@@ -70,18 +70,20 @@ const struct set_aside *node_set_aside_at(const struct control *control, size_t 
     return NULL;
 }
 
-enum leaver_state leaver_state_of(const struct control *control, node_id id, uint64_t named_at_ms)
+enum eviction_state eviction_state_of(const struct control *control,
+                                      node_id id,
+                                      uint64_t named_at_ms)
 {
     (void)named_at_ms;
-    return node_is_alive(control, id) ? LEAVER_ALIVE : LEAVER_DEAD;
+    return node_is_alive(control, id) ? EVICTION_ALIVE : EVICTION_DEAD;
 }
 
-bool leaver_is_needed(const struct control *control, node_id id, uint64_t named_at_ms)
+bool eviction_is_needed(const struct control *control, node_id id, uint64_t named_at_ms)
 {
-    return leaver_state_of(control, id, named_at_ms) == LEAVER_ALIVE;
+    return eviction_state_of(control, id, named_at_ms) == EVICTION_ALIVE;
 }
 
-node_id leaver_awaited_at(const struct node_context *ctx, const char *peer)
+node_id eviction_awaited_at(const struct node_context *ctx, const char *peer)
 {
     (void)ctx;
     (void)peer;

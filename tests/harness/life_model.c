@@ -286,18 +286,17 @@ static void add_stretch(struct model_node *node,
                         origin_id origin,
                         struct model_message *message)
 {
-    struct stretch stretch;
-    const enum stream_found found = leaderless_relay(
-        &node->core, origin, vector_time(&peer->core.applied, origin), SIZE_MAX, &stretch);
-    message->is_trimmed = message->is_trimmed || found == STREAM_GONE;
-    if (found != STREAM_STRETCH) {
+    struct origin_range range;
+    const enum origin_lookup found = leaderless_relay(
+        &node->core, origin, vector_time(&peer->core.applied, origin), SIZE_MAX, &range);
+    message->is_trimmed = message->is_trimmed || found == ORIGIN_LOOKUP_GONE;
+    if (found != ORIGIN_LOOKUP_RANGE) {
         return;
     }
-    message->stretches[origin - 1] = stretch;
+    message->stretches[origin - 1] = range;
     const struct origin_stream *stream = leaderless_stream(&node->core, origin);
-    for (size_t i = 0; i < stretch.count; i++) {
-        message->times[origin - 1] |= UINT64_C(1)
-                                      << origin_stream_at(stream, stretch.first + i)->hlc;
+    for (size_t i = 0; i < range.count; i++) {
+        message->times[origin - 1] |= UINT64_C(1) << origin_stream_at(stream, range.first + i)->hlc;
     }
 }
 
@@ -330,22 +329,22 @@ static void send_to(struct life_model *model, struct model_node *node, node_id t
 
 static void take_stretch(struct life_model *model,
                          struct model_node *node,
-                         const struct stretch *stretch,
+                         const struct origin_range *range,
                          uint64_t times)
 {
     struct origin_operation operations[LIFE_WRITES_MAX] = {0};
     for (size_t i = 0; times != 0; times &= times - 1) {
         operations[i++].hlc = (hlc_time)__builtin_ctzll(times);
     }
-    meet_origin(node, stretch->origin);
+    meet_origin(node, range->origin);
     struct origin_clock clock = clock_of(model);
     size_t first = 0;
-    if (leaderless_take(&node->core, &clock, 0, stretch, operations, &first) != LEADERLESS_TAKEN) {
+    if (leaderless_take(&node->core, &clock, 0, range, operations, &first) != LEADERLESS_TAKEN) {
         return;
     }
-    for (size_t i = first; i < stretch->count; i++) {
+    for (size_t i = first; i < range->count; i++) {
         append(node, &(struct model_entry){.kind = MODEL_WRITE,
-                                           .dot = {operations[i].hlc, stretch->origin}});
+                                           .dot = {operations[i].hlc, range->origin}});
     }
 }
 
@@ -374,9 +373,9 @@ static void receive(struct life_model *model, struct model_node *node, node_id f
     }
     stable_adopt(&node->stable, message->stable);
     for (size_t i = 0; i < LIFE_NODES && has_state(node); i++) {
-        const struct stretch *stretch = &message->stretches[i];
-        if (stretch->until != 0 && holders_has_origin(&view.holders, stretch->origin)) {
-            take_stretch(model, node, stretch, message->times[i]);
+        const struct origin_range *range = &message->stretches[i];
+        if (range->until != 0 && holders_has_origin(&view.holders, range->origin)) {
+            take_stretch(model, node, range, message->times[i]);
         }
     }
     if (message->is_trimmed) {
@@ -438,7 +437,7 @@ static void beat(struct life_model *model, struct model_node *node)
 {
     struct life_view view = view_of(model, node);
     if (serves(node)) {
-        leaderless_beat(&node->core, model->now);
+        leaderless_heartbeat(&node->core, model->now);
     }
     const bool may_purge = replica_life_may_purge(&node->life, &view) && !model->is_stable_stuck;
     const hlc_time low = may_purge ? leaderless_low(&node->core, &view.holders) : 0;

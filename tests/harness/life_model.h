@@ -40,8 +40,8 @@ struct model_message {
     hlc_time stable;
     hlc_time written;
     struct vector applied;
-    struct stretch stretches[LIFE_NODES]; /* By origin; `until` 0 = none. */
-    uint64_t times[LIFE_NODES];           /* Their writes, a bit for each time. */
+    struct origin_range stretches[LIFE_NODES]; /* By origin; `until` 0 = none. */
+    uint64_t times[LIFE_NODES];                /* Their writes, a bit for each time. */
     bool is_done;
     bool is_trimmed;
 };

@@ -2,22 +2,22 @@
 
 #include "base/err.h"
 
-struct rescue_disk rescue_disk_of(const struct world_place *place)
+struct recover_disk rescue_disk_of(const struct world_place *place)
 {
     REQUIRE(place->node == NULL);
-    return (struct rescue_disk){
+    return (struct recover_disk){
         .files = place->node_files != NULL ? place->node_files : place->files,
         .engine = place->node_engine != NULL ? place->node_engine : place->engine,
         .wal_segment_size = place->world->options.wal_segment_size};
 }
 
-void rescue_look(const struct world *world, node_id id, struct rescue_survey *out_survey)
+void rescue_look(const struct world *world, node_id id, struct recover_survey *out_survey)
 {
     const struct world_place *place = &world->places[id];
-    struct rescue_disk disk = rescue_disk_of(place);
+    struct recover_disk disk = rescue_disk_of(place);
     disk.engine = memory_engine_branch(place->engine);
     char error[512] = "";
-    const int err = rescue_survey_take(&disk, out_survey, error, sizeof error);
+    const int err = recover_survey_take(&disk, out_survey, error, sizeof error);
     if (err != Q_OK) {
         print_message("# the survey of place %u: %s\n", id, error);
     }
@@ -35,7 +35,7 @@ void rescue_case_open(struct rescue_case *all,
         rescue_look(world, places[i], &all->surveys[i]);
     }
     char error[512] = "";
-    const int err = rescue_plan_make(all->surveys, count, &all->plan, error, sizeof error);
+    const int err = recover_plan_make(all->surveys, count, &all->plan, error, sizeof error);
     if (err != Q_OK) {
         print_message("# the plan: %s\n", error);
     }
@@ -44,24 +44,24 @@ void rescue_case_open(struct rescue_case *all,
 
 void rescue_case_close(struct rescue_case *all)
 {
-    rescue_plan_deinit(&all->plan);
+    recover_plan_deinit(&all->plan);
     for (size_t i = 0; i < all->count; i++) {
-        rescue_survey_deinit(&all->surveys[i]);
+        recover_survey_deinit(&all->surveys[i]);
     }
 }
 
 void rescue_case_apply(const struct rescue_case *all, const struct world *world, node_id id)
 {
-    const struct rescue_disk disk = rescue_disk_of(&world->places[id]);
+    const struct recover_disk disk = rescue_disk_of(&world->places[id]);
     char error[512] = "";
-    const int err = rescue_apply(&disk, &all->plan, error, sizeof error);
+    const int err = recover_apply(&disk, &all->plan, error, sizeof error);
     if (err != Q_OK) {
         print_message("# applying at place %u: %s\n", id, error);
     }
     REQUIRE(err == Q_OK);
 }
 
-const struct rescue_group *rescue_case_group(const struct rescue_case *all, group_id group)
+const struct recover_group *rescue_case_group(const struct rescue_case *all, group_id group)
 {
     for (size_t i = 0; i < all->plan.group_count; i++) {
         if (all->plan.groups[i].group == group) {

@@ -7,15 +7,15 @@
 
 /* The surveys of some places and what follows from them. */
 struct rescue_case {
-    struct rescue_survey surveys[WORLD_NODES_MAX];
+    struct recover_survey surveys[WORLD_NODES_MAX];
     size_t count;
-    struct rescue_plan plan;
+    struct recover_plan plan;
 };
 
 /* The disk of a place whose node is down, as the node would be given it. */
-struct rescue_disk rescue_disk_of(const struct world_place *place);
+struct recover_disk rescue_disk_of(const struct world_place *place);
 /* What the place holds; one that cannot be surveyed fails the case. */
-void rescue_look(const struct world *world, node_id id, struct rescue_survey *out_survey);
+void rescue_look(const struct world *world, node_id id, struct recover_survey *out_survey);
 /* Surveys the places, whose nodes are down, and plans. */
 void rescue_case_open(struct rescue_case *all,
                       const struct world *world,
@@ -25,6 +25,6 @@ void rescue_case_close(struct rescue_case *all);
 /* Applies the plan to one place; fails the case when that fails. */
 void rescue_case_apply(const struct rescue_case *all, const struct world *world, node_id id);
 /* What the plan says of a group. */
-const struct rescue_group *rescue_case_group(const struct rescue_case *all, group_id group);
+const struct recover_group *rescue_case_group(const struct rescue_case *all, group_id group);
 
 #endif

@@ -89,7 +89,7 @@ static inline void commit(struct wal *wal)
     REQUIRE(wal_durable(wal) == wal_appended(wal) || wal_has_pending(wal));
 }
 
-static inline wal_ticket append(struct wal *wal, group_id stream, uint64_t index, size_t size)
+static inline wal_lsn append(struct wal *wal, group_id stream, uint64_t index, size_t size)
 {
     static const uint8_t zeros[SEGMENT * 2];
     const struct wal_entry entry = {

@@ -11,7 +11,7 @@
 struct moment {
     uint64_t at;
     uint64_t order;
-    size_t deed;
+    size_t op;
     bool is_return;
 };
 
@@ -27,8 +27,8 @@ static int by_time(const void *left, const void *right)
 
 static int by_key(const void *left, const void *right)
 {
-    const struct deed *a = left;
-    const struct deed *b = right;
+    const struct timed_op *a = left;
+    const struct timed_op *b = right;
     const int order = bytes_compare(a->of->key, b->of->key);
     if (order != 0) {
         return order;
@@ -36,56 +36,57 @@ static int by_key(const void *left, const void *right)
     return a->started < b->started ? -1 : a->started > b->started;
 }
 
-void docket_init(struct docket *docket, const struct history *history)
+void timeline_init(struct timeline *timeline, const struct history *history)
 {
     struct moment *moments = heap_alloc(2 * history->count * sizeof *moments);
-    docket->deeds = heap_alloc(history->count * sizeof *docket->deeds);
-    docket->count = history->count;
+    timeline->ops = heap_alloc(history->count * sizeof *timeline->ops);
+    timeline->count = history->count;
     size_t count = 0;
     for (size_t i = 0; i < history->count; i++) {
         const struct operation *o = &history->operations[i];
-        docket->deeds[i] = (struct deed){.of = o, .ended = STAMP_NEVER, .given_up = STAMP_NEVER};
-        moments[count++] =
-            (struct moment){.at = o->invoked_at, .order = o->invoked_order, .deed = i};
+        timeline->ops[i] =
+            (struct timed_op){.of = o, .ended = STAMP_NEVER, .given_up = STAMP_NEVER};
+        moments[count++] = (struct moment){.at = o->invoked_at, .order = o->invoked_order, .op = i};
         if (o->outcome != HISTORY_PENDING) {
             moments[count++] = (struct moment){
-                .at = o->returned_at, .order = o->returned_order, .deed = i, .is_return = true};
+                .at = o->returned_at, .order = o->returned_order, .op = i, .is_return = true};
         }
     }
     qsort(moments, count, sizeof *moments, by_time);
     for (size_t i = 0; i < count; i++) {
-        struct deed *deed = &docket->deeds[moments[i].deed];
+        struct timed_op *op = &timeline->ops[moments[i].op];
         if (!moments[i].is_return) {
-            deed->started = i;
+            op->started = i;
             continue;
         }
-        deed->given_up = i;
-        if (deed->of->outcome != HISTORY_UNKNOWN) {
-            deed->ended = i;
+        op->given_up = i;
+        if (op->of->outcome != HISTORY_UNKNOWN) {
+            op->ended = i;
         }
     }
     heap_free(moments);
-    qsort(docket->deeds, docket->count, sizeof *docket->deeds, by_key);
+    qsort(timeline->ops, timeline->count, sizeof *timeline->ops, by_key);
 }
 
-void docket_deinit(struct docket *docket)
+void timeline_deinit(struct timeline *timeline)
 {
-    heap_free(docket->deeds);
-    *docket = (struct docket){0};
+    heap_free(timeline->ops);
+    *timeline = (struct timeline){0};
 }
 
-bool docket_next(const struct docket *docket, size_t *at, struct suit *out_suit)
+bool timeline_next(const struct timeline *timeline, size_t *at, struct key_history *out_history)
 {
-    Q_CHECK(*at <= docket->count);
+    Q_CHECK(*at <= timeline->count);
     const size_t first = *at;
-    if (first == docket->count) {
+    if (first == timeline->count) {
         return false;
     }
-    const struct bytes key = docket->deeds[first].of->key;
-    while (*at < docket->count && bytes_equal(docket->deeds[*at].of->key, key)) {
+    const struct bytes key = timeline->ops[first].of->key;
+    while (*at < timeline->count && bytes_equal(timeline->ops[*at].of->key, key)) {
         (*at)++;
     }
-    *out_suit = (struct suit){.key = key, .deeds = &docket->deeds[first], .count = *at - first};
+    *out_history =
+        (struct key_history){.key = key, .ops = &timeline->ops[first], .count = *at - first};
     return true;
 }
 
@@ -102,12 +103,12 @@ static int shown(struct bytes bytes, const char **out)
     return (int)size;
 }
 
-const char *deed_text(const struct deed *deed, char *out, size_t size)
+const char *timed_op_text(const struct timed_op *op, char *out, size_t size)
 {
     static const char *const kinds[HISTORY_KINDS] = {
         "GET", "SET", "SET-IFEQ", "DEL", "APPEND", "RPUSH", "LRANGE", "INCRBY", "SET-NX", "EXPIRY"};
     static const char *const outcomes[] = {"pending", "ok", "failed", "unknown"};
-    const struct operation *o = deed->of;
+    const struct operation *o = op->of;
     const char *argument = NULL;
     const char *expected = NULL;
     const char *result = NULL;

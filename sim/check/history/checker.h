@@ -35,7 +35,7 @@ struct history {
 };
 
 /* An operation as the judges see it. */
-struct deed {
+struct timed_op {
     const struct operation *of; /* Borrowed from the history. */
     uint64_t started;           /* Stamps. */
     uint64_t ended;             /* STAMP_NEVER for UNKNOWN and PENDING. */
@@ -43,38 +43,38 @@ struct deed {
 };
 
 /* All deeds, those of one key together, each key's in order of `started`. */
-struct docket {
+struct timeline {
     /* Owned. */
-    struct deed *deeds;
+    struct timed_op *ops;
     size_t count;
 };
 
 /* The deeds of one key. Borrowed from the docket. */
-struct suit {
+struct key_history {
     struct bytes key;
-    const struct deed *deeds;
+    const struct timed_op *ops;
     size_t count;
 };
 
-void docket_init(struct docket *docket, const struct history *history);
-void docket_deinit(struct docket *docket);
+void timeline_init(struct timeline *timeline, const struct history *history);
+void timeline_deinit(struct timeline *timeline);
 /* The suit that starts at deed `*at`, which is moved past it. False at the end. */
-bool docket_next(const struct docket *docket, size_t *at, struct suit *out_suit);
+bool timeline_next(const struct timeline *timeline, size_t *at, struct key_history *out_history);
 
-static inline bool deed_is_ok(const struct deed *deed)
+static inline bool timed_op_is_ok(const struct timed_op *op)
 {
-    return deed->of->outcome == HISTORY_OK;
+    return op->of->outcome == HISTORY_OK;
 }
 
 /* UNKNOWN or PENDING: it may have taken effect. */
-static inline bool deed_is_unsure(const struct deed *deed)
+static inline bool timed_op_is_unsure(const struct timed_op *op)
 {
-    return deed->of->outcome == HISTORY_UNKNOWN || deed->of->outcome == HISTORY_PENDING;
+    return op->of->outcome == HISTORY_UNKNOWN || op->of->outcome == HISTORY_PENDING;
 }
 
 bool kind_is_read(enum history_kind kind);
 /* One line for people: who did what when, with long bytes cut. Returns `out`. */
-const char *deed_text(const struct deed *deed, char *out, size_t size);
+const char *timed_op_text(const struct timed_op *op, char *out, size_t size);
 
 struct verdict verdict_ok(void);
 struct verdict verdict_bad(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -86,16 +86,17 @@ enum growing_answer {
     GROWING_UNFIT,    /* Not such a key: search instead. */
     GROWING_UNDECIDED /* Too many ways to fill gaps with UNKNOWN updates. */
 };
-enum growing_answer growing_check(const struct suit *suit, struct verdict *out_verdict);
+enum growing_answer growing_check(const struct key_history *key_history,
+                                  struct verdict *out_verdict);
 
 /* Which growing kind a key is, judged by its operations. */
 enum growing_kind { GROWING_NONE, GROWING_APPEND, GROWING_LIST, GROWING_COUNTER };
-enum growing_kind growing_kind_of(const struct suit *suit);
+enum growing_kind growing_kind_of(const struct key_history *key_history);
 
 /* Where an element lies in a key's contents: units are bytes for appends, elements for lists and
  * sums for counters. */
 struct piece {
-    const struct deed *deed;
+    const struct timed_op *op;
     int64_t from;
     int64_t to;
 };
@@ -110,14 +111,14 @@ enum split {
 
 /* Finds out whose elements make up `whole`, the result of a read, and writes one piece for each,
  * in order. `out_pieces` has room for suit->count. Writes a verdict unless SPLIT_OK. */
-enum split growing_split(const struct suit *suit,
+enum split growing_split(const struct key_history *key_history,
                          enum growing_kind kind,
-                         const struct deed *whole,
+                         const struct timed_op *whole,
                          struct piece *out_pieces,
                          size_t *out_count,
                          struct verdict *out_verdict);
 /* How many units a read saw. False when its result is malformed. */
-bool growing_extent(enum growing_kind kind, const struct deed *read, int64_t *out_extent);
+bool growing_extent(enum growing_kind kind, const struct timed_op *read, int64_t *out_extent);
 /* True when the contents `a` are the beginning of `b`. */
 bool growing_is_prefix(enum growing_kind kind, struct bytes a, struct bytes b);
 
@@ -148,6 +149,8 @@ enum filling filling_find(const struct gap *gaps,
 struct zones;
 
 /* Wing and Gong's search; see search.c. `zones` are those of the suit. */
-struct verdict search_check(const struct suit *suit, const struct zones *zones, uint64_t steps_max);
+struct verdict search_check(const struct key_history *key_history,
+                            const struct zones *zones,
+                            uint64_t steps_max);
 
 #endif

@@ -110,7 +110,7 @@ static bool is_enough(const struct filler *f, size_t *out_gap)
 }
 
 /* Begins the gap `gap`. False when it was begun before with the same counts used. */
-static bool begin(struct filler *f, size_t gap)
+static bool begin_gap(struct filler *f, size_t gap)
 {
     f->gap = gap;
     f->next = 0;
@@ -141,7 +141,7 @@ static bool pick(struct filler *f)
 }
 
 /* Takes the newest pick back, to try smaller updates in its place. False when there is none. */
-static bool unpick(struct filler *f)
+static bool undo_pick(struct filler *f)
 {
     if (f->pick_count == 0) {
         return false;
@@ -156,16 +156,16 @@ static bool unpick(struct filler *f)
 
 static enum filling search(struct filler *f)
 {
-    bool alive = begin(f, 0);
+    bool alive = begin_gap(f, 0);
     for (uint64_t steps = 0; steps < STEPS_MAX; steps++) {
         if (f->gap == f->gap_count) {
             return FILLING_FOUND;
         }
         if (alive && pick(f)) {
             if (f->left == 0) {
-                alive = begin(f, f->gap + 1);
+                alive = begin_gap(f, f->gap + 1);
             }
-        } else if (unpick(f)) {
+        } else if (undo_pick(f)) {
             alive = true;
         } else {
             return FILLING_NONE;

@@ -25,33 +25,33 @@
 
 struct token {
     struct bytes text;
-    size_t deed; /* Index in the suit. */
+    size_t op; /* Index in the suit. */
     bool placed;
 };
 
-static bool is_update(const struct deed *deed)
+static bool is_update(const struct timed_op *op)
 {
-    return !kind_is_read(deed->of->kind);
+    return !kind_is_read(op->of->kind);
 }
 
 /* How much an update adds, in units; 0 when it cannot be told. */
-static int64_t size_of(enum growing_kind kind, const struct deed *deed)
+static int64_t size_of(enum growing_kind kind, const struct timed_op *op)
 {
     int64_t size = 0;
     switch (kind) {
-    case GROWING_APPEND: return (int64_t)deed->of->argument.size;
-    case GROWING_LIST: return deed->of->argument.size > 0 ? 1 : 0;
-    case GROWING_COUNTER: return bytes_to_int64(deed->of->argument, &size) && size > 0 ? size : 0;
+    case GROWING_APPEND: return (int64_t)op->of->argument.size;
+    case GROWING_LIST: return op->of->argument.size > 0 ? 1 : 0;
+    case GROWING_COUNTER: return bytes_to_int64(op->of->argument, &size) && size > 0 ? size : 0;
     case GROWING_NONE: return 0;
     }
     return 0;
 }
 
-enum growing_kind growing_kind_of(const struct suit *suit)
+enum growing_kind growing_kind_of(const struct key_history *key_history)
 {
     bool has[HISTORY_KINDS] = {false};
-    for (size_t i = 0; i < suit->count; i++) {
-        has[suit->deeds[i].of->kind] = true;
+    for (size_t i = 0; i < key_history->count; i++) {
+        has[key_history->ops[i].of->kind] = true;
     }
     if (has[HISTORY_WRITE] || has[HISTORY_CAS] || has[HISTORY_DELETE] || has[HISTORY_ADD] ||
         has[HISTORY_EXPIRY]) {
@@ -73,15 +73,15 @@ enum growing_kind growing_kind_of(const struct suit *suit)
     if (foreign[kind]) {
         return GROWING_NONE;
     }
-    for (size_t i = 0; i < suit->count; i++) {
-        if (is_update(&suit->deeds[i]) && size_of(kind, &suit->deeds[i]) == 0) {
+    for (size_t i = 0; i < key_history->count; i++) {
+        if (is_update(&key_history->ops[i]) && size_of(kind, &key_history->ops[i]) == 0) {
             return GROWING_NONE;
         }
     }
     return kind;
 }
 
-bool growing_extent(enum growing_kind kind, const struct deed *read, int64_t *out_extent)
+bool growing_extent(enum growing_kind kind, const struct timed_op *read, int64_t *out_extent)
 {
     const struct bytes result = read->of->result;
     if (read->of->absent || (kind == GROWING_LIST && result.size == 0)) {
@@ -147,13 +147,13 @@ static struct bytes up_to_comma(struct bytes rest)
     return comma == NULL ? rest : bytes_of(rest.data, (size_t)(comma - rest.data));
 }
 
-static struct token *tokens_of(const struct suit *suit, size_t *out_count)
+static struct token *tokens_of(const struct key_history *key_history, size_t *out_count)
 {
-    struct token *tokens = heap_alloc(suit->count * sizeof *tokens);
+    struct token *tokens = heap_alloc(key_history->count * sizeof *tokens);
     size_t count = 0;
-    for (size_t i = 0; i < suit->count; i++) {
-        if (is_update(&suit->deeds[i])) {
-            tokens[count++] = (struct token){.text = suit->deeds[i].of->argument, .deed = i};
+    for (size_t i = 0; i < key_history->count; i++) {
+        if (is_update(&key_history->ops[i])) {
+            tokens[count++] = (struct token){.text = key_history->ops[i].of->argument, .op = i};
         }
     }
     qsort(tokens, count, sizeof *tokens, by_text);
@@ -161,31 +161,31 @@ static struct token *tokens_of(const struct suit *suit, size_t *out_count)
     return tokens;
 }
 
-static enum split judge_element(const struct suit *suit, const struct token *found)
+static enum split check_element(const struct key_history *key_history, const struct token *found)
 {
     if (found == NULL) {
         return SPLIT_STRANGE;
     }
-    if (suit->deeds[found->deed].of->outcome == HISTORY_FAILED) {
+    if (key_history->ops[found->op].of->outcome == HISTORY_FAILED) {
         return SPLIT_FAILED;
     }
     return found->placed ? SPLIT_TWICE : SPLIT_OK;
 }
 
-static struct verdict wrong_element(const struct suit *suit,
+static struct verdict wrong_element(const struct key_history *key_history,
                                     enum split wrong,
                                     struct bytes element,
-                                    const struct deed *whole)
+                                    const struct timed_op *whole)
 {
     static const char *const texts[] = {[SPLIT_OK] = "",
                                         [SPLIT_STRANGE] = "written by nobody",
                                         [SPLIT_FAILED] = "written by an operation that FAILED",
                                         [SPLIT_TWICE] = "there for the second time"};
     char text[TEXT_SIZE];
-    return verdict_bad("key %.*s: element %.*s, %s, is seen by %s", (int)suit->key.size,
-                       (const char *)suit->key.data, (int)(element.size < 60 ? element.size : 60),
-                       (const char *)element.data, texts[wrong],
-                       deed_text(whole, text, sizeof text));
+    return verdict_bad("key %.*s: element %.*s, %s, is seen by %s", (int)key_history->key.size,
+                       (const char *)key_history->key.data,
+                       (int)(element.size < 60 ? element.size : 60), (const char *)element.data,
+                       texts[wrong], timed_op_text(whole, text, sizeof text));
 }
 
 /* The element that `rest` begins with. */
@@ -202,32 +202,32 @@ static struct token *element_at(enum growing_kind kind,
     return found != NULL && found->text.size == element.size ? found : NULL;
 }
 
-enum split growing_split(const struct suit *suit,
+enum split growing_split(const struct key_history *key_history,
                          enum growing_kind kind,
-                         const struct deed *whole,
+                         const struct timed_op *whole,
                          struct piece *out_pieces,
                          size_t *out_count,
                          struct verdict *out_verdict)
 {
     Q_CHECK(kind == GROWING_APPEND || kind == GROWING_LIST);
     size_t token_count = 0;
-    struct token *tokens = tokens_of(suit, &token_count);
+    struct token *tokens = tokens_of(key_history, &token_count);
     struct bytes rest = whole->of->absent ? bytes_of(NULL, 0) : whole->of->result;
     int64_t at = 0;
     size_t count = 0;
     enum split answer = SPLIT_OK;
     while (rest.size > 0) {
         struct token *found = element_at(kind, tokens, token_count, rest);
-        answer = judge_element(suit, found);
+        answer = check_element(key_history, found);
         if (answer != SPLIT_OK) {
             const struct bytes element = found == NULL ? up_to_comma(rest) : found->text;
-            *out_verdict = wrong_element(suit, answer, element, whole);
+            *out_verdict = wrong_element(key_history, answer, element, whole);
             break;
         }
         found->placed = true;
-        const struct deed *deed = &suit->deeds[found->deed];
-        const int64_t size = size_of(kind, deed);
-        out_pieces[count++] = (struct piece){.deed = deed, .from = at, .to = at + size};
+        const struct timed_op *op = &key_history->ops[found->op];
+        const int64_t size = size_of(kind, op);
+        out_pieces[count++] = (struct piece){.op = op, .from = at, .to = at + size};
         at += size;
         const size_t comma = kind == GROWING_LIST && found->text.size < rest.size ? 1 : 0;
         rest = bytes_of(rest.data + found->text.size + comma, rest.size - found->text.size - comma);
@@ -242,15 +242,15 @@ struct rung {
     int64_t at;   /* Where the contents end after it. */
     int64_t from; /* Where they ended before an update. */
     bool is_read;
-    const struct deed *deed;
+    const struct timed_op *op;
     uint64_t first_end; /* The first end of it and of those above it. */
 };
 
 struct ladder {
-    const struct suit *suit;
+    const struct key_history *key_history;
     enum growing_kind kind;
-    const struct deed *longest; /* The read that saw most; NULL without one and for counters. */
-    int64_t extent;             /* How much it saw. */
+    const struct timed_op *longest; /* The read that saw most; NULL without one and for counters. */
+    int64_t extent;                 /* How much it saw. */
     /* Owned. */
     bool *placed;         /* Per deed: it has a piece. */
     struct piece *pieces; /* Of known place. */
@@ -265,28 +265,30 @@ struct ladder {
     struct verdict verdict;
 };
 
-static enum growing_answer bad(struct ladder *l, const char *what, const struct deed *deed)
+static enum growing_answer report_violation(struct ladder *l,
+                                            const char *what,
+                                            const struct timed_op *op)
 {
     char text[TEXT_SIZE];
-    l->verdict =
-        verdict_bad("key %.*s: %s: %s", (int)l->suit->key.size, (const char *)l->suit->key.data,
-                    what, deed_text(deed, text, sizeof text));
+    l->verdict = verdict_bad("key %.*s: %s: %s", (int)l->key_history->key.size,
+                             (const char *)l->key_history->key.data, what,
+                             timed_op_text(op, text, sizeof text));
     return GROWING_BAD;
 }
 
 static enum growing_answer find_longest(struct ladder *l)
 {
-    for (size_t i = 0; i < l->suit->count; i++) {
-        const struct deed *deed = &l->suit->deeds[i];
-        if (is_update(deed) || !deed_is_ok(deed)) {
+    for (size_t i = 0; i < l->key_history->count; i++) {
+        const struct timed_op *op = &l->key_history->ops[i];
+        if (is_update(op) || !timed_op_is_ok(op)) {
             continue;
         }
         int64_t extent = 0;
-        if (!growing_extent(l->kind, deed, &extent)) {
-            return bad(l, "malformed result", deed);
+        if (!growing_extent(l->kind, op, &extent)) {
+            return report_violation(l, "malformed result", op);
         }
         if (l->kind != GROWING_COUNTER && (l->longest == NULL || extent > l->extent)) {
-            l->longest = deed;
+            l->longest = op;
             l->extent = extent;
         }
     }
@@ -297,27 +299,27 @@ static enum growing_answer find_longest(struct ladder *l)
 static enum growing_answer place_seen(struct ladder *l)
 {
     if (l->longest != NULL) {
-        const enum split answer =
-            growing_split(l->suit, l->kind, l->longest, l->pieces, &l->piece_count, &l->verdict);
+        const enum split answer = growing_split(l->key_history, l->kind, l->longest, l->pieces,
+                                                &l->piece_count, &l->verdict);
         if (answer != SPLIT_OK) {
             return GROWING_BAD;
         }
     }
     for (size_t i = 0; i < l->piece_count; i++) {
-        l->placed[l->pieces[i].deed - l->suit->deeds] = true;
+        l->placed[l->pieces[i].op - l->key_history->ops] = true;
     }
-    for (size_t i = 0; i < l->suit->count; i++) {
-        const struct deed *deed = &l->suit->deeds[i];
-        if (is_update(deed) || !deed_is_ok(deed)) {
+    for (size_t i = 0; i < l->key_history->count; i++) {
+        const struct timed_op *op = &l->key_history->ops[i];
+        if (is_update(op) || !timed_op_is_ok(op)) {
             continue;
         }
         if (l->longest != NULL &&
-            !growing_is_prefix(l->kind, deed->of->result, l->longest->of->result)) {
-            return bad(l, "not the beginning of the longest read", deed);
+            !growing_is_prefix(l->kind, op->of->result, l->longest->of->result)) {
+            return report_violation(l, "not the beginning of the longest read", op);
         }
         struct rung *rung = &l->rungs[l->rung_count++];
-        *rung = (struct rung){.is_read = true, .deed = deed};
-        Q_CHECK(growing_extent(l->kind, deed, &rung->at));
+        *rung = (struct rung){.is_read = true, .op = op};
+        Q_CHECK(growing_extent(l->kind, op, &rung->at));
     }
     return GROWING_OK;
 }
@@ -327,33 +329,34 @@ static enum growing_answer place_acknowledged(struct ladder *l)
 {
     for (size_t i = 0; i < l->piece_count; i++) {
         int64_t result = 0;
-        const struct deed *deed = l->pieces[i].deed;
-        if (deed_is_ok(deed) &&
-            (!bytes_to_int64(deed->of->result, &result) || result != l->pieces[i].to)) {
-            return bad(l, "its result is not its place in the longest read", deed);
+        const struct timed_op *op = l->pieces[i].op;
+        if (timed_op_is_ok(op) &&
+            (!bytes_to_int64(op->of->result, &result) || result != l->pieces[i].to)) {
+            return report_violation(l, "its result is not its place in the longest read", op);
         }
     }
-    for (size_t i = 0; i < l->suit->count; i++) {
-        const struct deed *deed = &l->suit->deeds[i];
-        if (!is_update(deed) || l->placed[i]) {
+    for (size_t i = 0; i < l->key_history->count; i++) {
+        const struct timed_op *op = &l->key_history->ops[i];
+        if (!is_update(op) || l->placed[i]) {
             continue;
         }
-        const int64_t size = size_of(l->kind, deed);
-        if (deed_is_unsure(deed)) {
-            l->spares[l->spare_count++] = (struct spare){.size = size, .started = deed->started};
+        const int64_t size = size_of(l->kind, op);
+        if (timed_op_is_unsure(op)) {
+            l->spares[l->spare_count++] = (struct spare){.size = size, .started = op->started};
             continue;
         }
         int64_t to = 0;
-        if (!deed_is_ok(deed)) {
+        if (!timed_op_is_ok(op)) {
             continue;
         }
-        if (!bytes_to_int64(deed->of->result, &to) || to < size) {
-            return bad(l, "malformed result", deed);
+        if (!bytes_to_int64(op->of->result, &to) || to < size) {
+            return report_violation(l, "malformed result", op);
         }
         if (to <= l->extent) {
-            return bad(l, "acknowledged, but another one has its place in the longest read", deed);
+            return report_violation(
+                l, "acknowledged, but another one has its place in the longest read", op);
         }
-        l->pieces[l->piece_count++] = (struct piece){.deed = deed, .from = to - size, .to = to};
+        l->pieces[l->piece_count++] = (struct piece){.op = op, .from = to - size, .to = to};
     }
     return GROWING_OK;
 }
@@ -375,12 +378,12 @@ static enum growing_answer build(struct ladder *l)
     for (size_t i = 0; i < l->piece_count; i++) {
         const struct piece *piece = &l->pieces[i];
         l->rungs[l->rung_count++] =
-            (struct rung){.at = piece->to, .from = piece->from, .deed = piece->deed};
+            (struct rung){.at = piece->to, .from = piece->from, .op = piece->op};
     }
     qsort(l->rungs, l->rung_count, sizeof *l->rungs, by_rung);
     uint64_t first_end = STAMP_NEVER;
     for (size_t i = 0; i < l->rung_count; i++) {
-        const uint64_t end = l->rungs[i].deed->ended;
+        const uint64_t end = l->rungs[i].op->ended;
         first_end = end < first_end ? end : first_end;
         l->rungs[i].first_end = first_end;
     }
@@ -389,7 +392,7 @@ static enum growing_answer build(struct ladder *l)
 
 /* Climbs from the foot to the top: no two updates in one place, no read within an update, and a
  * gap where nothing known is. */
-static enum growing_answer climb(struct ladder *l)
+static enum growing_answer check_sequence(struct ladder *l)
 {
     int64_t at = 0;
     const struct rung *below = NULL;
@@ -397,10 +400,10 @@ static enum growing_answer climb(struct ladder *l)
         const struct rung *rung = &l->rungs[i];
         const int64_t from = rung->is_read ? rung->at : rung->from;
         if (from < at && below != NULL && below->is_read) {
-            return bad(l, "saw a part of an update", below->deed);
+            return report_violation(l, "saw a part of an update", below->op);
         }
         if (from < at) {
-            return bad(l, "its result puts it into the place of another", rung->deed);
+            return report_violation(l, "its result puts it into the place of another", rung->op);
         }
         if (from > at) {
             l->gaps[l->gap_count] = (struct gap){.size = from - at, .deadline = rung->first_end};
@@ -420,7 +423,8 @@ static enum growing_answer fill(struct ladder *l)
     case FILLING_UNDECIDED: return GROWING_UNDECIDED;
     case FILLING_NONE: break;
     }
-    return bad(l, "counts what nobody can have written by then", l->rungs[l->gap_rungs[gap]].deed);
+    return report_violation(l, "counts what nobody can have written by then",
+                            l->rungs[l->gap_rungs[gap]].op);
 }
 
 /* `rung` started after one above it had ended. */
@@ -428,15 +432,15 @@ static enum growing_answer bad_pair(struct ladder *l, const struct rung *rung)
 {
     char text[TEXT_SIZE];
     char before[TEXT_SIZE];
-    const struct deed *earlier = NULL;
+    const struct timed_op *earlier = NULL;
     for (size_t i = 0; earlier == NULL; i++) {
         Q_CHECK(i < l->rung_count && by_rung(&l->rungs[i], rung) < 0);
-        earlier = l->rungs[i].deed->ended < rung->deed->started ? l->rungs[i].deed : NULL;
+        earlier = l->rungs[i].op->ended < rung->op->started ? l->rungs[i].op : NULL;
     }
-    l->verdict =
-        verdict_bad("key %.*s: %s ended before %s began, but saw more", (int)l->suit->key.size,
-                    (const char *)l->suit->key.data, deed_text(earlier, before, sizeof before),
-                    deed_text(rung->deed, text, sizeof text));
+    l->verdict = verdict_bad("key %.*s: %s ended before %s began, but saw more",
+                             (int)l->key_history->key.size, (const char *)l->key_history->key.data,
+                             timed_op_text(earlier, before, sizeof before),
+                             timed_op_text(rung->op, text, sizeof text));
     return GROWING_BAD;
 }
 
@@ -449,17 +453,17 @@ static enum growing_answer check_order(struct ladder *l)
         if (i > 0 && by_rung(&l->rungs[i - 1], rung) != 0) {
             deadline = l->rungs[i - 1].first_end;
         }
-        if (rung->deed->started > deadline) {
+        if (rung->op->started > deadline) {
             return bad_pair(l, rung);
         }
     }
     return GROWING_OK;
 }
 
-static enum growing_answer judge(struct ladder *l)
+static enum growing_answer check_key(struct ladder *l)
 {
     enum growing_answer (*const steps[])(struct ladder *) = {
-        find_longest, place_seen, place_acknowledged, build, climb, check_order, fill};
+        find_longest, place_seen, place_acknowledged, build, check_sequence, check_order, fill};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         const enum growing_answer answer = steps[i](l);
         if (answer != GROWING_OK) {
@@ -469,19 +473,21 @@ static enum growing_answer judge(struct ladder *l)
     return GROWING_OK;
 }
 
-enum growing_answer growing_check(const struct suit *suit, struct verdict *out_verdict)
+enum growing_answer growing_check(const struct key_history *key_history,
+                                  struct verdict *out_verdict)
 {
-    struct ladder l = {.suit = suit, .kind = growing_kind_of(suit), .verdict = verdict_ok()};
+    struct ladder l = {
+        .key_history = key_history, .kind = growing_kind_of(key_history), .verdict = verdict_ok()};
     if (l.kind == GROWING_NONE) {
         return GROWING_UNFIT;
     }
-    l.placed = heap_alloc(suit->count * sizeof *l.placed);
-    l.pieces = heap_alloc(suit->count * sizeof *l.pieces);
-    l.spares = heap_alloc(suit->count * sizeof *l.spares);
-    l.rungs = heap_alloc(suit->count * sizeof *l.rungs);
-    l.gaps = heap_alloc(suit->count * sizeof *l.gaps);
-    l.gap_rungs = heap_alloc(suit->count * sizeof *l.gap_rungs);
-    const enum growing_answer answer = judge(&l);
+    l.placed = heap_alloc(key_history->count * sizeof *l.placed);
+    l.pieces = heap_alloc(key_history->count * sizeof *l.pieces);
+    l.spares = heap_alloc(key_history->count * sizeof *l.spares);
+    l.rungs = heap_alloc(key_history->count * sizeof *l.rungs);
+    l.gaps = heap_alloc(key_history->count * sizeof *l.gaps);
+    l.gap_rungs = heap_alloc(key_history->count * sizeof *l.gap_rungs);
+    const enum growing_answer answer = check_key(&l);
     heap_free(l.placed);
     heap_free(l.pieces);
     heap_free(l.spares);

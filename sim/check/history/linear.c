@@ -4,57 +4,57 @@
 #include "sim/check/history/history.h"
 #include "sim/check/history/zones.h"
 
-static struct verdict undecided(const struct suit *suit)
+static struct verdict undecided(const struct key_history *key_history)
 {
     struct verdict verdict =
         verdict_bad("key %.*s: too many ways for UNKNOWN operations to explain it",
-                    (int)suit->key.size, (const char *)suit->key.data);
+                    (int)key_history->key.size, (const char *)key_history->key.data);
     verdict.ok = true;
     verdict.undecided = 1;
     return verdict;
 }
 
 /* A key that is a register, or a mixture. */
-static struct verdict check_register(const struct suit *suit, uint64_t steps_max)
+static struct verdict check_register(const struct key_history *key_history, uint64_t steps_max)
 {
     struct verdict verdict = verdict_ok();
     struct zones zones;
-    switch (zones_init(&zones, suit, &verdict)) {
+    switch (zones_init(&zones, key_history, &verdict)) {
     case ZONES_OK:
     case ZONES_BAD: break;
     case ZONES_OPEN:
-    case ZONES_UNFIT: verdict = search_check(suit, &zones, steps_max); break;
+    case ZONES_UNFIT: verdict = search_check(key_history, &zones, steps_max); break;
     }
     zones_deinit(&zones);
     return verdict;
 }
 
-static struct verdict check_suit(const struct suit *suit, uint64_t steps_max)
+static struct verdict check_suit(const struct key_history *key_history, uint64_t steps_max)
 {
     struct verdict verdict = verdict_ok();
-    switch (growing_check(suit, &verdict)) {
+    switch (growing_check(key_history, &verdict)) {
     case GROWING_OK:
     case GROWING_BAD: break;
-    case GROWING_UNFIT: verdict = check_register(suit, steps_max); break;
-    case GROWING_UNDECIDED: verdict = undecided(suit); break;
+    case GROWING_UNFIT: verdict = check_register(key_history, steps_max); break;
+    case GROWING_UNDECIDED: verdict = undecided(key_history); break;
     }
     return verdict;
 }
 
 struct verdict history_check_linearizable(const struct history *history, uint64_t steps_max)
 {
-    struct docket docket;
-    docket_init(&docket, history);
+    struct timeline timeline;
+    timeline_init(&timeline, history);
     struct verdict verdict = verdict_ok();
-    struct suit suit;
+    struct key_history key_history;
     size_t at = 0;
-    while (verdict.ok && docket_next(&docket, &at, &suit)) {
-        struct verdict one = check_suit(&suit, steps_max);
+    while (verdict.ok && timeline_next(&timeline, &at, &key_history)) {
+        struct verdict one = check_suit(&key_history, steps_max);
         if (!one.ok || one.undecided > 0) {
             one.undecided += verdict.undecided;
             verdict = one;
         }
     }
-    docket_deinit(&docket);
+    timeline_deinit(&timeline);
     return verdict;
 }

@@ -9,87 +9,92 @@
 
 #define TEXT_SIZE 400
 
-static struct verdict bad(const struct suit *suit, const char *what, const struct deed *deed)
+static struct verdict report_violation(const struct key_history *key_history,
+                                       const char *what,
+                                       const struct timed_op *op)
 {
     char text[TEXT_SIZE] = "";
-    return verdict_bad("key %.*s: %s%s%s", (int)suit->key.size, (const char *)suit->key.data, what,
-                       deed == NULL ? "" : ": ",
-                       deed == NULL ? "" : deed_text(deed, text, sizeof text));
+    return verdict_bad("key %.*s: %s%s%s", (int)key_history->key.size,
+                       (const char *)key_history->key.data, what, op == NULL ? "" : ": ",
+                       op == NULL ? "" : timed_op_text(op, text, sizeof text));
 }
 
 /* NULL when there is none. */
-static const struct deed *closing_read(const struct suit *suit)
+static const struct timed_op *closing_read(const struct key_history *key_history)
 {
     uint64_t quiet = 0;
-    const struct deed *closing = NULL;
-    for (size_t i = 0; i < suit->count; i++) {
-        const struct deed *deed = &suit->deeds[i];
-        if (kind_is_read(deed->of->kind)) {
+    const struct timed_op *closing = NULL;
+    for (size_t i = 0; i < key_history->count; i++) {
+        const struct timed_op *op = &key_history->ops[i];
+        if (kind_is_read(op->of->kind)) {
             continue;
         }
-        const uint64_t end = deed->given_up == STAMP_NEVER ? deed->started : deed->given_up;
+        const uint64_t end = op->given_up == STAMP_NEVER ? op->started : op->given_up;
         quiet = end > quiet ? end : quiet;
     }
-    for (size_t i = 0; i < suit->count; i++) {
-        const struct deed *deed = &suit->deeds[i];
-        if (kind_is_read(deed->of->kind) && deed_is_ok(deed) && deed->started > quiet) {
-            closing = deed; /* Deeds are in order of start: the last one wins. */
+    for (size_t i = 0; i < key_history->count; i++) {
+        const struct timed_op *op = &key_history->ops[i];
+        if (kind_is_read(op->of->kind) && timed_op_is_ok(op) && op->started > quiet) {
+            closing = op; /* Deeds are in order of start: the last one wins. */
         }
     }
     return closing;
 }
 
 /* `pieces` holds what the closing read saw; the acknowledged updates must all be among it. */
-static struct verdict check_closing(const struct suit *suit,
-                                    const struct deed *closing,
+static struct verdict check_closing(const struct key_history *key_history,
+                                    const struct timed_op *closing,
                                     const struct piece *pieces,
                                     size_t piece_count)
 {
-    bool *placed = heap_alloc(suit->count * sizeof *placed);
-    const enum growing_kind kind = growing_kind_of(suit);
+    bool *placed = heap_alloc(key_history->count * sizeof *placed);
+    const enum growing_kind kind = growing_kind_of(key_history);
     struct verdict verdict = verdict_ok();
     for (size_t i = 0; verdict.ok && i < piece_count; i++) {
         int64_t result = 0;
-        const struct deed *deed = pieces[i].deed;
-        placed[deed - suit->deeds] = true;
-        if (deed_is_ok(deed) &&
-            (!bytes_to_int64(deed->of->result, &result) || result != pieces[i].to)) {
-            verdict = bad(suit, "its result is not its place in the closing read", deed);
+        const struct timed_op *op = pieces[i].op;
+        placed[op - key_history->ops] = true;
+        if (timed_op_is_ok(op) &&
+            (!bytes_to_int64(op->of->result, &result) || result != pieces[i].to)) {
+            verdict = report_violation(key_history,
+                                       "its result is not its place in the closing read", op);
         }
     }
-    for (size_t i = 0; verdict.ok && i < suit->count; i++) {
-        const struct deed *deed = &suit->deeds[i];
-        if (!deed_is_ok(deed)) {
+    for (size_t i = 0; verdict.ok && i < key_history->count; i++) {
+        const struct timed_op *op = &key_history->ops[i];
+        if (!timed_op_is_ok(op)) {
             continue;
         }
-        if (!kind_is_read(deed->of->kind)) {
+        if (!kind_is_read(op->of->kind)) {
             if (!placed[i]) {
-                verdict = bad(suit, "acknowledged, but lost from the closing read", deed);
+                verdict = report_violation(key_history,
+                                           "acknowledged, but lost from the closing read", op);
             }
-        } else if (!growing_is_prefix(kind, deed->of->result, closing->of->result) &&
-                   !growing_is_prefix(kind, closing->of->result, deed->of->result)) {
-            verdict = bad(suit, "its order is not that of the closing read", deed);
+        } else if (!growing_is_prefix(kind, op->of->result, closing->of->result) &&
+                   !growing_is_prefix(kind, closing->of->result, op->of->result)) {
+            verdict =
+                report_violation(key_history, "its order is not that of the closing read", op);
         }
     }
     heap_free(placed);
     return verdict;
 }
 
-static struct verdict check_suit(const struct suit *suit)
+static struct verdict check_suit(const struct key_history *key_history)
 {
-    const enum growing_kind kind = growing_kind_of(suit);
+    const enum growing_kind kind = growing_kind_of(key_history);
     if (kind != GROWING_APPEND && kind != GROWING_LIST) {
         return verdict_ok();
     }
-    const struct deed *closing = closing_read(suit);
+    const struct timed_op *closing = closing_read(key_history);
     if (closing == NULL) {
-        return bad(suit, "no closing read", NULL);
+        return report_violation(key_history, "no closing read", NULL);
     }
-    struct piece *pieces = heap_alloc(suit->count * sizeof *pieces);
+    struct piece *pieces = heap_alloc(key_history->count * sizeof *pieces);
     size_t count = 0;
     struct verdict verdict = verdict_ok();
-    if (growing_split(suit, kind, closing, pieces, &count, &verdict) == SPLIT_OK) {
-        verdict = check_closing(suit, closing, pieces, count);
+    if (growing_split(key_history, kind, closing, pieces, &count, &verdict) == SPLIT_OK) {
+        verdict = check_closing(key_history, closing, pieces, count);
     }
     heap_free(pieces);
     return verdict;
@@ -97,15 +102,15 @@ static struct verdict check_suit(const struct suit *suit)
 
 struct verdict history_check_lists(const struct history *history)
 {
-    struct docket docket;
-    docket_init(&docket, history);
+    struct timeline timeline;
+    timeline_init(&timeline, history);
     struct verdict verdict = verdict_ok();
-    struct suit suit;
+    struct key_history key_history;
     size_t at = 0;
-    while (verdict.ok && docket_next(&docket, &at, &suit)) {
-        verdict = check_suit(&suit);
+    while (verdict.ok && timeline_next(&timeline, &at, &key_history)) {
+        verdict = check_suit(&key_history);
     }
-    docket_deinit(&docket);
+    timeline_deinit(&timeline);
     return verdict;
 }
 
@@ -140,27 +145,28 @@ static bool only_failed_wrote(const struct attempt *attempts, size_t count, stru
     return low < count && bytes_equal(attempts[low].value, value) && attempts[low].failed;
 }
 
-static struct verdict check_register_failures(const struct suit *suit)
+static struct verdict check_register_failures(const struct key_history *key_history)
 {
-    struct attempt *attempts = heap_alloc(suit->count * sizeof *attempts);
+    struct attempt *attempts = heap_alloc(key_history->count * sizeof *attempts);
     size_t count = 0;
     struct verdict verdict = verdict_ok();
-    for (size_t i = 0; i < suit->count; i++) {
-        const struct operation *o = suit->deeds[i].of;
+    for (size_t i = 0; i < key_history->count; i++) {
+        const struct operation *o = key_history->ops[i].of;
         if (o->kind == HISTORY_WRITE || o->kind == HISTORY_CAS || o->kind == HISTORY_ADD) {
             attempts[count++] =
                 (struct attempt){.value = o->argument, .failed = o->outcome == HISTORY_FAILED};
         }
     }
     qsort(attempts, count, sizeof *attempts, by_value);
-    for (size_t i = 0; verdict.ok && i < suit->count; i++) {
-        const struct deed *deed = &suit->deeds[i];
-        const struct operation *o = deed->of;
+    for (size_t i = 0; verdict.ok && i < key_history->count; i++) {
+        const struct timed_op *op = &key_history->ops[i];
+        const struct operation *o = op->of;
         const bool reads = o->kind == HISTORY_READ && !o->absent;
         const bool swaps = o->kind == HISTORY_CAS && bytes_equal(o->result, bytes_of_text("1"));
-        if (deed_is_ok(deed) && (reads || swaps) &&
+        if (timed_op_is_ok(op) && (reads || swaps) &&
             only_failed_wrote(attempts, count, reads ? o->result : o->expected)) {
-            verdict = bad(suit, "saw the effect of an operation that FAILED", deed);
+            verdict =
+                report_violation(key_history, "saw the effect of an operation that FAILED", op);
         }
     }
     heap_free(attempts);
@@ -168,32 +174,33 @@ static struct verdict check_register_failures(const struct suit *suit)
 }
 
 /* The successful read with the longest contents. NULL without one. */
-static const struct deed *longest_read(const struct suit *suit)
+static const struct timed_op *longest_read(const struct key_history *key_history)
 {
-    const struct deed *longest = NULL;
-    for (size_t i = 0; i < suit->count; i++) {
-        const struct deed *deed = &suit->deeds[i];
-        if (kind_is_read(deed->of->kind) && deed_is_ok(deed) &&
-            (longest == NULL || deed->of->result.size > longest->of->result.size)) {
-            longest = deed;
+    const struct timed_op *longest = NULL;
+    for (size_t i = 0; i < key_history->count; i++) {
+        const struct timed_op *op = &key_history->ops[i];
+        if (kind_is_read(op->of->kind) && timed_op_is_ok(op) &&
+            (longest == NULL || op->of->result.size > longest->of->result.size)) {
+            longest = op;
         }
     }
     return longest;
 }
 
-static struct verdict check_growing_failures(const struct suit *suit, enum growing_kind kind)
+static struct verdict check_growing_failures(const struct key_history *key_history,
+                                             enum growing_kind kind)
 {
-    struct piece *pieces = heap_alloc(suit->count * sizeof *pieces);
-    const struct deed *longest = longest_read(suit);
+    struct piece *pieces = heap_alloc(key_history->count * sizeof *pieces);
+    const struct timed_op *longest = longest_read(key_history);
     struct verdict verdict = verdict_ok();
-    for (size_t i = 0; verdict.ok && i < suit->count; i++) {
-        const struct deed *deed = &suit->deeds[i];
+    for (size_t i = 0; verdict.ok && i < key_history->count; i++) {
+        const struct timed_op *op = &key_history->ops[i];
         size_t count = 0;
-        if (!kind_is_read(deed->of->kind) || !deed_is_ok(deed) ||
-            (deed != longest && growing_is_prefix(kind, deed->of->result, longest->of->result))) {
+        if (!kind_is_read(op->of->kind) || !timed_op_is_ok(op) ||
+            (op != longest && growing_is_prefix(kind, op->of->result, longest->of->result))) {
             continue; /* What such a read saw, the longest one saw too. */
         }
-        if (growing_split(suit, kind, deed, pieces, &count, &verdict) != SPLIT_FAILED) {
+        if (growing_split(key_history, kind, op, pieces, &count, &verdict) != SPLIT_FAILED) {
             verdict = verdict_ok(); /* Anything else that is wrong is for the other judges. */
         }
     }
@@ -203,20 +210,20 @@ static struct verdict check_growing_failures(const struct suit *suit, enum growi
 
 struct verdict history_check_failures(const struct history *history)
 {
-    struct docket docket;
-    docket_init(&docket, history);
+    struct timeline timeline;
+    timeline_init(&timeline, history);
     struct verdict verdict = verdict_ok();
-    struct suit suit;
+    struct key_history key_history;
     size_t at = 0;
-    while (verdict.ok && docket_next(&docket, &at, &suit)) {
-        const enum growing_kind kind = growing_kind_of(&suit);
+    while (verdict.ok && timeline_next(&timeline, &at, &key_history)) {
+        const enum growing_kind kind = growing_kind_of(&key_history);
         if (kind == GROWING_APPEND || kind == GROWING_LIST) {
-            verdict = check_growing_failures(&suit, kind);
+            verdict = check_growing_failures(&key_history, kind);
         } else if (kind == GROWING_NONE) {
-            verdict = check_register_failures(&suit);
+            verdict = check_register_failures(&key_history);
         }
     }
-    docket_deinit(&docket);
+    timeline_deinit(&timeline);
     return verdict;
 }
 

@@ -34,16 +34,16 @@ struct need {
     uint32_t value;
 };
 
-static bool says_done(const struct step *step)
+static bool is_ok_reply(const struct step *step)
 {
-    return bytes_equal(step->deed->of->result, bytes_of_text("1"));
+    return bytes_equal(step->op->of->result, bytes_of_text("1"));
 }
 
 /* For the kinds of a lazy search. An unsure step needs what makes it effective. */
 static struct need need_of(const struct step *step)
 {
-    const bool done = deed_is_unsure(step->deed) || says_done(step);
-    switch (step->deed->of->kind) {
+    const bool done = timed_op_is_unsure(step->op) || is_ok_reply(step);
+    switch (step->op->of->kind) {
     case HISTORY_READ:
     case HISTORY_RANGE: return (struct need){NEED_VALUE, step->result};
     case HISTORY_CAS: return (struct need){done ? NEED_VALUE : NEED_OTHER, step->expected};
@@ -76,9 +76,9 @@ static bool extend(const struct search *search,
                    int64_t *out_answer)
 {
     const struct bytes old = values_text(&search->values, state);
-    const struct bytes argument = step->deed->of->argument;
+    const struct bytes argument = step->op->of->argument;
     int64_t delta = 0;
-    switch (step->deed->of->kind) {
+    switch (step->op->of->kind) {
     case HISTORY_APPEND:
         buf_append(out, old);
         buf_append(out, argument);
@@ -122,8 +122,8 @@ static bool apply_extension(struct search *search,
     int64_t answer = 0;
     int64_t answered = 0;
     bool fine = extend(search, step, state, &text, &answer);
-    if (fine && deed_is_ok(step->deed)) {
-        fine = bytes_to_int64(step->deed->of->result, &answered) && answered == answer;
+    if (fine && timed_op_is_ok(step->op)) {
+        fine = bytes_to_int64(step->op->of->result, &answered) && answered == answer;
     }
     if (fine) {
         *out_state = values_number(&search->values, buf_bytes(&text));
@@ -139,8 +139,8 @@ bool step_apply(struct search *search, size_t step, uint32_t state, uint32_t *ou
     if (!is_met(need_of(s), state)) {
         return false;
     }
-    const bool done = deed_is_unsure(s->deed) || says_done(s);
-    switch (s->deed->of->kind) {
+    const bool done = timed_op_is_unsure(s->op) || is_ok_reply(s);
+    switch (s->op->of->kind) {
     case HISTORY_READ:
     case HISTORY_RANGE: *out_state = state; return true;
     case HISTORY_WRITE: *out_state = s->argument; return true;
@@ -158,8 +158,8 @@ bool step_apply(struct search *search, size_t step, uint32_t state, uint32_t *ou
 /* The value a step leaves behind when it is effective; false for steps that leave none. */
 static bool produces(const struct step *step, uint32_t *out_value)
 {
-    const bool done = deed_is_unsure(step->deed) || says_done(step);
-    switch (step->deed->of->kind) {
+    const bool done = timed_op_is_unsure(step->op) || is_ok_reply(step);
+    switch (step->op->of->kind) {
     case HISTORY_WRITE: *out_value = step->argument; return true;
     case HISTORY_CAS:
     case HISTORY_ADD: *out_value = step->argument; return done;
@@ -178,7 +178,7 @@ bool step_is_free(const struct search *search, size_t step, uint32_t state)
 {
     const struct step *s = &search->steps[step];
     uint32_t value = VALUE_ABSENT;
-    return deed_is_ok(s->deed) && !produces(s, &value) && is_met(need_of(s), state);
+    return timed_op_is_ok(s->op) && !produces(s, &value) && is_met(need_of(s), state);
 }
 
 void step_count(struct search *search, size_t step, bool done)
@@ -188,7 +188,7 @@ void step_count(struct search *search, size_t step, bool done)
     const uint32_t change = done ? UINT32_MAX : 1; /* Minus or plus one. */
     const struct need need = need_of(s);
     uint32_t value = VALUE_ABSENT;
-    if (need.kind == NEED_VALUE && deed_is_ok(s->deed)) {
+    if (need.kind == NEED_VALUE && timed_op_is_ok(s->op)) {
         search->mentions[need.value].observers += change;
     }
     if (produces(s, &value)) {
@@ -206,7 +206,7 @@ bool value_may_go(const struct search *search, uint32_t value)
 /* The value an unsure step leaves behind. */
 static uint32_t value_left(const struct step *step)
 {
-    const enum history_kind kind = step->deed->of->kind;
+    const enum history_kind kind = step->op->of->kind;
     return kind == HISTORY_DELETE || kind == HISTORY_EXPIRY ? VALUE_ABSENT : step->argument;
 }
 
@@ -224,7 +224,7 @@ static bool is_in_plan(const struct plan *plan, size_t step)
 static bool is_free(const struct search *search, size_t step, uint64_t deadline)
 {
     const struct step *s = &search->steps[step];
-    return !s->done && s->deed->started < deadline;
+    return !s->done && s->op->started < deadline;
 }
 
 /* The `skip`-th free step that leaves `value`, not VALUE_ABSENT, and is not in the plan yet. */
@@ -298,9 +298,9 @@ static bool plan_absence(const struct search *search,
         const size_t i = search->unsure[n];
         const struct step *s = &search->steps[i];
         const bool is_usable = is_free(search, i, deadline) && !is_in_plan(plan, i);
-        if (is_usable && s->deed->of->kind == HISTORY_EXPIRY && s->expected == state) {
+        if (is_usable && s->op->of->kind == HISTORY_EXPIRY && s->expected == state) {
             expiry = i;
-        } else if (is_usable && s->deed->of->kind == HISTORY_DELETE && removal == NONE) {
+        } else if (is_usable && s->op->of->kind == HISTORY_DELETE && removal == NONE) {
             removal = i;
         }
     }
@@ -314,7 +314,7 @@ static bool plan_absence(const struct search *search,
         const size_t i = search->unsure[n];
         bool wants_absent = false;
         plan->count = from;
-        if (search->steps[i].deed->of->kind == HISTORY_EXPIRY && is_free(search, i, deadline) &&
+        if (search->steps[i].op->of->kind == HISTORY_EXPIRY && is_free(search, i, deadline) &&
             !is_in_plan(plan, i) &&
             complete_chain(search, i, state, deadline, plan, &wants_absent) && !wants_absent &&
             option-- == 0) {
@@ -336,7 +336,7 @@ static size_t find_other(const struct search *search,
     for (size_t n = 0; n < search->unsure_count; n++) {
         const size_t i = search->unsure[n];
         const struct step *s = &search->steps[i];
-        const enum history_kind kind = s->deed->of->kind;
+        const enum history_kind kind = s->op->of->kind;
         if (!is_free(search, i, deadline) || value_left(s) == state ||
             ((kind == HISTORY_CAS || kind == HISTORY_EXPIRY) && s->expected != state) ||
             (kind == HISTORY_ADD && state != VALUE_ABSENT) ||

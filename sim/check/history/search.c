@@ -128,7 +128,7 @@ static void mark(struct run *run, size_t step, bool done)
     run->set[1] ^= s->mark[1];
 }
 
-static void lift(struct run *run, size_t entry)
+static void unlink_entry(struct run *run, size_t entry)
 {
     const struct entry *e = &run->entries[entry];
     run->entries[e->previous].next = e->next;
@@ -137,7 +137,7 @@ static void lift(struct run *run, size_t entry)
     }
 }
 
-static void unlift(struct run *run, size_t entry)
+static void relink_entry(struct run *run, size_t entry)
 {
     const struct entry *e = &run->entries[entry];
     run->entries[e->previous].next = entry;
@@ -153,10 +153,10 @@ static struct choice undo(struct run *run)
     const struct choice choice = run->choices[--run->choice_count];
     const struct entry *e = &run->entries[choice.entry];
     if (e->match != NONE) {
-        unlift(run, e->match);
+        relink_entry(run, e->match);
         run->sure_left++;
     }
-    unlift(run, choice.entry);
+    relink_entry(run, choice.entry);
     mark(run, e->step, false);
     for (size_t i = 0; i < choice.brought_in; i++) {
         mark(run, run->taken[--run->taken_count], false);
@@ -183,7 +183,7 @@ static bool do_step(struct run *run, size_t step)
 }
 
 /* Takes the unsure steps of `plan` and then the step of `entry`, if all of them are possible. */
-static bool take(struct run *run, size_t entry, size_t option, const struct plan *plan)
+static bool take_steps(struct run *run, size_t entry, size_t option, const struct plan *plan)
 {
     const struct entry *e = &run->entries[entry];
     const uint32_t state_before = run->state;
@@ -201,9 +201,9 @@ static bool take(struct run *run, size_t entry, size_t option, const struct plan
     for (size_t i = 0; i < plan->count; i++) {
         run->taken[run->taken_count++] = plan->steps[i];
     }
-    lift(run, entry);
+    unlink_entry(run, entry);
     if (e->match != NONE) {
-        lift(run, e->match);
+        unlink_entry(run, e->match);
         run->sure_left--;
     }
     run->choices[run->choice_count++] = (struct choice){
@@ -236,7 +236,7 @@ static bool try_entry(struct run *run, size_t entry, size_t option, uint64_t *st
         } else if (option > 0) {
             return false;
         }
-        if (take(run, entry, option, &plan)) {
+        if (take_steps(run, entry, option, &plan)) {
             if (is_new(run)) {
                 return true;
             }
@@ -266,7 +266,7 @@ static bool take_free(struct run *run)
 {
     const struct plan nothing = {0};
     for (size_t at = find_free(run); at != NONE; at = find_free(run)) {
-        Q_CHECK(take(run, at, 0, &nothing));
+        Q_CHECK(take_steps(run, at, 0, &nothing));
         run->choices[run->choice_count - 1].was_free = true;
         if (!is_new(run)) {
             return false;
@@ -276,7 +276,7 @@ static bool take_free(struct run *run)
 }
 
 /* Undoes choices up to one that has alternatives. False when there is none. */
-static bool go_back(struct run *run, size_t *out_at, size_t *out_option)
+static bool backtrack(struct run *run, size_t *out_at, size_t *out_option)
 {
     while (run->choice_count > 0) {
         const struct choice choice = undo(run);
@@ -312,7 +312,7 @@ static enum outcome explore(struct run *run, uint64_t steps_left)
             run->best_stuck = run->entries[at].step;
             run->best_state = run->state;
         }
-        if (!go_back(run, &at, &option)) {
+        if (!backtrack(run, &at, &option)) {
             return NOT_FOUND;
         }
         alive = true;
@@ -322,9 +322,9 @@ static enum outcome explore(struct run *run, uint64_t steps_left)
 
 /* True when the search has a use for the deed: FAILED ones never happened, and reads of unknown
  * outcome say nothing. */
-static bool counts(const struct deed *deed)
+static bool counts(const struct timed_op *op)
 {
-    return deed_is_ok(deed) || (deed_is_unsure(deed) && !kind_is_read(deed->of->kind));
+    return timed_op_is_ok(op) || (timed_op_is_unsure(op) && !kind_is_read(op->of->kind));
 }
 
 static int by_stamp(const void *left, const void *right)
@@ -339,18 +339,18 @@ static void build_steps(struct search *search, const struct zones *zones)
     struct prng prng;
     prng_init(&prng, SEED);
     search->lazy = true;
-    for (size_t i = 0; i < search->suit->count; i++) {
-        const struct deed *deed = &search->suit->deeds[i];
-        const struct operation *o = deed->of;
-        if (!counts(deed)) {
+    for (size_t i = 0; i < search->key_history->count; i++) {
+        const struct timed_op *op = &search->key_history->ops[i];
+        const struct operation *o = op->of;
+        if (!counts(op)) {
             continue;
         }
-        if (deed_is_unsure(deed)) {
+        if (timed_op_is_unsure(op)) {
             search->unsure[search->unsure_count++] = search->count;
         }
         struct step *s = &search->steps[search->count++];
         const bool absent = o->absent || (o->kind == HISTORY_RANGE && o->result.size == 0);
-        *s = (struct step){.deed = deed,
+        *s = (struct step){.op = op,
                            .argument = values_number(&search->values, o->argument),
                            .block = zones->block_of[i]};
         s->mark[0] = prng_next(&prng);
@@ -386,14 +386,14 @@ static void build_list(struct run *run)
 {
     run->entry_count = 1;
     for (size_t i = 0; i < run->search.count; i++) {
-        const struct deed *deed = run->search.steps[i].deed;
-        const bool sure = deed_is_ok(deed);
+        const struct timed_op *op = run->search.steps[i].op;
+        const bool sure = timed_op_is_ok(op);
         if (sure || !run->search.lazy) {
-            run->entries[run->entry_count++] = (struct entry){.stamp = deed->started, .step = i};
+            run->entries[run->entry_count++] = (struct entry){.stamp = op->started, .step = i};
         }
         if (sure) {
             run->entries[run->entry_count++] =
-                (struct entry){.stamp = deed->ended, .step = i, .is_return = true};
+                (struct entry){.stamp = op->ended, .step = i, .is_return = true};
             run->sure_left++;
         }
     }
@@ -441,9 +441,9 @@ static void build_pending(struct run *run, const struct zones *zones)
     }
 }
 
-static struct verdict explain(const struct run *run, enum outcome outcome)
+static struct verdict explain_outcome(const struct run *run, enum outcome outcome)
 {
-    const struct bytes key = run->search.suit->key;
+    const struct bytes key = run->search.key_history->key;
     struct verdict verdict = verdict_ok();
     if (outcome == OUT_OF_STEPS) {
         verdict = verdict_bad("key %.*s: undecided within the budget of steps", (int)key.size,
@@ -453,29 +453,32 @@ static struct verdict explain(const struct run *run, enum outcome outcome)
     } else if (outcome == NOT_FOUND) {
         char text[TEXT_SIZE];
         const struct bytes value = values_text(&run->search.values, run->best_state);
-        verdict = verdict_bad("key %.*s: not linearizable: nothing explains %s; value before it: "
-                              "%.*s%s",
-                              (int)key.size, (const char *)key.data,
-                              deed_text(run->search.steps[run->best_stuck].deed, text, sizeof text),
-                              (int)(value.size < 100 ? value.size : 100),
-                              value.size == 0 ? "" : (const char *)value.data,
-                              run->best_state == VALUE_ABSENT ? "(absent)" : "");
+        verdict =
+            verdict_bad("key %.*s: not linearizable: nothing explains %s; value before it: "
+                        "%.*s%s",
+                        (int)key.size, (const char *)key.data,
+                        timed_op_text(run->search.steps[run->best_stuck].op, text, sizeof text),
+                        (int)(value.size < 100 ? value.size : 100),
+                        value.size == 0 ? "" : (const char *)value.data,
+                        run->best_state == VALUE_ABSENT ? "(absent)" : "");
     }
     return verdict;
 }
 
-struct verdict search_check(const struct suit *suit, const struct zones *zones, uint64_t steps_max)
+struct verdict search_check(const struct key_history *key_history,
+                            const struct zones *zones,
+                            uint64_t steps_max)
 {
-    struct run run = {.search = {.suit = suit}, .best_left = SIZE_MAX};
+    struct run run = {.search = {.key_history = key_history}, .best_left = SIZE_MAX};
     values_init(&run.search.values);
-    run.search.steps = heap_alloc(suit->count * sizeof *run.search.steps);
-    run.search.unsure = heap_alloc(suit->count * sizeof *run.search.unsure);
-    run.entries = heap_alloc((2 * suit->count + 1) * sizeof *run.entries);
-    run.pending = heap_alloc((suit->count + 1) * sizeof *run.pending);
-    run.pending_of = heap_alloc(suit->count * sizeof *run.pending_of);
-    run.choices = heap_alloc(suit->count * sizeof *run.choices);
-    run.taken = heap_alloc(suit->count * sizeof *run.taken);
-    run.plan = heap_alloc((suit->count + 1) * sizeof *run.plan);
+    run.search.steps = heap_alloc(key_history->count * sizeof *run.search.steps);
+    run.search.unsure = heap_alloc(key_history->count * sizeof *run.search.unsure);
+    run.entries = heap_alloc((2 * key_history->count + 1) * sizeof *run.entries);
+    run.pending = heap_alloc((key_history->count + 1) * sizeof *run.pending);
+    run.pending_of = heap_alloc(key_history->count * sizeof *run.pending_of);
+    run.choices = heap_alloc(key_history->count * sizeof *run.choices);
+    run.taken = heap_alloc(key_history->count * sizeof *run.taken);
+    run.plan = heap_alloc((key_history->count + 1) * sizeof *run.plan);
     build_steps(&run.search, zones);
     find_observed(&run.search);
     run.search.mentions = heap_alloc(run.search.values.count * sizeof *run.search.mentions);
@@ -485,7 +488,7 @@ struct verdict search_check(const struct suit *suit, const struct zones *zones, 
     build_list(&run);
     build_pending(&run, zones);
     const enum outcome outcome = explore(&run, steps_max == 0 ? STEPS_DEFAULT : steps_max);
-    const struct verdict verdict = explain(&run, outcome);
+    const struct verdict verdict = explain_outcome(&run, outcome);
     values_deinit(&run.search.values);
     seen_deinit(&run.seen);
     heap_free(run.search.steps);

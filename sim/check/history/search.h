@@ -10,7 +10,7 @@
 
 /* A deed's own copy of what the search needs. Values are numbers of `struct values`. */
 struct step {
-    const struct deed *deed;
+    const struct timed_op *op;
     uint32_t argument;
     uint32_t expected;
     uint32_t result;  /* Of READ and RANGE; VALUE_ABSENT when the key was not there. */
@@ -33,7 +33,7 @@ struct plan {
 };
 
 struct search {
-    const struct suit *suit;
+    const struct key_history *key_history;
     /* Owned. */
     struct values values;
     struct step *steps;        /* In order of start. */

@@ -10,17 +10,17 @@
 
 /* One value of the register. */
 struct reign {
-    const struct deed *writer; /* NULL = nobody wrote it. */
-    uint32_t from;             /* Of a CAS: the value replaced; else VALUE_ABSENT. */
-    uint32_t next;             /* The value whose CAS replaced it; VALUE_ABSENT = none. */
-    bool is_needed;            /* It surely was the key's value at some time. */
-    uint64_t first_end;        /* Of those that read it. */
+    const struct timed_op *writer; /* NULL = nobody wrote it. */
+    uint32_t from;                 /* Of a CAS: the value replaced; else VALUE_ABSENT. */
+    uint32_t next;                 /* The value whose CAS replaced it; VALUE_ABSENT = none. */
+    bool is_needed;                /* It surely was the key's value at some time. */
+    uint64_t first_end;            /* Of those that read it. */
     uint64_t last_start;
-    const struct deed *first_reader; /* The one that ended first. */
+    const struct timed_op *first_reader; /* The one that ended first. */
 };
 
 struct builder {
-    const struct suit *suit;
+    const struct key_history *key_history;
     struct zones *zones;
     struct verdict *verdict;
     struct values values;
@@ -29,51 +29,53 @@ struct builder {
     size_t needed_count;
     size_t *forward; /* Owned: blocks with a forward zone, in order. */
     size_t forward_count;
-    bool has_refused;        /* A SET IFEQ was refused whose value was there at some time. */
-    bool has_delete;         /* A DEL has, or */
-    bool may_have_delete;    /* may have removed something. */
-    const struct deed *gone; /* The last to start of those that found no key. */
+    bool has_refused;            /* A SET IFEQ was refused whose value was there at some time. */
+    bool has_delete;             /* A DEL has, or */
+    bool may_have_delete;        /* may have removed something. */
+    const struct timed_op *gone; /* The last to start of those that found no key. */
 };
 
-static bool is_done(const struct deed *deed)
+static bool is_done(const struct timed_op *op)
 {
-    return deed_is_unsure(deed) || bytes_equal(deed->of->result, bytes_of_text("1"));
+    return timed_op_is_unsure(op) || bytes_equal(op->of->result, bytes_of_text("1"));
 }
 
-static bool is_sure_read(const struct deed *deed)
+static bool is_sure_read(const struct timed_op *op)
 {
-    return kind_is_read(deed->of->kind) && deed_is_ok(deed);
+    return kind_is_read(op->of->kind) && timed_op_is_ok(op);
 }
 
-static bool finds_nothing(const struct deed *deed)
+static bool finds_nothing(const struct timed_op *op)
 {
-    if (!deed_is_ok(deed)) {
+    if (!timed_op_is_ok(op)) {
         return false;
     }
-    return (kind_is_read(deed->of->kind) && deed->of->absent) ||
-           (deed->of->kind == HISTORY_DELETE && !is_done(deed));
+    return (kind_is_read(op->of->kind) && op->of->absent) ||
+           (op->of->kind == HISTORY_DELETE && !is_done(op));
 }
 
-static enum zones_answer bad(struct builder *b, const char *what, const struct deed *deed)
+static enum zones_answer report_violation(struct builder *b,
+                                          const char *what,
+                                          const struct timed_op *op)
 {
     char text[TEXT_SIZE];
-    *b->verdict =
-        verdict_bad("key %.*s: not linearizable: %s: %s", (int)b->suit->key.size,
-                    (const char *)b->suit->key.data, what, deed_text(deed, text, sizeof text));
+    *b->verdict = verdict_bad("key %.*s: not linearizable: %s: %s", (int)b->key_history->key.size,
+                              (const char *)b->key_history->key.data, what,
+                              timed_op_text(op, text, sizeof text));
     return ZONES_BAD;
 }
 
 static enum zones_answer bad_two(struct builder *b,
                                  const char *what,
-                                 const struct deed *one,
-                                 const struct deed *two)
+                                 const struct timed_op *one,
+                                 const struct timed_op *two)
 {
     char text[TEXT_SIZE];
     char other[TEXT_SIZE];
     *b->verdict =
-        verdict_bad("key %.*s: not linearizable: %s: %s and %s", (int)b->suit->key.size,
-                    (const char *)b->suit->key.data, what, deed_text(one, text, sizeof text),
-                    deed_text(two, other, sizeof other));
+        verdict_bad("key %.*s: not linearizable: %s: %s and %s", (int)b->key_history->key.size,
+                    (const char *)b->key_history->key.data, what,
+                    timed_op_text(one, text, sizeof text), timed_op_text(two, other, sizeof other));
     return ZONES_BAD;
 }
 
@@ -90,10 +92,10 @@ static void need(struct builder *b, uint32_t value)
 /* Numbers all values and notes who writes each. False when this is no register of unique values. */
 static bool find_writers(struct builder *b)
 {
-    for (size_t i = 0; i < b->suit->count; i++) {
-        const struct deed *deed = &b->suit->deeds[i];
-        const struct operation *o = deed->of;
-        const bool writes = o->kind == HISTORY_WRITE || (o->kind == HISTORY_CAS && is_done(deed));
+    for (size_t i = 0; i < b->key_history->count; i++) {
+        const struct timed_op *op = &b->key_history->ops[i];
+        const struct operation *o = op->of;
+        const bool writes = o->kind == HISTORY_WRITE || (o->kind == HISTORY_CAS && is_done(op));
         if (o->kind != HISTORY_READ && o->kind != HISTORY_WRITE && o->kind != HISTORY_CAS &&
             o->kind != HISTORY_DELETE) {
             return false;
@@ -105,7 +107,7 @@ static bool find_writers(struct builder *b)
         if (reign->writer != NULL) {
             return false;
         }
-        reign->writer = deed;
+        reign->writer = op;
         if (o->kind == HISTORY_CAS) {
             reign->from = values_number(&b->values, o->expected);
         }
@@ -114,51 +116,51 @@ static bool find_writers(struct builder *b)
 }
 
 /* A read of `value`, or the CAS that replaced it. */
-static void note_reader(struct builder *b, uint32_t value, const struct deed *deed)
+static void note_reader(struct builder *b, uint32_t value, const struct timed_op *op)
 {
     struct reign *reign = &b->reigns[value];
-    if (deed->ended < reign->first_end) {
-        reign->first_end = deed->ended;
-        reign->first_reader = deed;
+    if (op->ended < reign->first_end) {
+        reign->first_end = op->ended;
+        reign->first_reader = op;
     }
-    if (deed->started > reign->last_start) {
-        reign->last_start = deed->started;
+    if (op->started > reign->last_start) {
+        reign->last_start = op->started;
     }
 }
 
-static void look_at_absence(struct builder *b, const struct deed *deed)
+static void check_absence(struct builder *b, const struct timed_op *op)
 {
-    const struct operation *o = deed->of;
-    if (o->kind == HISTORY_DELETE && o->outcome != HISTORY_FAILED && is_done(deed)) {
+    const struct operation *o = op->of;
+    if (o->kind == HISTORY_DELETE && o->outcome != HISTORY_FAILED && is_done(op)) {
         b->may_have_delete = true;
-        b->has_delete = b->has_delete || deed_is_ok(deed);
+        b->has_delete = b->has_delete || timed_op_is_ok(op);
     }
-    if (finds_nothing(deed)) {
-        b->gone = deed; /* Deeds are in order of start. */
+    if (finds_nothing(op)) {
+        b->gone = op; /* Deeds are in order of start. */
     }
 }
 
 /* Notes what each sure operation needs. */
 static void find_needs(struct builder *b)
 {
-    for (size_t i = 0; i < b->suit->count; i++) {
-        const struct deed *deed = &b->suit->deeds[i];
-        const struct operation *o = deed->of;
-        look_at_absence(b, deed);
-        if (is_sure_read(deed) && !o->absent) {
+    for (size_t i = 0; i < b->key_history->count; i++) {
+        const struct timed_op *op = &b->key_history->ops[i];
+        const struct operation *o = op->of;
+        check_absence(b, op);
+        if (is_sure_read(op) && !o->absent) {
             const uint32_t value = values_number(&b->values, o->result);
             need(b, value);
-            note_reader(b, value, deed);
+            note_reader(b, value, op);
         }
-        if (deed_is_ok(deed) &&
-            (o->kind == HISTORY_WRITE || (o->kind == HISTORY_CAS && is_done(deed)))) {
+        if (timed_op_is_ok(op) &&
+            (o->kind == HISTORY_WRITE || (o->kind == HISTORY_CAS && is_done(op)))) {
             need(b, values_number(&b->values, o->argument));
         }
     }
 }
 
 /* An example of an operation that shows that `value` was there. */
-static const struct deed *witness(const struct builder *b, uint32_t value)
+static const struct timed_op *find_example(const struct builder *b, uint32_t value)
 {
     const struct reign *reign = &b->reigns[value];
     if (reign->first_reader != NULL) {
@@ -175,7 +177,8 @@ static enum zones_answer follow_needs(struct builder *b)
         const uint32_t value = b->needed[i];
         const struct reign *reign = &b->reigns[value];
         if (reign->writer == NULL) {
-            return bad(b, "nobody can have written what it found", witness(b, value));
+            return report_violation(b, "nobody can have written what it found",
+                                    find_example(b, value));
         }
         if (reign->writer->of->kind != HISTORY_CAS) {
             continue;
@@ -194,11 +197,11 @@ static enum zones_answer follow_needs(struct builder *b)
 
 /* ---- blocks ---- */
 
-static void widen(struct block *block, uint64_t first_end, const struct deed *deed)
+static void widen(struct block *block, uint64_t first_end, const struct timed_op *op)
 {
     if (first_end < block->first_end) {
         block->first_end = first_end;
-        block->example = deed;
+        block->example = op;
     }
 }
 
@@ -207,7 +210,7 @@ static void widen(struct block *block, uint64_t first_end, const struct deed *de
 static enum zones_answer add_chain(struct builder *b, uint32_t root, size_t *out_links)
 {
     struct block block = {.first_end = STAMP_NEVER, .example = b->reigns[root].writer};
-    const struct deed *last = b->reigns[root].writer; /* The last to start so far. */
+    const struct timed_op *last = b->reigns[root].writer; /* The last to start so far. */
     for (uint32_t value = root; value != VALUE_ABSENT; value = b->reigns[value].next) {
         const struct reign *reign = &b->reigns[value];
         if (reign->writer->ended < block.last_start) {
@@ -230,7 +233,7 @@ static enum zones_answer add_chain(struct builder *b, uint32_t root, size_t *out
             reign->last_start > block.last_start ? reign->last_start : block.last_start;
         (*out_links)++;
     }
-    b->zones->block_of[b->reigns[root].writer - b->suit->deeds] = b->zones->block_count;
+    b->zones->block_of[b->reigns[root].writer - b->key_history->ops] = b->zones->block_count;
     b->zones->blocks[b->zones->block_count++] = block;
     return ZONES_OPEN;
 }
@@ -238,18 +241,18 @@ static enum zones_answer add_chain(struct builder *b, uint32_t root, size_t *out
 static enum zones_answer build_blocks(struct builder *b)
 {
     size_t links = 0;
-    for (size_t i = 0; i < b->suit->count; i++) {
-        const struct deed *deed = &b->suit->deeds[i];
+    for (size_t i = 0; i < b->key_history->count; i++) {
+        const struct timed_op *op = &b->key_history->ops[i];
         struct zones *zones = b->zones;
-        if (deed->of->kind == HISTORY_DELETE && deed_is_ok(deed) && is_done(deed)) {
+        if (op->of->kind == HISTORY_DELETE && timed_op_is_ok(op) && is_done(op)) {
             zones->block_of[i] = zones->block_count;
-            zones->blocks[zones->block_count++] = (struct block){
-                .first_end = deed->ended, .last_start = deed->started, .example = deed};
+            zones->blocks[zones->block_count++] =
+                (struct block){.first_end = op->ended, .last_start = op->started, .example = op};
         }
-        if (deed->of->kind != HISTORY_WRITE || deed->of->outcome == HISTORY_FAILED) {
+        if (op->of->kind != HISTORY_WRITE || op->of->outcome == HISTORY_FAILED) {
             continue;
         }
-        const uint32_t value = values_number(&b->values, deed->of->argument);
+        const uint32_t value = values_number(&b->values, op->of->argument);
         if (b->reigns[value].is_needed) {
             const enum zones_answer answer = add_chain(b, value, &links);
             if (answer == ZONES_BAD) {
@@ -258,9 +261,9 @@ static enum zones_answer build_blocks(struct builder *b)
         }
     }
     for (size_t i = 0; i < b->needed_count && links < b->needed_count; i++) {
-        const struct deed *writer = b->reigns[b->needed[i]].writer;
+        const struct timed_op *writer = b->reigns[b->needed[i]].writer;
         if (writer->of->kind == HISTORY_CAS) {
-            return bad(b, "values replaced each other in a circle", writer);
+            return report_violation(b, "values replaced each other in a circle", writer);
         }
     }
     return ZONES_OPEN;
@@ -343,27 +346,27 @@ static enum zones_answer check_backward(struct builder *b)
 /* Who found no key must fit in somewhere, and who found another value than the one it named. */
 static enum zones_answer check_others(struct builder *b)
 {
-    for (size_t i = 0; i < b->suit->count; i++) {
-        const struct deed *deed = &b->suit->deeds[i];
+    for (size_t i = 0; i < b->key_history->count; i++) {
+        const struct timed_op *op = &b->key_history->ops[i];
         const struct block *around =
-            finds_nothing(deed) ? block_around(b, deed->started, deed->ended) : NULL;
+            finds_nothing(op) ? block_around(b, op->started, op->ended) : NULL;
         if (around != NULL) {
             return bad_two(b, "the second falls between two operations that saw one value",
-                           around->example, deed);
+                           around->example, op);
         }
-        if (deed->of->kind != HISTORY_CAS || !deed_is_ok(deed) || is_done(deed)) {
+        if (op->of->kind != HISTORY_CAS || !timed_op_is_ok(op) || is_done(op)) {
             continue;
         }
-        const struct reign *reign = &b->reigns[values_number(&b->values, deed->of->expected)];
+        const struct reign *reign = &b->reigns[values_number(&b->values, op->of->expected)];
         if (!reign->is_needed) {
             continue; /* It may never have been there. */
         }
         b->has_refused = true;
         const uint64_t end =
             reign->writer->ended < reign->first_end ? reign->writer->ended : reign->first_end;
-        if (end < deed->started && deed->ended < reign->last_start) {
-            return bad(b, "it was refused between two operations that saw the value it names",
-                       deed);
+        if (end < op->started && op->ended < reign->last_start) {
+            return report_violation(
+                b, "it was refused between two operations that saw the value it names", op);
         }
     }
     for (size_t i = 0; b->gone != NULL && !b->may_have_delete && i < b->zones->block_count; i++) {
@@ -383,7 +386,7 @@ static bool is_decided(const struct builder *b)
     return !b->has_refused && !b->has_delete && (b->gone == NULL || !b->may_have_delete);
 }
 
-static enum zones_answer judge(struct builder *b)
+static enum zones_answer check_zones(struct builder *b)
 {
     if (!find_writers(b)) {
         return ZONES_UNFIT;
@@ -399,24 +402,26 @@ static enum zones_answer judge(struct builder *b)
     return is_decided(b) ? ZONES_OK : ZONES_OPEN;
 }
 
-enum zones_answer zones_init(struct zones *zones, const struct suit *suit, struct verdict *verdict)
+enum zones_answer zones_init(struct zones *zones,
+                             const struct key_history *key_history,
+                             struct verdict *verdict)
 {
     *zones = (struct zones){0};
-    zones->blocks = heap_alloc(suit->count * sizeof *zones->blocks);
-    zones->block_of = heap_alloc(suit->count * sizeof *zones->block_of);
-    for (size_t i = 0; i < suit->count; i++) {
+    zones->blocks = heap_alloc(key_history->count * sizeof *zones->blocks);
+    zones->block_of = heap_alloc(key_history->count * sizeof *zones->block_of);
+    for (size_t i = 0; i < key_history->count; i++) {
         zones->block_of[i] = BLOCK_NONE;
     }
-    struct builder b = {.suit = suit, .zones = zones, .verdict = verdict};
+    struct builder b = {.key_history = key_history, .zones = zones, .verdict = verdict};
     values_init(&b.values);
     /* An operation names at most two values. */
-    b.reigns = heap_alloc((2 * suit->count + 1) * sizeof *b.reigns);
-    for (size_t i = 0; i < 2 * suit->count + 1; i++) {
+    b.reigns = heap_alloc((2 * key_history->count + 1) * sizeof *b.reigns);
+    for (size_t i = 0; i < 2 * key_history->count + 1; i++) {
         b.reigns[i].first_end = STAMP_NEVER;
     }
-    b.needed = heap_alloc((2 * suit->count + 1) * sizeof *b.needed);
-    b.forward = heap_alloc(suit->count * sizeof *b.forward);
-    const enum zones_answer answer = judge(&b);
+    b.needed = heap_alloc((2 * key_history->count + 1) * sizeof *b.needed);
+    b.forward = heap_alloc(key_history->count * sizeof *b.forward);
+    const enum zones_answer answer = check_zones(&b);
     values_deinit(&b.values);
     heap_free(b.reigns);
     heap_free(b.needed);

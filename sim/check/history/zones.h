@@ -29,7 +29,7 @@
 struct block {
     uint64_t first_end;
     uint64_t last_start;
-    const struct deed *example; /* The operation that ended first. */
+    const struct timed_op *example; /* The operation that ended first. */
 };
 
 struct zones {
@@ -48,7 +48,9 @@ enum zones_answer {
 
 /* Judges a key. The caller calls zones_deinit, whatever the answer; the verdict is written when the
  * answer is ZONES_BAD. */
-enum zones_answer zones_init(struct zones *zones, const struct suit *suit, struct verdict *verdict);
+enum zones_answer zones_init(struct zones *zones,
+                             const struct key_history *key_history,
+                             struct verdict *verdict);
 void zones_deinit(struct zones *zones);
 
 #endif

@@ -33,12 +33,12 @@ static bool is_none(struct causal_version version)
     return version.time == 0;
 }
 
-static bool has(const struct causal_past *past, size_t write)
+static bool has_write(const struct causal_past *past, size_t write)
 {
     return (past->words[write / 64] >> (write % 64) & 1) != 0;
 }
 
-static void take(struct causal_past *to, const struct causal_past *from)
+static void merge_dependencies(struct causal_past *to, const struct causal_past *from)
 {
     for (size_t i = 0; i < CAUSAL_WRITES_MAX / 64; i++) {
         to->words[i] |= from->words[i];
@@ -106,7 +106,7 @@ static void learn(struct causal *causal, uint32_t number, struct causal_version 
     write->version = version;
     for (size_t i = 1; i < number; i++) {
         const struct causal_write *cause = &causal->writes[i];
-        if (has(&write->past, i) && are_comparable(causal, write->key, cause->key) &&
+        if (has_write(&write->past, i) && are_comparable(causal, write->key, cause->key) &&
             compare(cause->version, version) >= 0) {
             violation_report(causal->violation, "causal",
                              "write %u to key %u has version %llu.%u, and write %zu, which it "
@@ -117,7 +117,7 @@ static void learn(struct causal *causal, uint32_t number, struct causal_version 
     }
 }
 
-static void show(struct causal *causal, uint32_t key, struct causal_version version)
+static void note_visible(struct causal *causal, uint32_t key, struct causal_version version)
 {
     if (compare(version, causal->known[key]) > 0) {
         causal->known[key] = version;
@@ -132,7 +132,7 @@ void causal_written(struct causal *causal,
     learn(causal, ask->write, version);
     write->is_acknowledged = true;
     write->is_on_many = is_by_quorum(ask->level);
-    take(&causal->pasts[ask->client], &write->past);
+    merge_dependencies(&causal->pasts[ask->client], &write->past);
     if (!is_by_quorum(ask->level)) {
         return;
     }
@@ -143,7 +143,7 @@ void causal_written(struct causal *causal,
                          ask->write, ask->key, (unsigned long long)version.time, version.origin,
                          (unsigned long long)ask->known.time, ask->known.origin);
     }
-    show(causal, ask->key, version);
+    note_visible(causal, ask->key, version);
 }
 
 void causal_read(struct causal *causal,
@@ -157,7 +157,7 @@ void causal_read(struct causal *causal,
     }
     for (size_t i = 1; i < causal->write_count && ask->level != CAUSAL_ONE; i++) {
         const struct causal_write *wanted = &causal->writes[i];
-        if (wanted->key == ask->key && has(past, i) &&
+        if (wanted->key == ask->key && has_write(past, i) &&
             !suffices(causal, ask->key, version, wanted->version)) {
             violation_report(causal->violation, "causal",
                              "client %u reads key %u at node %u and finds write %u, version "
@@ -169,7 +169,7 @@ void causal_read(struct causal *causal,
         }
     }
     if (write != 0) {
-        take(past, &causal->writes[write].past);
+        merge_dependencies(past, &causal->writes[write].past);
     }
     if (!is_by_quorum(ask->level)) {
         return;
@@ -181,7 +181,7 @@ void causal_read(struct causal *causal,
                          ask->key, ask->node, (unsigned long long)version.time, version.origin,
                          (unsigned long long)ask->known.time, ask->known.origin);
     }
-    show(causal, ask->key, version);
+    note_visible(causal, ask->key, version);
 }
 
 void causal_close(struct causal *causal,

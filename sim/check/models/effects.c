@@ -119,7 +119,7 @@ void effects_read_final(struct effects *effects,
     }
 }
 
-void effects_judge(struct effects *effects)
+void effects_check(struct effects *effects)
 {
     for (uint32_t write = 1; write <= effects->write_count; write++) {
         const struct effect_write *record = &effects->writes[write];

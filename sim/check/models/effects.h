@@ -58,6 +58,6 @@ void effects_read_final(struct effects *effects,
                         const uint32_t *elements,
                         uint32_t count);
 /* Call it after all lists and buckets were read, at one point in time. */
-void effects_judge(struct effects *effects);
+void effects_check(struct effects *effects);
 
 #endif

@@ -8,7 +8,7 @@ static bool is_by_quorum(const struct erasure_ask *ask)
 void erasure_asks(struct erasure *erasure, struct erasure_ask *ask)
 {
     const uint64_t own = erasure->known[ask->client];
-    switch (ask->deed) {
+    switch (ask->op) {
     case ERASURE_ADD: ask->elements = UINT64_C(1) << erasure->count++; return;
     case ERASURE_REMOVE:
         ask->covered = ask->elements & (own | (is_by_quorum(ask) ? erasure->added_on_many : 0));
@@ -19,7 +19,7 @@ void erasure_asks(struct erasure *erasure, struct erasure_ask *ask)
 
 void erasure_written(struct erasure *erasure, const struct erasure_ask *ask, uint32_t node)
 {
-    if (ask->deed == ERASURE_ADD) {
+    if (ask->op == ERASURE_ADD) {
         erasure->known[ask->client] |= ask->elements;
         erasure->added_on_many |= is_by_quorum(ask) ? ask->elements : 0;
         return;

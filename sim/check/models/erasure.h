@@ -16,7 +16,7 @@
 
 #define ERASURE_ELEMENTS_MAX 62
 
-enum erasure_deed { ERASURE_ADD, ERASURE_REMOVE, ERASURE_READ };
+enum erasure_op { ERASURE_ADD, ERASURE_REMOVE, ERASURE_READ };
 
 /* Of one key; sets of elements are bit masks. Zeroed: nothing was done. */
 struct erasure {
@@ -30,7 +30,7 @@ struct erasure {
 
 /* What is under way of one client. */
 struct erasure_ask {
-    enum erasure_deed deed;
+    enum erasure_op op;
     enum causal_level level;
     uint32_t client;
     uint64_t elements; /* To be added or removed. */

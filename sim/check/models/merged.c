@@ -33,15 +33,15 @@ bool merged_asks(struct merged *merged, struct merged_ask *ask, uint64_t random)
     for (size_t i = 0; i < merged->member_count; i++) {
         ask->is_on_many[i] = merged->members[i].added.is_on_many;
     }
-    if (ask->deed == MERGED_INCR) {
+    if (ask->op == MERGED_INCR) {
         merged->asked++;
-    } else if (ask->deed == MERGED_SADD) {
+    } else if (ask->op == MERGED_SADD) {
         if (merged->member_count == MERGED_MEMBERS_MAX) {
             return false;
         }
         ask->member = (uint32_t)merged->member_count++;
         merged->members[ask->member] = (struct merged_member){.client = ask->client};
-    } else if (ask->deed == MERGED_SREM && ask->replaced_count == 0) {
+    } else if (ask->op == MERGED_SREM && ask->replaced_count == 0) {
         if (!choose_member(merged, random, &ask->member)) {
             return false;
         }
@@ -103,9 +103,7 @@ static int64_t number_in(struct bytes value)
     return bytes_to_int64(value, &number) ? number : 0;
 }
 
-static void look_at_last(const struct merged *merged,
-                         struct bytes value,
-                         struct violation *violation)
+static void check_last(const struct merged *merged, struct bytes value, struct violation *violation)
 {
     size_t at = 0;
     const int64_t last = next_number(value, 'w', &at);
@@ -128,12 +126,12 @@ static bool is_newer_than_field(const struct merged *merged, uint32_t member, ui
     return merged->is_hash && time > merged->members[member].added.time;
 }
 
-static void look_at_members(const struct merged *merged,
-                            const struct merged_ask *ask,
-                            struct bytes value,
-                            struct violation *violation)
+static void check_members(const struct merged *merged,
+                          const struct merged_ask *ask,
+                          struct bytes value,
+                          struct violation *violation)
 {
-    look_at_last(merged, value, violation);
+    check_last(merged, value, violation);
     for (size_t i = 0; i < ask->member_count; i++) {
         const struct merged_member *member = &merged->members[i];
         const bool is_own =
@@ -161,7 +159,7 @@ void merged_answered(struct merged *merged,
     for (size_t i = 0; i < ask->replaced_count; i++) {
         merged->members[ask->replaced[i]].removed = change;
     }
-    switch (ask->deed) {
+    switch (ask->op) {
     case MERGED_INCR:
         merged->on_many += change.is_on_many;
         merged->taken[change.node % MERGED_NODES_MAX]++;
@@ -186,7 +184,7 @@ void merged_answered(struct merged *merged,
             merged->members[ask->member].removed = change;
         }
         return;
-    case MERGED_SMEMBERS: look_at_members(merged, ask, value, violation); return;
+    case MERGED_SMEMBERS: check_members(merged, ask, value, violation); return;
     }
 }
 
@@ -227,8 +225,8 @@ void merged_close(const struct merged *merged,
                   const void *context,
                   struct violation *violation)
 {
-    if (ask->deed == MERGED_SMEMBERS) {
-        look_at_last(merged, value, violation);
+    if (ask->op == MERGED_SMEMBERS) {
+        check_last(merged, value, violation);
         close_members(merged, value, survives, context, violation);
         return;
     }

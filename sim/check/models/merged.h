@@ -23,7 +23,7 @@
 /* Siblings that one write replaces. */
 #define MERGED_REPLACED_MAX 64
 
-enum merged_deed { MERGED_INCR, MERGED_GET, MERGED_SADD, MERGED_SREM, MERGED_SMEMBERS };
+enum merged_op { MERGED_INCR, MERGED_GET, MERGED_SADD, MERGED_SREM, MERGED_SMEMBERS };
 
 /* An acknowledged change. */
 struct merged_change {
@@ -54,7 +54,7 @@ struct merged {
 
 /* What is under way of one client. */
 struct merged_ask {
-    enum merged_deed deed;
+    enum merged_op op;
     enum causal_level level;
     uint32_t client;
     uint32_t member;       /* SADD, SREM. */

@@ -35,7 +35,9 @@ const char *order_key_name(enum order_key key)
 
 /* ---- outcomes ---- */
 
-static struct order_write *settle(struct order *order, uint32_t number, enum order_state state)
+static struct order_write *set_write_state(struct order *order,
+                                           uint32_t number,
+                                           enum order_state state)
 {
     Q_CHECK(number > 0 && number <= order->write_count);
     Q_CHECK(order->writes[number].state == ORDER_SENT);
@@ -61,7 +63,7 @@ static void check_ascends(
 
 void order_acknowledged(struct order *order, uint32_t number, struct order_position position)
 {
-    const struct order_write *write = settle(order, number, ORDER_ACKNOWLEDGED);
+    const struct order_write *write = set_write_state(order, number, ORDER_ACKNOWLEDGED);
     if (write->key == ORDER_LEADERLESS) {
         check_ascends(order, number, "version", position.version, &order->leaderless_version);
         return;
@@ -77,17 +79,20 @@ void order_acknowledged(struct order *order, uint32_t number, struct order_posit
 
 void order_refused(struct order *order, uint32_t number)
 {
-    (void)settle(order, number, ORDER_REFUSED);
+    (void)set_write_state(order, number, ORDER_REFUSED);
 }
 
 void order_in_doubt(struct order *order, uint32_t number)
 {
-    (void)settle(order, number, ORDER_IN_DOUBT);
+    (void)set_write_state(order, number, ORDER_IN_DOUBT);
 }
 
 /* ---- reads ---- */
 
-static void report(struct order *order, enum order_key key, uint32_t number, const char *text)
+static void report_violation(struct order *order,
+                             enum order_key key,
+                             uint32_t number,
+                             const char *text)
 {
     violation_report(order->violation, "order", "pipeliner %u: a read of %s: write %u %s",
                      order->client, order_key_name(key), number, text);
@@ -100,9 +105,9 @@ static bool is_write_to(const struct order *order, uint32_t number, enum order_k
 }
 
 /* Why the read must not find that write, wherever it stands; NULL when it may. */
-static const char *objection(const struct order *order,
-                             const struct order_read *read,
-                             uint32_t number)
+static const char *find_conflict(const struct order *order,
+                                 const struct order_read *read,
+                                 uint32_t number)
 {
     if (number == 0 || number > order->write_count || !is_write_to(order, number, read->key) ||
         order->writes[number].is_deletion) {
@@ -158,9 +163,9 @@ static void check_sequence(struct order *order, const struct order_read *read, c
     for (uint32_t i = 1; i <= read->last_write; i++) {
         struct order_write *write = &order->writes[i];
         if (write->key == read->key && !is_found[i] && write->state == ORDER_ACKNOWLEDGED) {
-            report(order, read->key, i, "was acknowledged and is missing");
+            report_violation(order, read->key, i, "was acknowledged and is missing");
         } else if (write->key == read->key && !is_found[i] && write->was_found) {
-            report(order, read->key, i, "was found by an earlier read and is missing");
+            report_violation(order, read->key, i, "was found by an earlier read and is missing");
         }
         write->was_found |= is_found[i];
     }
@@ -201,14 +206,14 @@ void order_found(struct order *order, const struct order_read *read, struct byte
     uint32_t number = 0;
     while (numbers.size > 0) {
         number = take_number(&numbers);
-        const char *text = objection(order, read, number);
+        const char *text = find_conflict(order, read, number);
         if (text == NULL && is_found[number]) {
             text = "is there twice";
         } else if (text == NULL && is_overtaken(order, is_found, number)) {
             text = "stands behind a later write of its connection";
         }
         if (text != NULL) {
-            report(order, read->key, number, text);
+            report_violation(order, read->key, number, text);
             return;
         }
         is_found[number] = true;

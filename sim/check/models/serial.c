@@ -23,7 +23,7 @@ static uint32_t count_of(const struct serial *serial)
     return (uint32_t)(buf_size(&serial->transactions) / sizeof(struct serial_transaction));
 }
 
-static struct serial_transaction *at(const struct serial *serial, uint32_t number)
+static struct serial_transaction *transaction_at(const struct serial *serial, uint32_t number)
 {
     return (struct serial_transaction *)(void *)serial->transactions.data + number;
 }
@@ -68,7 +68,8 @@ void serial_read(struct serial *serial,
         int64_t parsed = -1;
         (void)bytes_to_int64(bytes_of(elements.data + from, end - from), &parsed);
         const uint32_t writer = (uint32_t)parsed;
-        if (writer >= count_of(serial) || (at(serial, writer)->appends >> list & 1) == 0) {
+        if (writer >= count_of(serial) ||
+            (transaction_at(serial, writer)->appends >> list & 1) == 0) {
             violation_report(violation, CHECKER, "%u read in list %u what nobody appended", number,
                              list);
             return;
@@ -82,7 +83,7 @@ void serial_read(struct serial *serial,
         }
         from = end + 1;
     }
-    at(serial, number)->seen[list] = place;
+    transaction_at(serial, number)->seen[list] = place;
 }
 
 void serial_end(struct serial *serial,
@@ -90,8 +91,8 @@ void serial_end(struct serial *serial,
                 enum serial_outcome outcome,
                 uint64_t now_us)
 {
-    at(serial, number)->outcome = outcome;
-    at(serial, number)->ended_us = outcome == SERIAL_DONE ? now_us : UINT64_MAX;
+    transaction_at(serial, number)->outcome = outcome;
+    transaction_at(serial, number)->ended_us = outcome == SERIAL_DONE ? now_us : UINT64_MAX;
 }
 
 /* Each transaction is once in all its lists, or in none. */
@@ -108,7 +109,7 @@ static void check_atomicity(const struct serial *serial, struct violation *viola
         }
     }
     for (uint32_t i = 0; i < count_of(serial); i++) {
-        const struct serial_transaction *transaction = at(serial, i);
+        const struct serial_transaction *transaction = transaction_at(serial, i);
         const bool took_effect = transaction->outcome == SERIAL_DONE ||
                                  (transaction->outcome == SERIAL_UNKNOWN && found[i] != 0);
         if (found[i] != (took_effect ? transaction->appends : 0)) {
@@ -135,7 +136,7 @@ static void find_edges(const struct serial *serial, struct buf *edges)
             add_edge(edges, element_of(serial, list, place - 1), element_of(serial, list, place));
         }
         for (uint32_t i = 0; i < count_of(serial); i++) {
-            const uint32_t seen = at(serial, i)->seen[list];
+            const uint32_t seen = transaction_at(serial, i)->seen[list];
             if (seen != NONE && seen > 0) {
                 add_edge(edges, element_of(serial, list, seen - 1), i);
             }
@@ -151,12 +152,12 @@ static uint32_t find_first(const struct serial *serial, const uint32_t *waiting)
 {
     uint64_t first_end_us = UINT64_MAX;
     for (uint32_t i = 0; i < count_of(serial); i++) {
-        if (waiting[i] != NONE && at(serial, i)->ended_us < first_end_us) {
-            first_end_us = at(serial, i)->ended_us;
+        if (waiting[i] != NONE && transaction_at(serial, i)->ended_us < first_end_us) {
+            first_end_us = transaction_at(serial, i)->ended_us;
         }
     }
     for (uint32_t i = 0; i < count_of(serial); i++) {
-        if (waiting[i] == 0 && at(serial, i)->began_us <= first_end_us) {
+        if (waiting[i] == 0 && transaction_at(serial, i)->began_us <= first_end_us) {
             return i;
         }
     }

@@ -141,7 +141,7 @@ static void kill_host(void *context, size_t place)
 static bool reap(void *context, size_t place, bool is_expected)
 {
     (void)is_expected;
-    return ward_node(&((struct testbed *)context)->ward, host_of(place)) == NULL;
+    return testnet_node(&((struct testbed *)context)->testnet, host_of(place)) == NULL;
 }
 
 static uint64_t plan_restart(void *context, size_t place)

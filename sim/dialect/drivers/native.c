@@ -19,7 +19,7 @@ static void draw_layout(struct testbed *bed)
     bed->founder_count = (uint32_t)prng_between(&bed->prng, 3, 5);
     /* In these runs a removed node soon counts as dead and loses its replicas, but stays a member
      * until it returns. */
-    bed->has_sole_replicas = bed->founder_count > 3 && bed->ward.options.seed % 2 == 0;
+    bed->has_sole_replicas = bed->founder_count > 3 && bed->testnet.options.seed % 2 == 0;
 }
 
 static void configure(const struct testbed *bed, node_id place, struct node_options *options)
@@ -88,18 +88,18 @@ static enum history_outcome attempt(struct testbed *bed,
 {
     const int status = http_trip_send(bed, place, trip);
     /* A node that is joining may not know the keyspace yet. */
-    if (status == 503 || http_trip_says(trip, "\"status\":503") ||
-        http_trip_says(trip, "\"no_keyspace\"")) {
+    if (status == 503 || http_trip_contains(trip, "\"status\":503") ||
+        http_trip_contains(trip, "\"no_keyspace\"")) {
         return HISTORY_FAILED;
     }
-    if (status == 504 || http_trip_says(trip, "\"status\":504")) {
+    if (status == 504 || http_trip_contains(trip, "\"status\":504")) {
         return HISTORY_UNKNOWN;
     }
-    if (status == 404 && http_trip_says(trip, "\"no_key\"")) {
+    if (status == 404 && http_trip_contains(trip, "\"no_key\"")) {
         return call->verb == ORDER_GET || call->session == ORDER_SHARED ? HISTORY_OK
                                                                         : HISTORY_UNKNOWN;
     }
-    if (status != 200 || http_trip_says(trip, "\"error\"")) {
+    if (status != 200 || http_trip_contains(trip, "\"error\"")) {
         return http_trip_unexpected(bed, trip);
     }
     buf_append(&call->found, buf_bytes(&trip->answer));
@@ -125,7 +125,7 @@ static enum history_outcome send_call(struct testbed *bed, struct key_call *call
                          prng_chance(&bed->prng, 1, 2);
     if (repeats) {
         buf_append_format(&trip.headers, "Idempotency-Key: %" PRIu64 "-w%u\r\n",
-                          bed->ward.wall_ms + testbed_now(bed), call->value);
+                          bed->testnet.wall_ms + testbed_now(bed), call->value);
     }
     enum history_outcome outcome = attempt(bed, call->place, &trip, call);
     if (repeats) {
@@ -174,7 +174,7 @@ static void draw_command(struct testbed *bed,
     if (choice == 2) {
         write_invitation(named, NODE_NONE, out_call);
     } else {
-        ward_address(&bed->ward, named, peer);
+        testnet_address(&bed->testnet, named, peer);
         *out_call = (struct admin_call){.method = "POST", .removes = named};
         (void)snprintf(out_call->path, sizeof out_call->path, "/v1/cluster/nodes/%u/remove",
                        cluster_map_node_by_peer(map, bytes_of_text(peer))->id);

@@ -32,15 +32,15 @@ static enum history_outcome read_error(struct testbed *bed,
                                        struct key_call *call)
 {
     if (trip->status == 503) {
-        return http_trip_says(trip, "may take effect") ? HISTORY_UNKNOWN : HISTORY_FAILED;
+        return http_trip_contains(trip, "may take effect") ? HISTORY_UNKNOWN : HISTORY_FAILED;
     }
     if (trip->status == 404 && call->verb != ORDER_PUT &&
-        http_trip_says(trip, "key does not exist")) {
+        http_trip_contains(trip, "key does not exist")) {
         return call->verb == ORDER_GET ? HISTORY_OK : HISTORY_FAILED;
     }
-    call->is_metadata_refused = http_trip_says(trip, "causal_payload is not valid");
+    call->is_metadata_refused = http_trip_contains(trip, "causal_payload is not valid");
     if (trip->status == 404 &&
-        (call->is_metadata_refused || http_trip_says(trip, "node is not in the view"))) {
+        (call->is_metadata_refused || http_trip_contains(trip, "node is not in the view"))) {
         return HISTORY_FAILED;
     }
     return http_trip_unexpected(bed, trip);

@@ -61,11 +61,11 @@ static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
     uint32_t leaders = 0;
     for (node_id place = 1; place <= bed->founder_count; place++) {
         if (http_trip_send(bed, place, &trip) != 200 ||
-            !http_trip_says(&trip, "'has_quorum': True")) {
+            !http_trip_contains(&trip, "'has_quorum': True")) {
             violation_report(&bed->violation, "view", "the status of host %u shows no quorum",
                              place);
         }
-        leaders += http_trip_says(&trip, "'state': 2") ? 1 : 0;
+        leaders += http_trip_contains(&trip, "'state': 2") ? 1 : 0;
     }
     if (leaders != 1) {
         violation_report(&bed->violation, "view", "the status pages show %u leaders", leaders);

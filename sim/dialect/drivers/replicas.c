@@ -27,7 +27,7 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
     options->founding_wait_ms = 250; /* On loopback. */
     for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
         if ((bed->hosts[place].contacts & host_bit(other)) != 0) {
-            ward_address(&bed->ward, other, options->contacts[options->contact_count++]);
+            testnet_address(&bed->testnet, other, options->contacts[options->contact_count++]);
         }
     }
 }
@@ -57,7 +57,7 @@ static bool has_only_faulty_replicas(const struct testbed *bed, uint32_t key)
         }
         struct buf stored = {0};
         const struct cluster_shard *shard =
-            losses_find_shard(bed, ward_node(&bed->ward, place)->ctx, key, &stored);
+            losses_find_shard(bed, testnet_node(&bed->testnet, place)->ctx, key, &stored);
         buf_deinit(&stored);
         if (shard != NULL &&
             (hosts_of_members(hosts_map(bed, place), &shard->replicas) & ~bed->round.faulty) == 0) {
@@ -100,12 +100,13 @@ static enum history_outcome send_call(struct testbed *bed, struct key_call *call
     enum history_outcome outcome = HISTORY_OK;
     if (status == 200 && call->verb == ORDER_GET) {
         http_trip_take_string(bed, &trip, "value", &call->found);
-    } else if (status == 409 || (status == 404 && http_trip_says(&trip, "Key not found"))) {
+    } else if (status == 409 || (status == 404 && http_trip_contains(&trip, "Key not found"))) {
         const bool is_absent =
             call->verb == ORDER_GET && !may_be_unreachable(bed, call->key, began_ms);
         outcome = is_absent ? HISTORY_OK : HISTORY_FAILED;
     } else if (status == 503) {
-        outcome = http_trip_says(&trip, "may still take effect") ? HISTORY_UNKNOWN : HISTORY_FAILED;
+        outcome =
+            http_trip_contains(&trip, "may still take effect") ? HISTORY_UNKNOWN : HISTORY_FAILED;
     } else if (status != 200) {
         outcome = http_trip_unexpected(bed, &trip);
     }
@@ -158,7 +159,7 @@ static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
     struct http_trip trip = {.method = "GET"};
     buf_append_text(&trip.headers, HEADERS);
     buf_append_text(&trip.path, "/nodes");
-    if (http_trip_send(bed, TESTBED_MANAGER, &trip) != 200 || http_trip_says(&trip, "dead") ||
+    if (http_trip_send(bed, TESTBED_MANAGER, &trip) != 200 || http_trip_contains(&trip, "dead") ||
         hosts_count(bed->members) != bed->founder_count) {
         violation_report(&bed->violation, "view", "not all nodes are alive after their recovery");
     }

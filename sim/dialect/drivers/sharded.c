@@ -41,9 +41,10 @@ static enum history_outcome read_answer(struct testbed *bed,
         return call->verb == ORDER_GET ? HISTORY_OK : HISTORY_FAILED;
     }
     if (trip->status == 503) {
-        return http_trip_says(trip, "Cannot forward request") ? HISTORY_UNKNOWN : HISTORY_FAILED;
+        return http_trip_contains(trip, "Cannot forward request") ? HISTORY_UNKNOWN
+                                                                  : HISTORY_FAILED;
     }
-    call->is_metadata_refused = trip->status == 400 && http_trip_says(trip, "Causal metadata");
+    call->is_metadata_refused = trip->status == 400 && http_trip_contains(trip, "Causal metadata");
     return call->is_metadata_refused ? HISTORY_FAILED : http_trip_unexpected(bed, trip);
 }
 

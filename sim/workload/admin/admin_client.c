@@ -13,12 +13,12 @@ static void wake_later(struct world *world)
 {
     const uint64_t in_us = draw_exponential(&world->prng, world->options.steward_every_us);
     events_push(&world->events,
-                (struct event){.at_us = world->now_us + in_us, .kind = EVENT_STEWARD});
+                (struct event){.at_us = world->now_us + in_us, .kind = EVENT_ADMIN});
 }
 
-void steward_init(struct world *world)
+void admin_client_init(struct world *world)
 {
-    world->steward = (struct steward){.world = world};
+    world->admin = (struct admin_client){.world = world};
     if (world->options.steward_every_us > 0) {
         wake_later(world);
     }
@@ -107,7 +107,7 @@ static bool draw_replication(struct world *world,
     out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
                                      map->cluster_version >= CLUSTER_VERSION_2 &&
                                      prng_chance(&world->prng, 1, 2);
-    world->steward.has_asked_full_order |= out->keyspace.is_fully_ordered;
+    world->admin.has_asked_full_order |= out->keyspace.is_fully_ordered;
     return true;
 }
 
@@ -239,15 +239,15 @@ static bool draw_command(struct world *world,
 
 /* ---- asking ---- */
 
-static void answered(struct map_change *change)
+static void on_changed(struct map_change *change)
 {
-    struct steward *steward = change->owner;
-    steward->is_busy = false;
-    steward->done += change->result == Q_OK;
-    steward->stale += change->result == Q_ESTALE;
-    steward->refused += change->result == Q_EINVAL;
-    steward->unsure += change->result == Q_EUNKNOWN;
-    world_trace(steward->world, "operator: %s%s%s", err_text(change->result),
+    struct admin_client *admin = change->owner;
+    admin->is_busy = false;
+    admin->done += change->result == Q_OK;
+    admin->stale += change->result == Q_ESTALE;
+    admin->refused += change->result == Q_EINVAL;
+    admin->unsure += change->result == Q_EUNKNOWN;
+    world_trace(admin->world, "operator: %s%s%s", err_text(change->result),
                 change->text[0] == '\0' ? "" : ": ", change->text);
 }
 
@@ -268,27 +268,27 @@ static const char *name_of(enum cluster_command_kind kind)
     return NAMES[kind];
 }
 
-static void ask(struct world *world)
+static void request_change(struct world *world)
 {
-    struct steward *steward = &world->steward;
+    struct admin_client *admin = &world->admin;
     const node_id id = (node_id)prng_between(&world->prng, 1, world->options.node_count);
     struct host *host = &world->hosts[id];
     const struct cluster_map *map =
         host_has_booted(host) && !host_is_paused(host) ? node_map(host->node->ctx) : NULL;
     struct cluster_command command;
-    if (steward->is_busy || map == NULL) {
+    if (admin->is_busy || map == NULL) {
         return;
     }
-    if (!rollout_draw_finalize(host, &command) &&
+    if (!rolling_upgrade_draw_finalize(host, &command) &&
         (host->node == NULL || !draw_command(world, map, &command))) {
         return;
     }
     world_trace(world, "operator asks node %u for %s, group %u, node %u", id, name_of(command.kind),
                 command.group, command.node.id);
-    steward->is_busy = true;
-    steward->asked++;
-    steward->change = (struct map_change){.done = answered, .owner = steward};
-    router_change_map(host->node->router, &steward->change, &command, 0);
+    admin->is_busy = true;
+    admin->asked++;
+    admin->change = (struct map_change){.done = on_changed, .owner = admin};
+    router_change_map(host->node->router, &admin->change, &command, 0);
     host_touch(host);
 }
 
@@ -310,7 +310,7 @@ static bool set_up(struct world *world)
     return true;
 }
 
-void steward_wake(struct world *world)
+void admin_client_wake(struct world *world)
 {
     if (world->phase != PHASE_FIRE) {
         return;
@@ -318,14 +318,14 @@ void steward_wake(struct world *world)
     /* What it has asked for is done when the faults end, and it moves nothing while a machine is
      * down for good or was given a disk that is not its own: nobody does. */
     const bool is_early = world->now_us < world->options.duration_us / 4 * 3;
-    if (is_early && atlas_is_sound(world) && !(prng_chance(&world->prng, 1, 4) && set_up(world))) {
-        ask(world);
-        rollout_step(world);
+    if (is_early && budget_is_sound(world) && !(prng_chance(&world->prng, 1, 4) && set_up(world))) {
+        request_change(world);
+        rolling_upgrade_step(world);
     }
     wake_later(world);
 }
 
-bool steward_is_idle(const struct world *world)
+bool admin_client_is_idle(const struct world *world)
 {
-    return !world->steward.is_busy;
+    return !world->admin.is_busy;
 }

@@ -12,10 +12,10 @@
 
 struct world;
 
-struct steward {
+struct admin_client {
     struct world *world;
     struct map_change change;
-    struct rollout rollout;
+    struct rolling_upgrade rolling_upgrade;
     bool is_busy;
     bool has_asked_full_order; /* For any keyspace, ever. */
     uint64_t asked;            /* Changes so far, and what became of them. */
@@ -25,9 +25,9 @@ struct steward {
     uint64_t unsure;
 };
 
-void steward_init(struct world *world);
-void steward_wake(struct world *world);
+void admin_client_init(struct world *world);
+void admin_client_wake(struct world *world);
 /* No change is under way. */
-bool steward_is_idle(const struct world *world);
+bool admin_client_is_idle(const struct world *world);
 
 #endif

@@ -60,7 +60,7 @@ static void report(struct archiver *archiver, struct host *host)
 }
 
 /* Waits until every node can be told, so that none has an excuse for dropping its log. */
-static void start(struct archiver *archiver)
+static void start_tracker(struct archiver *archiver)
 {
     struct world *world = archiver->world;
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -199,7 +199,7 @@ static void await_page(struct archiver *archiver)
     archiver->host = NULL;
 }
 
-static void ask(struct archiver *archiver, node_id node, struct bytes request)
+static void request_log(struct archiver *archiver, node_id node, struct bytes request)
 {
     struct world *world = archiver->world;
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -218,7 +218,7 @@ static void ask(struct archiver *archiver, node_id node, struct bytes request)
     (void)log_tracker_receive(archiver->tracker, bytes_of_text("")); /* No answer. */
 }
 
-static void go_on(struct archiver *archiver)
+static void advance_round(struct archiver *archiver)
 {
     if (!archiver->is_in_round) {
         const struct cluster_map *map = archiver->world->maps.map;
@@ -232,7 +232,7 @@ static void go_on(struct archiver *archiver)
     struct buf request = {0};
     const node_id node = log_tracker_next_request(archiver->tracker, &request);
     if (node != NODE_NONE) {
-        ask(archiver, node, buf_bytes(&request));
+        request_log(archiver, node, buf_bytes(&request));
     } else {
         end_round(archiver);
     }
@@ -289,10 +289,10 @@ void archiver_wake(struct archiver *archiver)
         await_page(archiver);
     }
     if (archiver->tracker == NULL) {
-        (is_under_fire ? start : retire)(archiver);
+        (is_under_fire ? start_tracker : retire)(archiver);
     } else if (archiver->host == NULL &&
                (world->now_us >= archiver->next_at_us || !is_under_fire)) {
-        go_on(archiver);
+        advance_round(archiver);
     }
     const bool is_cutting = archiver->check.has_begun && archiver_base_step(&archiver->base);
     const bool is_busy = archiver->tracker != NULL &&
@@ -316,7 +316,7 @@ uint64_t archiver_entries_read(const struct archiver *archiver)
                                                          : 0;
 }
 
-void archiver_judge(struct archiver *archiver)
+void archiver_check(struct archiver *archiver)
 {
     if (archiver != NULL) {
         stop(archiver, false);

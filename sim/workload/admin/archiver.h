@@ -18,6 +18,6 @@ bool archiver_is_done(const struct archiver *archiver);
 /* 0 once it has stopped. */
 uint64_t archiver_entries_read(const struct archiver *archiver);
 /* At the end of a run. */
-void archiver_judge(struct archiver *archiver);
+void archiver_check(struct archiver *archiver);
 
 #endif

@@ -42,7 +42,7 @@ static void on_pause(struct write_pause *pause)
     base->place = 0;
 }
 
-static void on_cut(struct cut_opening *opening)
+static void on_snapshot(struct backup_opening *opening)
 {
     struct archiver_base *base = opening->owner;
     base->has_failed = opening->result != Q_OK;
@@ -67,7 +67,7 @@ static int store_row(void *context, struct bytes key, struct bytes value)
     return base->taken.rows->ops->write(base->taken.rows, &put, 1);
 }
 
-static void on_page(struct cut_page *page)
+static void on_page(struct backup_page *page)
 {
     struct archiver_base *base = page->owner;
     struct host *host = base->host;
@@ -80,7 +80,7 @@ static void on_page(struct cut_page *page)
     Q_CHECK(err == Q_OK);
     page->number++;
     if (row_page_is_last(page->bytes)) {
-        (void)node_cut_close(host->node->control, page->cut); /* It has just been read. */
+        (void)node_backup_close(host->node->control, page->cut); /* It has just been read. */
         page->number = 0;
         base->step = ++base->place < base->cut_count ? BASE_READ : BASE_DONE;
     }
@@ -88,7 +88,7 @@ static void on_page(struct cut_page *page)
 
 /* ---- requests ---- */
 
-static void begin(struct archiver_base *base)
+static void begin_base(struct archiver_base *base)
 {
     const struct cluster_map *map = base->world->maps.map;
     const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_number(map, 0);
@@ -122,28 +122,28 @@ static struct host *next_host(const struct archiver_base *base)
     return NULL;
 }
 
-static void ask(struct archiver_base *base, struct host *host)
+static void send_next_request(struct archiver_base *base, struct host *host)
 {
     base->host = host;
     base->incarnation = host->incarnation;
     if (base->step == BASE_PAUSE) {
         node_pause_begin(host->node->router, &base->pause, base->taken.keyspace, PAUSE_MS);
     } else if (base->step == BASE_CUT) {
-        base->opening = (struct cut_opening){.group = base->cuts[base->place].group,
-                                             .done = on_cut,
-                                             .owner = base,
-                                             .is_of_rows = true};
-        node_cut_open(host->node->control, &base->opening);
+        base->opening = (struct backup_opening){.group = base->cuts[base->place].group,
+                                                .done = on_snapshot,
+                                                .owner = base,
+                                                .is_of_rows = true};
+        node_backup_open(host->node->control, &base->opening);
     } else if (base->step == BASE_RESUME) {
         node_pause_end(host->node->router, &base->pause);
     } else {
-        base->page = (struct cut_page){.cut = base->cuts[base->place].id,
-                                       .content = CUT_ROWS,
-                                       .slot_to = CUT_SLOT_END,
-                                       .number = base->page.number,
-                                       .done = on_page,
-                                       .owner = base};
-        node_cut_read(host->node->control, &base->page);
+        base->page = (struct backup_page){.cut = base->cuts[base->place].id,
+                                          .content = BACKUP_ROWS,
+                                          .slot_to = BACKUP_SLOT_END,
+                                          .number = base->page.number,
+                                          .done = on_page,
+                                          .owner = base};
+        node_backup_read(host->node->control, &base->page);
     }
     host_touch(host);
 }
@@ -164,14 +164,14 @@ bool archiver_base_step(struct archiver_base *base)
     /* The other checkers allow for pauses only where there are transactions across shards. */
     if (base->step == BASE_NONE && world->phase == PHASE_FIRE && world->options.crosser_count > 0 &&
         world->now_us >= base->begin_at_us) {
-        begin(base);
+        begin_base(base);
     }
     if (base->step == BASE_NONE || base->step == BASE_DONE || is_waiting(base)) {
         return is_waiting(base);
     }
     struct host *host = base->has_failed || base->host != NULL ? NULL : next_host(base);
     if (host != NULL && archiver_can_reach(host)) {
-        ask(base, host);
+        send_next_request(base, host);
     } else {
         archiver_base_discard(base);
     }
@@ -181,9 +181,9 @@ bool archiver_base_step(struct archiver_base *base)
 void archiver_base_discard(struct archiver_base *base)
 {
     if (is_waiting(base) && base->step == BASE_CUT) {
-        node_cut_open_cancel(&base->opening);
+        node_backup_open_cancel(&base->opening);
     } else if (is_waiting(base) && base->step == BASE_READ) {
-        node_cut_read_cancel(&base->page);
+        node_backup_read_cancel(&base->page);
     } else if (is_waiting(base)) {
         node_pause_cancel(base->host->node->router, &base->pause);
     }

@@ -30,8 +30,8 @@ struct archiver_base {
     struct host *host; /* Whose answer is awaited; NULL = nobody's. */
     uint64_t incarnation;
     struct write_pause pause;
-    struct cut_opening opening;
-    struct cut_page page;
+    struct backup_opening opening;
+    struct backup_page page;
 };
 
 /* Includes a host with a damaged disk, which may still lead a group. */

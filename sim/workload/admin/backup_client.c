@@ -17,27 +17,27 @@
 /* Between two pages, and before the first: clients write meanwhile. */
 #define PAUSE_MEAN_US (300 * MILLISECOND)
 
-static void wake_later(struct copier *copier, uint64_t mean_us)
+static void wake_later(struct backup_client *backup, uint64_t mean_us)
 {
-    struct world *world = copier->world;
+    struct world *world = backup->world;
     events_push(&world->events,
-                (struct event){.at_us = world->now_us + draw_exponential(&copier->prng, mean_us),
-                               .kind = EVENT_COPIER});
+                (struct event){.at_us = world->now_us + draw_exponential(&backup->prng, mean_us),
+                               .kind = EVENT_BACKUP});
 }
 
-void copier_init(struct copier *copier, struct world *world)
+void backup_client_init(struct backup_client *backup, struct world *world)
 {
-    *copier = (struct copier){.world = world};
-    prng_init(&copier->prng,
+    *backup = (struct backup_client){.world = world};
+    prng_init(&backup->prng,
               hash_bytes_seeded(bytes_of_text("copier at work"), world->options.seed));
     if (world->options.copier_every_us > 0) {
-        wake_later(copier, world->options.copier_every_us);
+        wake_later(backup, world->options.copier_every_us);
     }
 }
 
-void copier_deinit(struct copier *copier)
+void backup_client_deinit(struct backup_client *backup)
 {
-    buf_deinit(&copier->bytes);
+    buf_deinit(&backup->bytes);
 }
 
 /* ---- the state at the index ---- */
@@ -101,15 +101,15 @@ static bool add_fields(struct engine *engine,
 }
 
 /* A collection that is a tree. */
-static bool add_tree(struct copier *copier,
+static bool add_tree(struct backup_client *backup,
                      struct engine *engine,
                      const struct type *type,
                      struct record *record,
                      struct bytes contents)
 {
     struct collection collection;
-    collection_open_stored(&collection, engine, NULL, copier->opening.cut.group, contents);
-    struct dump dump = dump_begin(&collection, type, copier->opening.cut.time_ms);
+    collection_open_stored(&collection, engine, NULL, backup->opening.cut.group, contents);
+    struct dump dump = dump_begin(&collection, type, backup->opening.cut.time_ms);
     record->kind = dump.kind;
     record->count = dump.count;
     uint64_t digest = digest_of_head(record);
@@ -123,83 +123,86 @@ static bool add_tree(struct copier *copier,
     }
     if (dump.kind == RECORD_STRING) {
         collection.err =
-            chunks_read_stored(engine, NULL, copier->opening.cut.group, contents, &scratch);
+            chunks_read_stored(engine, NULL, backup->opening.cut.group, contents, &scratch);
         digest = record_digest_value(digest, buf_bytes(&scratch));
     }
     buf_deinit(&scratch);
-    copier->keys++;
-    copier->digest += digest;
+    backup->keys++;
+    backup->digest += digest;
     return collection_close(&collection) == Q_OK;
 }
 
 /* A value that merges. */
-static bool add_merged(struct copier *copier, struct record *record, struct reader contents)
+static bool add_merged(struct backup_client *backup, struct record *record, struct reader contents)
 {
     char number[24];
-    struct cells cells;
-    struct cells_view view;
+    struct crdt crdt;
+    struct crdt_view view;
     stored_skip_head(&contents);
-    if (!cells_read(read_bytes(&contents, reader_left(&contents)), &cells)) {
+    if (!crdt_read(read_bytes(&contents, reader_left(&contents)), &crdt)) {
         return false;
     }
-    const struct node_cut *cut = &copier->opening.cut;
+    const struct node_backup *cut = &backup->opening.cut;
     const hlc_time now = hlc_from_ms(cut->time_ms + cut->lead_ms);
-    cells_view(&cells, now, &view);
-    if (view.kind == CELLS_NOTHING) {
+    crdt_view(&crdt, now, &view);
+    if (view.kind == CRDT_NOTHING) {
         return true;
     }
-    struct cells_parts parts = cells_parts_of(&cells, &view, now);
-    const bool has_parts = view.kind != CELLS_STRING || view.sibling_count > 1;
-    record->kind = view.kind == CELLS_SET    ? RECORD_SET
-                   : view.kind == CELLS_HASH ? RECORD_HASH
-                   : has_parts               ? RECORD_SIBLINGS
-                                             : RECORD_STRING;
+    struct crdt_parts parts = crdt_parts_of(&crdt, &view, now);
+    const bool has_parts = view.kind != CRDT_STRING || view.sibling_count > 1;
+    record->kind = view.kind == CRDT_SET    ? RECORD_SET
+                   : view.kind == CRDT_HASH ? RECORD_HASH
+                   : has_parts              ? RECORD_SIBLINGS
+                                            : RECORD_STRING;
     record->count = parts.count;
     record->expires_ms = leaderless_time_to_real(hlc_to_ms(view.expires), cut->lead_ms);
     uint64_t digest = digest_of_head(record);
     if (!has_parts) {
-        digest = record_digest_value(digest, cells_text(&view, number));
+        digest = record_digest_value(digest, crdt_text(&view, number));
     }
     struct bytes part;
-    for (uint64_t seen = 1; has_parts && cells_parts_next(&parts, &part); seen++) {
+    for (uint64_t seen = 1; has_parts && crdt_parts_next(&parts, &part); seen++) {
         /* A backup adds a counter's increments to its newest sibling. */
-        const bool is_shown = view.kind == CELLS_STRING && seen == view.sibling_count;
-        digest = record_digest_value(digest, is_shown ? cells_text(&view, number) : part);
+        const bool is_shown = view.kind == CRDT_STRING && seen == view.sibling_count;
+        digest = record_digest_value(digest, is_shown ? crdt_text(&view, number) : part);
     }
-    copier->keys++;
-    copier->digest += digest;
+    backup->keys++;
+    backup->digest += digest;
     return true;
 }
 
 /* NULL unless the cut that was just taken is of a shard that knows of the reshard. */
-static const struct handover *handover_of_cut(const struct copier *copier)
+static const struct slot_ownership *migration_of_snapshot(const struct backup_client *backup)
 {
-    const struct cut_opening *opening = &copier->opening;
+    const struct backup_opening *opening = &backup->opening;
     if (opening->reshard == 0 || opening->cut.reshard != opening->reshard) {
         return NULL;
     }
-    return &groups_replica(copier->world->hosts[copier->host].node->groups, opening->group)
-                ->machine.handover;
+    return &groups_replica(backup->world->hosts[backup->host].node->groups, opening->group)
+                ->machine.ownership;
 }
 
 /* Whether a stored key belongs to the cut, by the two placements and the sources' progress. */
-static bool belongs_to_cut(const struct copier *copier, struct bytes key)
+static bool belongs_to_snapshot(const struct backup_client *backup, struct bytes key)
 {
-    const struct handover *handover = handover_of_cut(copier);
-    const bool is_target = copier->opening.passed != NULL;
-    if (handover == NULL) {
+    const struct slot_ownership *ownership = migration_of_snapshot(backup);
+    const bool is_target = backup->opening.passed != NULL;
+    if (ownership == NULL) {
         return !is_target;
     }
-    const size_t from = placement_index_of_key(&handover->tables->before, key);
-    const size_t to = placement_index_of_key(&handover->tables->after, key);
-    const bool has_moved = from != to && slot_of_key(key) < copier->passed[from];
-    return is_target ? has_moved && to == handover->index : !has_moved && from == handover->index;
+    const size_t from = placement_index_of_key(&ownership->tables->before, key);
+    const size_t to = placement_index_of_key(&ownership->tables->after, key);
+    const bool has_moved = from != to && slot_of_key(key) < backup->passed[from];
+    return is_target ? has_moved && to == ownership->index : !has_moved && from == ownership->index;
 }
 
 /* One key of the state. */
-static bool add_key(struct copier *copier, struct engine *engine, struct bytes row, struct bytes at)
+static bool add_key(struct backup_client *backup,
+                    struct engine *engine,
+                    struct bytes row,
+                    struct bytes at)
 {
-    const struct node_cut *cut = &copier->opening.cut;
+    const struct node_backup *cut = &backup->opening.cut;
     struct reader contents = reader_of(row);
     struct value_header header;
     struct record record = {.kind = RECORD_STRING};
@@ -209,16 +212,16 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
         return false;
     }
     if ((header.expires_ms != 0 && header.expires_ms <= cut->time_ms + cut->lead_ms) ||
-        !belongs_to_cut(copier, record.key)) {
+        !belongs_to_snapshot(backup, record.key)) {
         return true;
     }
     if (value_is_merged(header.type)) {
-        return add_merged(copier, &record, contents);
+        return add_merged(backup, &record, contents);
     }
     record.expires_ms = leaderless_time_to_real(
         key_own_expiry(header.expires_ms, &header.field_times), cut->lead_ms);
     if (value_is_tree(header.type)) {
-        return add_tree(copier, engine, type_of(header.type), &record,
+        return add_tree(backup, engine, type_of(header.type), &record,
                         read_bytes(&contents, reader_left(&contents)));
     }
     if (value_has_elements(header.type)) {
@@ -233,31 +236,31 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
     } else if (value_has_elements(header.type)) {
         is_whole = add_fields(engine, cut->group, &record, &digest);
     } else {
-        if (world_is_leaderless(copier->world, cut->group)) {
+        if (world_is_leaderless(backup->world, cut->group)) {
             stored_skip_head(&contents);
         }
         digest = record_digest_value(digest, read_bytes(&contents, reader_left(&contents)));
     }
-    copier->keys++;
-    copier->digest += digest;
+    backup->keys++;
+    backup->digest += digest;
     return is_whole;
 }
 
-static bool add_key_in_ranges(struct copier *copier,
+static bool add_key_in_ranges(struct backup_client *backup,
                               struct engine *engine,
                               struct bytes value,
                               struct bytes storage_key)
 {
     uint64_t place = 0;
     struct bytes key;
-    if (copier->range_count == 0 || !storage_key_split(storage_key, &place, &key)) {
-        return add_key(copier, engine, value, storage_key);
+    if (backup->range_count == 0 || !storage_key_split(storage_key, &place, &key)) {
+        return add_key(backup, engine, value, storage_key);
     }
-    for (size_t i = 0; i < copier->range_count; i++) {
-        if (copier->ranges[i].from <= place && place < copier->ranges[i].to) {
-            const uint64_t before = copier->digest;
-            const bool is_whole = add_key(copier, engine, value, storage_key);
-            copier->range_digests[i] += (uint32_t)(copier->digest - before);
+    for (size_t i = 0; i < backup->range_count; i++) {
+        if (backup->ranges[i].from <= place && place < backup->ranges[i].to) {
+            const uint64_t before = backup->digest;
+            const bool is_whole = add_key(backup, engine, value, storage_key);
+            backup->range_digests[i] += (uint32_t)(backup->digest - before);
             return is_whole;
         }
     }
@@ -265,19 +268,19 @@ static bool add_key_in_ranges(struct copier *copier,
 }
 
 /* Goes over the engine as it is now. False when it cannot be read. */
-static bool sum_state(struct copier *copier, struct engine *engine)
+static bool sum_state(struct backup_client *backup, struct engine *engine)
 {
     struct storage_key from;
     struct storage_key to;
-    storage_key_space(&from, copier->opening.cut.group, SPACE_KEY);
-    storage_key_space(&to, copier->opening.cut.group, SPACE_ELEMENT);
+    storage_key_space(&from, backup->opening.cut.group, SPACE_KEY);
+    storage_key_space(&to, backup->opening.cut.group, SPACE_ELEMENT);
     struct engine_iterator *iterator =
         engine->ops->iterator_new(engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     bool is_whole = true;
-    copier->keys = 0;
-    copier->digest = 0;
+    backup->keys = 0;
+    backup->digest = 0;
     while (is_whole && engine->ops->iterator_next(iterator)) {
-        is_whole = add_key_in_ranges(copier, engine, engine->ops->iterator_value(iterator),
+        is_whole = add_key_in_ranges(backup, engine, engine->ops->iterator_value(iterator),
                                      engine->ops->iterator_key(iterator));
     }
     is_whole = is_whole && engine->ops->iterator_error(iterator) == Q_OK;
@@ -287,57 +290,58 @@ static bool sum_state(struct copier *copier, struct engine *engine)
 
 /* ---- opening ---- */
 
-static void choose_run(struct copier *copier)
+static void choose_run(struct backup_client *backup)
 {
     struct prng prng;
-    prng_init(&prng, copier->world->options.seed + copier->cuts);
-    copier->range_count = prng_chance(&prng, 1, 2) ? COPIER_RANGES : 0;
-    copier->content =
-        copier->range_count > 0 && prng_chance(&prng, 1, 2) ? CUT_DIGESTS : CUT_RECORDS;
-    for (size_t i = 0; i < copier->range_count; i++) {
-        const uint64_t width = PLACE_END / COPIER_RANGES;
+    prng_init(&prng, backup->world->options.seed + backup->cuts);
+    backup->range_count = prng_chance(&prng, 1, 2) ? BACKUP_CLIENT_RANGES : 0;
+    backup->content =
+        backup->range_count > 0 && prng_chance(&prng, 1, 2) ? BACKUP_DIGESTS : BACKUP_RECORDS;
+    for (size_t i = 0; i < backup->range_count; i++) {
+        const uint64_t width = PLACE_END / BACKUP_CLIENT_RANGES;
         const uint64_t gap = prng_chance(&prng, 1, 2) ? prng_below(&prng, width) : 0;
-        copier->ranges[i] = (struct place_range){.from = i * width + gap, .to = (i + 1) * width};
-        copier->range_digests[i] = 0;
+        backup->ranges[i] = (struct place_range){.from = i * width + gap, .to = (i + 1) * width};
+        backup->range_digests[i] = 0;
     }
 }
 
 /* The cut was taken in this very moment. */
-static void on_opened(struct cut_opening *opening)
+static void on_opened(struct backup_opening *opening)
 {
-    struct copier *copier = opening->owner;
-    struct world *world = copier->world;
-    struct host *host = &world->hosts[copier->host];
-    copier->state = COPIER_IDLE;
+    struct backup_client *backup = opening->owner;
+    struct world *world = backup->world;
+    struct host *host = &world->hosts[backup->host];
+    backup->state = BACKUP_CLIENT_IDLE;
     world_trace(world, "copier: a cut of group %u at node %u: %s, entry %llu", opening->group,
-                copier->host, err_text(opening->result), (unsigned long long)opening->cut.index);
-    const struct handover *handover = opening->result == Q_OK ? handover_of_cut(copier) : NULL;
-    if (handover != NULL && opening->passed == NULL) {
-        copier->passed[handover->index] = opening->cut.passed;
+                backup->host, err_text(opening->result), (unsigned long long)opening->cut.index);
+    const struct slot_ownership *ownership =
+        opening->result == Q_OK ? migration_of_snapshot(backup) : NULL;
+    if (ownership != NULL && opening->passed == NULL) {
+        backup->passed[ownership->index] = opening->cut.passed;
     }
-    choose_run(copier);
-    if (opening->result != Q_OK || host->is_damaged || !sum_state(copier, host->engine)) {
+    choose_run(backup);
+    if (opening->result != Q_OK || host->is_damaged || !sum_state(backup, host->engine)) {
         return;
     }
-    copier->cuts++;
-    copier->state = COPIER_HOLDING;
-    copier->page.number = 0;
-    if (opening->cut.index < copier->least) {
+    backup->cuts++;
+    backup->state = BACKUP_CLIENT_HOLDING;
+    backup->page.number = 0;
+    if (opening->cut.index < backup->least) {
         violation_report(&world->violation, "cut",
                          "node %u gave a cut of group %u as of entry %llu, when %llu had been "
                          "committed before it was asked",
-                         copier->host, opening->group, (unsigned long long)opening->cut.index,
-                         (unsigned long long)copier->least);
+                         backup->host, opening->group, (unsigned long long)opening->cut.index,
+                         (unsigned long long)backup->least);
     }
 }
 
 /* Mostly one that believes that it leads the group, whether it does or not. */
-static node_id pick_host(struct copier *copier, group_id group)
+static node_id pick_host(struct backup_client *backup, group_id group)
 {
-    const struct world *world = copier->world;
+    const struct world *world = backup->world;
     node_id id = NODE_NONE;
     for (int tries = 0; tries < 10; tries++) {
-        id = (node_id)prng_between(&copier->prng, 1, world->options.node_count);
+        id = (node_id)prng_between(&backup->prng, 1, world->options.node_count);
         const struct raft *raft = host_raft(&world->hosts[id], group);
         if (raft != NULL && raft->role == RAFT_LEADER) {
             return id;
@@ -347,175 +351,176 @@ static node_id pick_host(struct copier *copier, group_id group)
 }
 
 /* As `quorate backup` does, by the newest map. */
-static void ask_for_share(struct copier *copier)
+static void ask_for_share(struct backup_client *backup)
 {
-    const struct cluster_map *map = copier->world->maps.map;
-    const struct cluster_shard *shard = cluster_map_shard(map, copier->opening.group);
+    const struct cluster_map *map = backup->world->maps.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, backup->opening.group);
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
     if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT || keyspace->next_count == 0) {
         return;
     }
-    if (copier->reshard != keyspace->reshard) {
-        copier->reshard = keyspace->reshard;
-        memset(copier->passed, 0, sizeof copier->passed);
+    if (backup->reshard != keyspace->reshard) {
+        backup->reshard = keyspace->reshard;
+        memset(backup->passed, 0, sizeof backup->passed);
     }
-    copier->opening.reshard = keyspace->reshard;
+    backup->opening.reshard = keyspace->reshard;
     if (shard->index >= keyspace->shard_count ||
-        (shard->index < keyspace->next_count && prng_chance(&copier->prng, 1, 3))) {
-        copier->opening.passed = copier->passed;
-        copier->opening.passed_count = keyspace->shard_count;
+        (shard->index < keyspace->next_count && prng_chance(&backup->prng, 1, 3))) {
+        backup->opening.passed = backup->passed;
+        backup->opening.passed_count = keyspace->shard_count;
     }
 }
 
-static void open_cut(struct copier *copier)
+static void open_snapshot(struct backup_client *backup)
 {
-    struct world *world = copier->world;
-    const group_id group = (group_id)prng_between(&copier->prng, GROUP_FIRST, world->group_end - 1);
-    const node_id id = pick_host(copier, group);
+    struct world *world = backup->world;
+    const group_id group = (group_id)prng_between(&backup->prng, GROUP_FIRST, world->group_end - 1);
+    const node_id id = pick_host(backup, group);
     struct host *host = &world->hosts[id];
     if (!host_has_booted(host) || host_is_paused(host) || host->is_damaged) {
         return;
     }
-    copier->host = id;
-    copier->incarnation = host->incarnation;
-    copier->least = world->oracles[group].committed_last;
-    copier->state = COPIER_OPENING;
-    copier->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = copier};
-    ask_for_share(copier);
-    node_cut_open(host->node->control, &copier->opening);
+    backup->host = id;
+    backup->incarnation = host->incarnation;
+    backup->least = world->oracles[group].committed_last;
+    backup->state = BACKUP_CLIENT_OPENING;
+    backup->opening = (struct backup_opening){.group = group, .done = on_opened, .owner = backup};
+    ask_for_share(backup);
+    node_backup_open(host->node->control, &backup->opening);
     host_touch(host);
 }
 
 /* ---- reading ---- */
 
 /* True when there is nothing more to come. */
-static bool take_records(struct copier *copier)
+static bool take_records(struct backup_client *backup)
 {
-    struct world *world = copier->world;
+    struct world *world = backup->world;
     for (;;) {
         struct record record;
         size_t size = 0;
-        const int result = record_read(&copier->reader, buf_bytes(&copier->bytes), &record, &size);
+        const int result = record_read(&backup->reader, buf_bytes(&backup->bytes), &record, &size);
         if (result == Q_EAGAIN) {
             return false;
         }
         if (result != Q_OK) {
             violation_report(&world->violation, "cut", "a page of node %u holds no records",
-                             copier->host);
+                             backup->host);
             return true;
         }
-        buf_trim(&copier->bytes, size);
+        buf_trim(&backup->bytes, size);
         if (record.kind == RECORD_END) {
             break;
         }
     }
-    copier->read++;
-    if (copier->reader.keys != copier->keys || copier->reader.digest != copier->digest) {
+    backup->read++;
+    if (backup->reader.keys != backup->keys || backup->reader.digest != backup->digest) {
         violation_report(
             &world->violation, "cut",
             "the cut of group %u that node %u has taken at entry %llu shows %llu keys "
             "with digest %llx, the state had %llu with %llx",
-            copier->opening.group, copier->host, (unsigned long long)copier->opening.cut.index,
-            (unsigned long long)copier->reader.keys, (unsigned long long)copier->reader.digest,
-            (unsigned long long)copier->keys, (unsigned long long)copier->digest);
+            backup->opening.group, backup->host, (unsigned long long)backup->opening.cut.index,
+            (unsigned long long)backup->reader.keys, (unsigned long long)backup->reader.digest,
+            (unsigned long long)backup->keys, (unsigned long long)backup->digest);
     }
     return true;
 }
 
 /* Likewise. */
-static bool take_digests(struct copier *copier)
+static bool take_digests(struct backup_client *backup)
 {
-    if (buf_size(&copier->bytes) < COPIER_RANGES * PLACE_RANGE_DIGEST_SIZE + RECORD_END_SIZE) {
+    if (buf_size(&backup->bytes) <
+        BACKUP_CLIENT_RANGES * PLACE_RANGE_DIGEST_SIZE + RECORD_END_SIZE) {
         return false;
     }
-    struct reader r = reader_of(buf_bytes(&copier->bytes));
+    struct reader r = reader_of(buf_bytes(&backup->bytes));
     bool is_same = true;
-    for (size_t i = 0; i < COPIER_RANGES; i++) {
-        is_same = is_same && read_u32(&r) == copier->range_digests[i];
+    for (size_t i = 0; i < BACKUP_CLIENT_RANGES; i++) {
+        is_same = is_same && read_u32(&r) == backup->range_digests[i];
     }
-    copier->read++;
-    if (!is_same || read_u8(&r) != RECORD_END || read_u64(&r) != copier->keys ||
-        read_u64(&r) != copier->digest) {
+    backup->read++;
+    if (!is_same || read_u8(&r) != RECORD_END || read_u64(&r) != backup->keys ||
+        read_u64(&r) != backup->digest) {
         violation_report(
-            &copier->world->violation, "cut",
+            &backup->world->violation, "cut",
             "the range digests of group %u from node %u are not those of the state at entry %llu",
-            copier->opening.group, copier->host, (unsigned long long)copier->opening.cut.index);
+            backup->opening.group, backup->host, (unsigned long long)backup->opening.cut.index);
     }
     return true;
 }
 
-static void on_page(struct cut_page *page)
+static void on_page(struct backup_page *page)
 {
-    struct copier *copier = page->owner;
-    copier->state = COPIER_IDLE;
+    struct backup_client *backup = page->owner;
+    backup->state = BACKUP_CLIENT_IDLE;
     if (page->result != Q_OK) {
-        world_trace(copier->world, "copier: page %llu of node %u: %s",
-                    (unsigned long long)page->number, copier->host, err_text(page->result));
+        world_trace(backup->world, "copier: page %llu of node %u: %s",
+                    (unsigned long long)page->number, backup->host, err_text(page->result));
         return;
     }
-    buf_append(&copier->bytes, page->bytes);
+    buf_append(&backup->bytes, page->bytes);
     page->number++;
     const bool is_done =
-        copier->content == CUT_DIGESTS ? take_digests(copier) : take_records(copier);
-    copier->state = is_done ? COPIER_DONE : COPIER_HOLDING;
+        backup->content == BACKUP_DIGESTS ? take_digests(backup) : take_records(backup);
+    backup->state = is_done ? BACKUP_CLIENT_DONE : BACKUP_CLIENT_HOLDING;
 }
 
-static void read_page(struct copier *copier)
+static void read_page(struct backup_client *backup)
 {
-    struct world *world = copier->world;
-    struct host *host = &world->hosts[copier->host];
-    const uint64_t number = copier->page.number;
-    if (host->node == NULL || host->incarnation != copier->incarnation) {
-        copier->state = COPIER_IDLE; /* Its cuts died with it. */
+    struct world *world = backup->world;
+    struct host *host = &world->hosts[backup->host];
+    const uint64_t number = backup->page.number;
+    if (host->node == NULL || host->incarnation != backup->incarnation) {
+        backup->state = BACKUP_CLIENT_IDLE; /* Its cuts died with it. */
         return;
     }
     if (host_is_paused(host)) {
         return;
     }
     if (number == 0) {
-        buf_clear(&copier->bytes);
-        copier->reader = (struct record_reader){0};
+        buf_clear(&backup->bytes);
+        backup->reader = (struct record_reader){0};
     }
-    copier->state = COPIER_READING;
-    copier->page = (struct cut_page){.cut = copier->opening.cut.id,
-                                     .content = copier->content,
-                                     .ranges = copier->ranges,
-                                     .range_count = copier->range_count,
-                                     .slot_to = CUT_SLOT_END,
-                                     .number = number,
-                                     .done = on_page,
-                                     .owner = copier};
-    node_cut_read(host->node->control, &copier->page);
+    backup->state = BACKUP_CLIENT_READING;
+    backup->page = (struct backup_page){.cut = backup->opening.cut.id,
+                                        .content = backup->content,
+                                        .ranges = backup->ranges,
+                                        .range_count = backup->range_count,
+                                        .slot_to = BACKUP_SLOT_END,
+                                        .number = number,
+                                        .done = on_page,
+                                        .owner = backup};
+    node_backup_read(host->node->control, &backup->page);
     host_touch(host);
 }
 
 /* Now and then it forgets to. */
-static void close_cut(struct copier *copier)
+static void close_snapshot(struct backup_client *backup)
 {
-    const struct host *host = &copier->world->hosts[copier->host];
-    copier->state = COPIER_IDLE;
-    if (host->node != NULL && !host_is_paused(host) && host->incarnation == copier->incarnation &&
-        prng_chance(&copier->prng, 3, 4)) {
-        (void)node_cut_close(host->node->control, copier->opening.cut.id);
+    const struct host *host = &backup->world->hosts[backup->host];
+    backup->state = BACKUP_CLIENT_IDLE;
+    if (host->node != NULL && !host_is_paused(host) && host->incarnation == backup->incarnation &&
+        prng_chance(&backup->prng, 3, 4)) {
+        (void)node_backup_close(host->node->control, backup->opening.cut.id);
     }
 }
 
-void copier_wake(struct copier *copier)
+void backup_client_wake(struct backup_client *backup)
 {
-    struct world *world = copier->world;
+    struct world *world = backup->world;
     if (world->phase != PHASE_FIRE) {
         return;
     }
-    if (copier->state == COPIER_IDLE) {
-        open_cut(copier);
-    } else if (copier->state == COPIER_HOLDING && !prng_chance(&copier->prng, 1, 20)) {
-        read_page(copier);
-    } else if (copier->state == COPIER_HOLDING) {
-        copier->state = COPIER_IDLE; /* It has lost interest: the cut is dropped in time. */
-    } else if (copier->state == COPIER_DONE) {
-        close_cut(copier);
+    if (backup->state == BACKUP_CLIENT_IDLE) {
+        open_snapshot(backup);
+    } else if (backup->state == BACKUP_CLIENT_HOLDING && !prng_chance(&backup->prng, 1, 20)) {
+        read_page(backup);
+    } else if (backup->state == BACKUP_CLIENT_HOLDING) {
+        backup->state = BACKUP_CLIENT_IDLE; /* It has lost interest: the cut is dropped in time. */
+    } else if (backup->state == BACKUP_CLIENT_DONE) {
+        close_snapshot(backup);
     }
-    wake_later(copier,
-               copier->state == COPIER_IDLE ? world->options.copier_every_us : PAUSE_MEAN_US);
+    wake_later(backup, backup->state == BACKUP_CLIENT_IDLE ? world->options.copier_every_us
+                                                           : PAUSE_MEAN_US);
 }

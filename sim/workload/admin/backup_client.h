@@ -16,37 +16,37 @@
 #include "node/control/backup/backup_snapshot.h"
 #include "sim/world/limits.h"
 
-#define COPIER_RANGES 12
+#define BACKUP_CLIENT_RANGES 12
 
 struct world;
 
-enum copier_state {
-    COPIER_IDLE,
-    COPIER_OPENING, /* Waits for a cut. */
-    COPIER_HOLDING, /* Has one, and will ask for a page. */
-    COPIER_READING, /* Waits for the page. */
-    COPIER_DONE     /* Has seen all of it. */
+enum backup_client_state {
+    BACKUP_CLIENT_IDLE,
+    BACKUP_CLIENT_OPENING, /* Waits for a cut. */
+    BACKUP_CLIENT_HOLDING, /* Has one, and will ask for a page. */
+    BACKUP_CLIENT_READING, /* Waits for the page. */
+    BACKUP_CLIENT_DONE     /* Has seen all of it. */
 };
 
-struct copier {
+struct backup_client {
     struct world *world;
     struct prng prng; /* Its own, so that others draw what they would without it. */
-    enum copier_state state;
+    enum backup_client_state state;
     node_id host;         /* Whom it asks ... */
     uint64_t incarnation; /* ... as long as this process lives. */
-    struct cut_opening opening;
-    struct cut_page page;
+    struct backup_opening opening;
+    struct backup_page page;
     /* The last reshard that it has met, and `passed` of each source's last cut in it. */
     uint64_t reshard;
     uint16_t passed[SIM_GROUPS_MAX];
     raft_index least; /* Committed before it asked. */
-    enum cut_content content;
-    struct place_range ranges[COPIER_RANGES];
+    enum backup_content content;
+    struct place_range ranges[BACKUP_CLIENT_RANGES];
     size_t range_count; /* 0 = all keys. */
     /* The state when the cut was taken, as the engine showed it then. */
     uint64_t keys;
     uint64_t digest;
-    uint32_t range_digests[COPIER_RANGES];
+    uint32_t range_digests[BACKUP_CLIENT_RANGES];
     /* What the pages have shown so far. */
     struct buf bytes;
     struct record_reader reader;
@@ -54,8 +54,8 @@ struct copier {
     uint64_t read; /* ... and read to the end. */
 };
 
-void copier_init(struct copier *copier, struct world *world);
-void copier_deinit(struct copier *copier);
-void copier_wake(struct copier *copier);
+void backup_client_init(struct backup_client *backup, struct world *world);
+void backup_client_deinit(struct backup_client *backup);
+void backup_client_wake(struct backup_client *backup);
 
 #endif

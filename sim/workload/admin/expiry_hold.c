@@ -20,7 +20,7 @@ static bool is_inherited(const struct world *world)
            world->maps.map->cluster_version >= CLUSTER_VERSION_5;
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
     struct world *world = actor->world;
     struct expiry_hold *hold = &world->expiry_hold;
@@ -33,14 +33,14 @@ static void act(struct actor *actor)
         hold->may_be_held = true;
         hold->map_version = world->maps.map->version;
         hold->is_inherited = is_inherited(world);
-        actor_say(actor, "Q.HOLDEXPIRY");
+        actor_send(actor, "Q.HOLDEXPIRY");
         break;
     case HOLD_SETS:
-        actor_say(actor, "SET held%u 1 PXAT %llu", ++hold->key,
-                  (unsigned long long)world->expiring.high_ms + DUE_MS);
+        actor_send(actor, "SET held%u 1 PXAT %llu", ++hold->key,
+                   (unsigned long long)world->expiring.high_ms + DUE_MS);
         break;
-    case HOLD_READS: actor_say(actor, "EXISTS held%u", hold->key); break;
-    case HOLD_ENDS: actor_say(actor, "Q.RESUMEEXPIRY"); break;
+    case HOLD_READS: actor_send(actor, "EXISTS held%u", hold->key); break;
+    case HOLD_ENDS: actor_send(actor, "Q.RESUMEEXPIRY"); break;
     }
 }
 
@@ -52,7 +52,7 @@ static bool has_same_shards(const struct world *world)
            keyspace->changed <= world->expiry_hold.map_version;
 }
 
-static void hear_read(struct actor *actor, const struct resp_reply *reply)
+static void handle_read(struct actor *actor, const struct resp_reply *reply)
 {
     struct expiry_hold *hold = &actor->world->expiry_hold;
     if (reply->kind == RESP_INTEGER && reply->integer == 0 && !hold->may_be_resumed &&
@@ -64,13 +64,13 @@ static void hear_read(struct actor *actor, const struct resp_reply *reply)
     hold->step = --hold->reads_left > 0 ? HOLD_READS : HOLD_ENDS;
 }
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
     struct expiry_hold *hold = &actor->world->expiry_hold;
     hold->may_be_resumed |= hold->step == HOLD_ENDS;
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     struct expiry_hold *hold = &actor->world->expiry_hold;
@@ -80,7 +80,7 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
         hold->step = reply->kind == RESP_STATUS ? HOLD_READS : HOLD_SETS;
         hold->reads_left = (uint32_t)prng_between(&actor->prng, 1, READS_MAX);
         break;
-    case HOLD_READS: hear_read(actor, reply); break;
+    case HOLD_READS: handle_read(actor, reply); break;
     case HOLD_ENDS:
         hold->may_be_held = reply->kind != RESP_INTEGER;
         hold->may_be_resumed |= hold->may_be_held && !resp_is_refusal(reply);
@@ -91,8 +91,11 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 
 void expiry_hold_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "expiry holder", .has_work = has_work, .act = act, .hear = hear, .lose = lose};
+    static const struct actor_role ROLE = {.name = "expiry holder",
+                                           .has_work = has_work,
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect};
     if (world->options.expiry_hold) {
         actors_add(world, &ROLE, 0, BATCHES);
     }

@@ -65,7 +65,7 @@ static bool may_lead(const struct world *world, node_id id)
 {
     const struct cluster_node *node = cluster_map_node(world->maps.map, id);
     return node->state == CLUSTER_NODE_NORMAL && !node->evicts_leaders &&
-           atlas_is_in_core(world, id) && host_has_booted(&world->hosts[id]) &&
+           budget_is_in_core(world, id) && host_has_booted(&world->hosts[id]) &&
            node_disk_level(world->hosts[id].node->groups, id) == DISK_OK;
 }
 

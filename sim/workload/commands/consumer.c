@@ -201,7 +201,7 @@ static void begin_task(struct consumer *consumer)
     struct world *world = consumer->world;
     if (consumer->connection.host == NODE_NONE || prng_chance(&consumer->prng, 1, 8)) {
         disconnect(consumer);
-        consumer->connection.host = atlas_choose_host(world, &consumer->prng);
+        consumer->connection.host = budget_choose_host(world, &consumer->prng);
     }
     if (consumer->connection.host == NODE_NONE) {
         return;
@@ -226,7 +226,7 @@ void consumer_wake(struct consumer *consumer, const struct event *event)
     }
     const bool is_under_fire = world->phase == PHASE_FIRE;
     if (consumer->connection.host != NODE_NONE && !is_under_fire &&
-        !atlas_is_in_core(world, consumer->connection.host)) {
+        !budget_is_in_core(world, consumer->connection.host)) {
         disconnect(consumer);
     }
     if (consumer->task == CONSUMER_IDLE && has_work(consumer)) {

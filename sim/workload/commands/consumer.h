@@ -25,7 +25,7 @@ enum consumer_task {
 
 struct consumer {
     struct world *world;
-    struct connection connection;
+    struct sim_connection connection;
     struct prng prng;
     uint64_t wake_number;
     uint64_t began_us;

@@ -19,18 +19,18 @@ static void send_change(struct actor *actor)
     const bool deletes = prng_chance(&actor->prng, 1, 6);
     functions->changes[number] = (struct function_change){FUNCTION_CHANGE_UNKNOWN, deletes};
     if (deletes) {
-        actor_say(actor, "FUNCTION FLUSH");
+        actor_send(actor, "FUNCTION FLUSH");
     } else {
         /* Spaces would separate words of the command. */
-        actor_say(actor,
-                  "FUNCTION LOAD REPLACE #!lua\tname=library\nredis.register_function{"
-                  "function_name='number',flags={'no-writes'},callback=function()return(%u)end}",
-                  number);
+        actor_send(actor,
+                   "FUNCTION LOAD REPLACE #!lua\tname=library\nredis.register_function{"
+                   "function_name='number',flags={'no-writes'},callback=function()return(%u)end}",
+                   number);
     }
     actor_wake_after(functions->caller, 0);
 }
 
-static void hear_change(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void handle_change(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     struct functions *functions = &actor->world->functions;
@@ -42,7 +42,7 @@ static void hear_change(struct actor *actor, uint32_t at, const struct resp_repl
     } else if (resp_is_refusal(reply)) {
         change->outcome = FUNCTION_CHANGE_REFUSED;
     } else if (!resp_is_error(reply, "OUTCOMEUNKNOWN ")) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
 }
 
@@ -53,8 +53,8 @@ static void send_call(struct actor *actor)
     if (actor_has_version_3(actor)) {
         actor->world->functions.expected = actor->world->functions.acknowledged;
         const unsigned tag = (unsigned)prng_below(&actor->prng, 8);
-        actor_say(actor, "%s number 1 {f%u}",
-                  prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO", tag);
+        actor_send(actor, "%s number 1 {f%u}",
+                   prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO", tag);
     }
 }
 
@@ -65,7 +65,7 @@ static bool may_be_seen(const struct functions *functions, uint32_t number)
            (change->outcome == FUNCTION_CHANGE_DONE && number >= functions->expected);
 }
 
-static void hear_call(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void handle_call(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     struct functions *functions = &actor->world->functions;
@@ -77,7 +77,7 @@ static void hear_call(struct actor *actor, uint32_t at, const struct resp_reply 
     const bool is_missing = resp_is_error(reply, "ERR Function not found");
     if (!is_missing && reply->kind != RESP_INTEGER) {
         if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN ")) {
-            actor_complain(actor, reply);
+            actor_report_reply(actor, reply);
         }
         return;
     }
@@ -96,9 +96,9 @@ static void hear_call(struct actor *actor, uint32_t at, const struct resp_reply 
 void functions_init(struct world *world)
 {
     static const struct actor_role LOADER = {
-        .name = "function loader", .act = send_change, .hear = hear_change};
+        .name = "function loader", .fill_batch = send_change, .on_reply = handle_change};
     static const struct actor_role CALLER = {
-        .name = "function caller", .act = send_call, .hear = hear_call};
+        .name = "function caller", .fill_batch = send_call, .on_reply = handle_call};
     if (!world->options.functions) {
         return;
     }

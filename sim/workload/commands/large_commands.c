@@ -18,11 +18,11 @@ static void send_fill(struct actor *actor, struct large_commands *state)
         buf_append_format(&elements, " %0*u", ELEMENT_SIZE, i);
     }
     for (uint32_t old = state->deleted_to; old <= state->round; old++) {
-        actor_say(actor, "DEL {large}source%u {large}stored%u {large}copy%u", old, old, old);
+        actor_send(actor, "DEL {large}source%u {large}stored%u {large}copy%u", old, old, old);
     }
     state->round++;
-    actor_say(actor, "RPUSH {large}source%u%.*s", state->round, (int)buf_size(&elements),
-              (const char *)elements.data);
+    actor_send(actor, "RPUSH {large}source%u%.*s", state->round, (int)buf_size(&elements),
+               (const char *)elements.data);
     buf_deinit(&elements);
 }
 
@@ -36,8 +36,8 @@ static void send_store(struct actor *actor, struct large_commands *state)
         buf_append_text(&gets, " GET #");
     }
     state->length = (int64_t)(repeats * ELEMENTS);
-    actor_say(actor, "SORT {large}source%u%.*s STORE {large}stored%u", state->round,
-              (int)buf_size(&gets), (const char *)gets.data, state->round);
+    actor_send(actor, "SORT {large}source%u%.*s STORE {large}stored%u", state->round,
+               (int)buf_size(&gets), (const char *)gets.data, state->round);
     buf_deinit(&gets);
 }
 
@@ -45,13 +45,13 @@ static void send_copy(struct actor *actor, uint32_t round)
 {
     const uint64_t way = prng_below(&actor->prng, 3);
     if (way == 0) {
-        actor_say(actor, "MULTI");
+        actor_send(actor, "MULTI");
     }
-    actor_say(actor, "%s {large}stored%u {large}copy%u",
-              way == 1 ? "EVAL return(redis.call('COPY',KEYS[1],KEYS[2])) 2" : "COPY", round,
-              round);
+    actor_send(actor, "%s {large}stored%u {large}copy%u",
+               way == 1 ? "EVAL return(redis.call('COPY',KEYS[1],KEYS[2])) 2" : "COPY", round,
+               round);
     if (way == 0) {
-        actor_say(actor, "EXEC");
+        actor_send(actor, "EXEC");
     }
 }
 
@@ -60,16 +60,16 @@ static void send_count(struct actor *actor, uint32_t round)
 {
     const bool is_between_writes = prng_chance(&actor->prng, 1, 2);
     if (is_between_writes) {
-        actor_say(actor, "DEL {large}none");
+        actor_send(actor, "DEL {large}none");
     }
-    actor_say(actor, "SORT_RO {large}stored%u ALPHA LIMIT 0 1", round);
+    actor_send(actor, "SORT_RO {large}stored%u ALPHA LIMIT 0 1", round);
     if (is_between_writes) {
-        actor_say(actor, "DEL {large}none");
+        actor_send(actor, "DEL {large}none");
     }
-    actor_say(actor, "LLEN {large}stored%u", round);
+    actor_send(actor, "LLEN {large}stored%u", round);
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
     struct large_commands *state = &actor->world->large_commands;
     switch ((enum step)state->step) {
@@ -77,16 +77,16 @@ static void act(struct actor *actor)
     case STEP_STORE: send_store(actor, state); return;
     case STEP_COUNT_STORED: send_count(actor, state->round); return;
     case STEP_COPY: send_copy(actor, state->round); return;
-    case STEP_COUNT_COPY: actor_say(actor, "LLEN {large}copy%u", state->round); return;
+    case STEP_COUNT_COPY: actor_send(actor, "LLEN {large}copy%u", state->round); return;
     }
 }
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
     actor->world->large_commands.step = STEP_FILL;
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     struct large_commands *state = &actor->world->large_commands;
     const bool writes = state->step == STEP_STORE || state->step == STEP_COPY;
@@ -97,7 +97,7 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
         return;
     }
     if (reply->kind == RESP_ERROR && !(writes && resp_is_error(reply, "TOOBIG "))) {
-        lose(actor);
+        on_disconnect(actor);
     } else if (writes || state->step == STEP_FILL) {
         state->expected = reply->kind == RESP_ERROR ? 0 : state->length;
         state->step++;
@@ -113,8 +113,10 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 
 void large_commands_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "large commands", .act = act, .hear = hear, .lose = lose};
+    static const struct actor_role ROLE = {.name = "large commands",
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect};
     if (world->options.command_memory > 0) {
         actors_add(world, &ROLE, 0, BATCHES);
     }

@@ -54,11 +54,11 @@ static void draw_step(struct actor *actor)
     }
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
     const struct model_client *client = client_of(actor);
     if (needs_select(actor)) {
-        actor_say(actor, "SELECT %u", actor->world->options.database);
+        actor_send(actor, "SELECT %u", actor->world->options.database);
         return;
     }
     if (client->attempts == 0) {
@@ -66,15 +66,15 @@ static void act(struct actor *actor)
     }
     const struct bytes command = buf_bytes(&client->step.command);
     if (client->request_id[0] == '\0') {
-        actor_say(actor, "%.*s", (int)command.size, (const char *)command.data);
+        actor_send(actor, "%.*s", (int)command.size, (const char *)command.data);
     } else {
-        actor_say(actor, "Q.WITH REQID %s %.*s", client->request_id, (int)command.size,
-                  (const char *)command.data);
+        actor_send(actor, "Q.WITH REQID %s %.*s", client->request_id, (int)command.size,
+                   (const char *)command.data);
     }
 }
 
 /* The step may have been done, or may still be. */
-static void doubt(struct actor *actor)
+static void mark_unknown(struct actor *actor)
 {
     struct model_client *client = client_of(actor);
     if (client->step.writes &&
@@ -83,10 +83,10 @@ static void doubt(struct actor *actor)
     }
 }
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
     if (!needs_select(actor)) {
-        doubt(actor);
+        mark_unknown(actor);
     }
 }
 
@@ -96,7 +96,7 @@ static int shown_size(struct bytes text, size_t from)
 }
 
 /* Shows both replies from shortly before their first difference. */
-static void report(const struct actor *actor, struct bytes reply)
+static void report_mismatch(const struct actor *actor, struct bytes reply)
 {
     const struct model_step *step = &client_of(actor)->step;
     const struct bytes command = buf_bytes(&step->command);
@@ -121,11 +121,11 @@ static bool is_gated(const struct world *world, const struct resp_reply *reply)
            memmem(reply->text.data, reply->text.size, TEXT, sizeof TEXT - 1) != NULL;
 }
 
-static void hear_step(struct actor *actor, const struct resp_reply *reply)
+static void handle_step(struct actor *actor, const struct resp_reply *reply)
 {
     struct model_client *client = client_of(actor);
     if (resp_is_error(reply, "OUTCOMEUNKNOWN")) {
-        doubt(actor);
+        mark_unknown(actor);
         return;
     }
     /* A read does not claim a provisional keyspace, which may be replaced while it is under way. */
@@ -136,35 +136,38 @@ static void hear_step(struct actor *actor, const struct resp_reply *reply)
     if (resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") || was_replaced ||
         was_gated) {
         if (client->attempts > 0) {
-            doubt(actor);
+            mark_unknown(actor);
         }
         return;
     }
     const struct bytes text = reply->kind == RESP_NIL ? bytes_of_text("(nil)") : reply->text;
     if (!value_model_accepts(&client->next, &client->step, text)) {
-        report(actor, text);
+        report_mismatch(actor, text);
     }
     client->model = client->next;
     client->attempts = 0;
     client->is_closed = actor->world->phase == PHASE_CLOSING && !client->step.writes;
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     if (!needs_select(actor)) {
-        hear_step(actor, reply);
+        handle_step(actor, reply);
     } else if (reply->kind == RESP_STATUS) {
         actor->is_greeted = true;
     } else if (!resp_is_refusal(reply)) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
 }
 
 void model_clients_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "model client", .has_work = has_work, .act = act, .hear = hear, .lose = lose};
+    static const struct actor_role ROLE = {.name = "model client",
+                                           .has_work = has_work,
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect};
     /* Any four in a row include a sorted set, a stream and a hash. */
     static const enum model_type TYPES[] = {
         MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_BITMAP,

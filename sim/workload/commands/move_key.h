@@ -10,17 +10,17 @@
 
 #include "sim/workload/actor.h"
 
-enum mover_step { MOVER_SETS, MOVER_MOVES, MOVER_READS_SOURCE, MOVER_READS_TARGET };
+enum move_key_step { MOVE_KEY_SETS, MOVE_KEY_MOVES, MOVE_KEY_READS_SOURCE, MOVE_KEY_READS_TARGET };
 
-struct mover {
-    enum mover_step step; /* Of the next batch. */
-    enum mover_step sent; /* Of the last batch. */
+struct move_key {
+    enum move_key_step step; /* Of the next batch. */
+    enum move_key_step sent; /* Of the last batch. */
     uint32_t key;
     bool has_moved;
     bool has_selected;
     int64_t in_source; /* What EXISTS has replied. */
 };
 
-void mover_init(struct world *world);
+void move_key_init(struct world *world);
 
 #endif

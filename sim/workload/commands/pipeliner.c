@@ -106,7 +106,7 @@ static bool has_leaderless_keyspace(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
     const struct cluster_keyspace *keyspace =
-        map->version > 0 ? cluster_map_keyspace_by_number(map, ROVER_KEYSPACE) : NULL;
+        map->version > 0 ? cluster_map_keyspace_by_number(map, CAUSAL_KEYSPACE) : NULL;
     return keyspace != NULL && !keyspace->keeps_siblings;
 }
 
@@ -114,7 +114,7 @@ static void reconnect(struct pipeliner *pipeliner)
 {
     const struct world *world = pipeliner->world;
     disconnect(pipeliner);
-    pipeliner->host = atlas_choose_host(pipeliner->world, &pipeliner->prng);
+    pipeliner->host = budget_choose_host(pipeliner->world, &pipeliner->prng);
     if (pipeliner->host == NODE_NONE) {
         return;
     }

@@ -109,7 +109,7 @@ void pipeliner_send_select(struct pipeliner *pipeliner)
 {
     pipeliner->level = (uint32_t)prng_below(&pipeliner->prng, LEVEL_COUNT);
     send_command(pipeliner, (struct pipelined){.kind = PIPELINED_SELECT}, "SELECT %d",
-                 ROVER_KEYSPACE);
+                 CAUSAL_KEYSPACE);
 }
 
 void pipeliner_send_run(struct pipeliner *pipeliner)

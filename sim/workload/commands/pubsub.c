@@ -39,7 +39,7 @@ static const struct host *host_of(const struct actor *actor)
     return &actor->world->hosts[actor->connection.host];
 }
 
-static void say_message(struct actor *actor, enum message_form form)
+static void send_message(struct actor *actor, enum message_form form)
 {
     struct publisher *publisher = publisher_of(actor);
     const uint32_t log = (uint32_t)prng_below(&actor->prng, PUBLICATION_LOGS);
@@ -55,24 +55,24 @@ static void say_message(struct actor *actor, enum message_form form)
     const char *channel =
         actor->world->options.key_channel && message % 2 == 1 ? "__keynews" : "news";
     if (form == FORM_WATCHED) {
-        actor_say(actor, "WATCH {%s}watched", TAGS[log]);
-        actor_say(actor, "INCR {%s}watched", TAGS[log]);
+        actor_send(actor, "WATCH {%s}watched", TAGS[log]);
+        actor_send(actor, "INCR {%s}watched", TAGS[log]);
     }
     if (form == FORM_ALONE) {
-        actor_say(actor, "PUBLISH %s %u", channel, message);
+        actor_send(actor, "PUBLISH %s %u", channel, message);
     } else if (form == FORM_SCRIPT && has_both) {
-        actor_say(actor, "EVAL " SCRIPT " 2 {%s}log {%s}log %u %s", TAGS[log], TAGS[1 - log],
-                  message, channel);
+        actor_send(actor, "EVAL " SCRIPT " 2 {%s}log {%s}log %u %s", TAGS[log], TAGS[1 - log],
+                   message, channel);
     } else if (form == FORM_SCRIPT) {
-        actor_say(actor, "EVAL " SCRIPT " 1 {%s}log %u %s", TAGS[log], message, channel);
+        actor_send(actor, "EVAL " SCRIPT " 1 {%s}log %u %s", TAGS[log], message, channel);
     } else {
-        actor_say(actor, "MULTI");
-        actor_say(actor, "RPUSH {%s}log %u", TAGS[log], message);
+        actor_send(actor, "MULTI");
+        actor_send(actor, "RPUSH {%s}log %u", TAGS[log], message);
         if (has_both) {
-            actor_say(actor, "RPUSH {%s}log %u", TAGS[1 - log], message);
+            actor_send(actor, "RPUSH {%s}log %u", TAGS[1 - log], message);
         }
-        actor_say(actor, "PUBLISH %s %u", channel, message);
-        actor_say(actor, "%s", form == FORM_DISCARDED ? "DISCARD" : "EXEC");
+        actor_send(actor, "PUBLISH %s %u", channel, message);
+        actor_send(actor, "%s", form == FORM_DISCARDED ? "DISCARD" : "EXEC");
     }
     publisher->ends[publisher->count++] = actor->reply_count - 1;
 }
@@ -80,7 +80,7 @@ static void say_message(struct actor *actor, enum message_form form)
 static void read_log(struct actor *actor, uint32_t log)
 {
     publisher_of(actor)->log = log;
-    actor_say(actor, "LRANGE {%s}log 0 -1", TAGS[log]);
+    actor_send(actor, "LRANGE {%s}log 0 -1", TAGS[log]);
 }
 
 static bool has_reached_all(const struct actor *actor)
@@ -108,7 +108,7 @@ static void publisher_act(struct actor *actor)
         if (has_reached_all(actor)) {
             read_log(actor, publisher->logs_closed);
         } else if (publisher->first < PUBLICATIONS_MAX) {
-            say_message(actor, FORM_ALONE);
+            send_message(actor, FORM_ALONE);
         }
         return;
     }
@@ -117,18 +117,18 @@ static void publisher_act(struct actor *actor)
         return;
     }
     for (uint64_t left = prng_between(&actor->prng, 1, PUBLISHER_DEPTH_MAX); left > 0; left--) {
-        say_message(actor, FORMS[prng_below(&actor->prng, sizeof FORMS / sizeof FORMS[0])]);
+        send_message(actor, FORMS[prng_below(&actor->prng, sizeof FORMS / sizeof FORMS[0])]);
     }
     publisher->closing_first = world->pubsub.publications.count;
 }
 
-static void publisher_hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void publisher_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     struct publisher *publisher = publisher_of(actor);
     struct publications *publications = &actor->world->pubsub.publications;
     const bool is_refused = resp_is_refusal(reply) || resp_is_error(reply, "EXECABORT ");
     if (reply->kind == RESP_ERROR && !is_refused && !resp_is_error(reply, "OUTCOMEUNKNOWN")) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
     if (publisher->count == 0 && reply->kind == RESP_ARRAY) {
         const bool is_complete =
@@ -156,14 +156,14 @@ static bool publisher_has_work(const struct actor *actor)
 static void subscriber_act(struct actor *actor)
 {
     if (!actor->is_greeted && actor->world->options.key_channel) {
-        actor_say(actor, "PSUBSCRIBE *news");
+        actor_send(actor, "PSUBSCRIBE *news");
     } else if (!actor->is_greeted) {
-        actor_say(actor, "%s",
-                  prng_chance(&actor->prng, 1, 2) ? "SUBSCRIBE news" : "PSUBSCRIBE n*");
+        actor_send(actor, "%s",
+                   prng_chance(&actor->prng, 1, 2) ? "SUBSCRIBE news" : "PSUBSCRIBE n*");
     }
 }
 
-static void subscriber_hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void subscriber_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     const struct bytes text = reply->text;
     size_t from = text.size;
@@ -173,7 +173,7 @@ static void subscriber_hear(struct actor *actor, uint32_t at, const struct resp_
     int64_t last = 0; /* The message, or the number of subscriptions. */
     if (reply->kind != RESP_ARRAY ||
         !bytes_to_int64(bytes_of(text.data + from, text.size - from), &last)) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     } else if (at == ACTOR_PUSH) {
         publications_delivered(&actor->world->pubsub.publications, actor->number, last,
                                actor->world->now_us);
@@ -200,13 +200,13 @@ void pubsub_init(struct world *world)
 {
     static const struct actor_role PUBLISHER = {.name = "publisher",
                                                 .has_work = publisher_has_work,
-                                                .act = publisher_act,
-                                                .hear = publisher_hear,
+                                                .fill_batch = publisher_act,
+                                                .on_reply = publisher_on_reply,
                                                 .wakes_in_step = true};
     static const struct actor_role SUBSCRIBER = {.name = "subscriber",
                                                  .has_work = subscriber_has_work,
-                                                 .act = subscriber_act,
-                                                 .hear = subscriber_hear,
+                                                 .fill_batch = subscriber_act,
+                                                 .on_reply = subscriber_on_reply,
                                                  .closed = subscriber_closed,
                                                  .takes_pushes = true};
     const struct sim_options *options = &world->options;

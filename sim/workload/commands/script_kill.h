@@ -10,20 +10,20 @@
 
 #include "sim/workload/actor.h"
 
-#define KILLER_KILLS_MAX 64
+#define KILL_CLIENT_KILLS_MAX 64
 
-struct killer {
+struct kill_client {
     struct actor *actor;
     uint32_t run_count;
     uint64_t seen;       /* A bit for each run that has taken effect. */
     uint64_t undone;     /* A bit for each run that was killed or refused. */
     uint64_t candidates; /* The runs that the KILL in flight may end. */
     /* For each KILL that succeeded, the runs of which at least one must not take effect. */
-    uint64_t victims[KILLER_KILLS_MAX];
+    uint64_t victims[KILL_CLIENT_KILLS_MAX];
     uint32_t victim_count;
     bool is_loaded;
 };
 
-void killer_init(struct world *world);
+void kill_client_init(struct world *world);
 
 #endif

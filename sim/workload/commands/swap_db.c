@@ -26,7 +26,7 @@ static void wake_soon(struct actor *reader)
     actor_wake_after(reader, prng_below(&reader->prng, 2 * MILLISECOND));
 }
 
-static void wake_readers(struct swapper *swapper)
+static void wake_readers(struct swap_db *swapper)
 {
     for (size_t i = 0; i < SWAP_READERS; i++) {
         wake_soon(&swapper->readers[i]);
@@ -35,12 +35,12 @@ static void wake_readers(struct swapper *swapper)
 
 static void act_as_swapper(struct actor *actor)
 {
-    struct swapper *swapper = &actor->world->swapper;
+    struct swap_db *swapper = &actor->world->swapper;
     if (!actor_has_version_3(actor) || swapper->is_in_doubt) {
         return;
     }
     if (swapper->marked_count == 2) {
-        actor_say(actor, "SWAPDB %u %u", SWAPPER_DATABASE, SWAPPER_DATABASE + 1);
+        actor_send(actor, "SWAPDB %u %u", SWAP_DB_DATABASE, SWAP_DB_DATABASE + 1);
         swapper->is_swapping = true;
         swapper->begun++;
         swapper->begun_us = actor->world->now_us;
@@ -48,23 +48,23 @@ static void act_as_swapper(struct actor *actor)
         wake_readers(swapper);
     } else if (actor->is_greeted) {
         /* With NX, an attempt that takes effect late changes nothing. */
-        actor_say(actor, "SET side %u NX", swapper->marked_count);
+        actor_send(actor, "SET side %u NX", swapper->marked_count);
     } else {
-        actor_say(actor, "SELECT %u", SWAPPER_DATABASE + swapper->marked_count);
+        actor_send(actor, "SELECT %u", SWAP_DB_DATABASE + swapper->marked_count);
     }
 }
 
 static void lose_swapper(struct actor *actor)
 {
-    struct swapper *swapper = &actor->world->swapper;
+    struct swap_db *swapper = &actor->world->swapper;
     swapper->is_in_doubt = swapper->is_swapping;
     swapper->is_swapping = false;
 }
 
-static void hear_as_swapper(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void swapper_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
-    struct swapper *swapper = &actor->world->swapper;
+    struct swap_db *swapper = &actor->world->swapper;
     const bool is_error = reply->kind == RESP_ERROR;
     if (!swapper->is_swapping) {
         if (!is_error) {
@@ -88,14 +88,14 @@ static void hear_as_swapper(struct actor *actor, uint32_t at, const struct resp_
 
 static bool gates_hold(const struct world *world)
 {
-    const struct swapper *swapper = &world->swapper;
+    const struct swap_db *swapper = &world->swapper;
     return swapper->is_swapping && world->now_us < swapper->begun_us + GATE_US &&
            swapper->processes == count_processes(world);
 }
 
 static void act_as_reader(struct actor *actor)
 {
-    struct swapper *swapper = &actor->world->swapper;
+    struct swap_db *swapper = &actor->world->swapper;
     if (!actor_has_version_3(actor) || swapper->marked_count < 2) {
         return;
     }
@@ -103,16 +103,16 @@ static void act_as_reader(struct actor *actor)
         swapper->visible_at_read[actor->number] =
             gates_hold(actor->world) && swapper->seen > swapper->visible ? swapper->seen
                                                                          : swapper->visible;
-        actor_say(actor, "GET side LEVEL linearizable");
+        actor_send(actor, "GET side LEVEL linearizable");
     } else {
-        actor_say(actor, "SELECT %u", SWAPPER_DATABASE);
+        actor_send(actor, "SELECT %u", SWAP_DB_DATABASE);
     }
 }
 
 /* After n swaps, the first database has the side n % 2. */
-static void judge(struct actor *actor, uint32_t side)
+static void check_side(struct actor *actor, uint32_t side)
 {
-    struct swapper *swapper = &actor->world->swapper;
+    struct swap_db *swapper = &actor->world->swapper;
     const uint32_t least = swapper->visible_at_read[actor->number];
     if (side == least % 2) {
         return;
@@ -126,26 +126,28 @@ static void judge(struct actor *actor, uint32_t side)
     }
 }
 
-static void hear_as_reader(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void reader_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
-    const struct swapper *swapper = &actor->world->swapper;
+    const struct swap_db *swapper = &actor->world->swapper;
     actor->is_greeted |= reply->kind == RESP_STATUS;
     if (reply->kind == RESP_BULK) {
-        judge(actor, bytes_equal(reply->text, bytes_of_text("1")));
+        check_side(actor, bytes_equal(reply->text, bytes_of_text("1")));
     }
     if (swapper->is_swapping && actor->world->now_us < swapper->begun_us + EAGER_US) {
         wake_soon(actor);
     }
 }
 
-void swapper_init(struct world *world)
+void swap_db_init(struct world *world)
 {
-    static const struct actor_role SWAPPER = {
-        .name = "swapper", .act = act_as_swapper, .hear = hear_as_swapper, .lose = lose_swapper};
+    static const struct actor_role SWAPPER = {.name = "swapper",
+                                              .fill_batch = act_as_swapper,
+                                              .on_reply = swapper_on_reply,
+                                              .on_disconnect = lose_swapper};
     static const struct actor_role READER = {
-        .name = "swap reader", .act = act_as_reader, .hear = hear_as_reader};
-    if (!world->options.swapper || world->options.database >= SWAPPER_DATABASE) {
+        .name = "swap reader", .fill_batch = act_as_reader, .on_reply = reader_on_reply};
+    if (!world->options.swapper || world->options.database >= SWAP_DB_DATABASE) {
         return;
     }
     actors_add(world, &SWAPPER, 0, SWAPS);

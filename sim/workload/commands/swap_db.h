@@ -11,10 +11,10 @@
 #include "sim/workload/actor.h"
 
 /* The databases are this one and the next. If the model clients use either, nothing is swapped. */
-#define SWAPPER_DATABASE 14
+#define SWAP_DB_DATABASE 14
 #define SWAP_READERS     2
 
-struct swapper {
+struct swap_db {
     uint32_t marked_count; /* Databases that have their key. */
     uint32_t begun;        /* Swaps that were sent and not refused. */
     uint32_t visible;      /* Swaps that have replied OK. */
@@ -27,6 +27,6 @@ struct swapper {
     struct actor *readers; /* SWAP_READERS of them. */
 };
 
-void swapper_init(struct world *world);
+void swap_db_init(struct world *world);
 
 #endif

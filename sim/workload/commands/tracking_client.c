@@ -10,7 +10,7 @@
 #define PUSH_HEAD "invalidate,"
 static const char KEY_HEAD[] = "invalidate,cached";
 
-static struct cacher *cacher_of(const struct actor *actor)
+static struct tracking_client *tracking_client_of(const struct actor *actor)
 {
     return &actor->world->cachers[actor->number];
 }
@@ -29,14 +29,14 @@ static uint32_t draw_key(struct actor *actor)
 
 static void writer_act(struct actor *actor)
 {
-    actor_say(actor, "INCR cached%u", draw_key(actor));
+    actor_send(actor, "INCR cached%u", draw_key(actor));
 }
 
-static void writer_hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void writer_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     if (reply->kind != RESP_INTEGER && reply->kind != RESP_ERROR) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
 }
 
@@ -45,7 +45,7 @@ static void writer_hear(struct actor *actor, uint32_t at, const struct resp_repl
 /* A cached key that is unchecked or outdated; CACHED_KEYS = none. */
 static uint32_t find_open_key(const struct actor *actor)
 {
-    const struct cached_value *keys = cacher_of(actor)->keys;
+    const struct cached_value *keys = tracking_client_of(actor)->keys;
     uint32_t key = 0;
     while (key < CACHED_KEYS &&
            (!keys[key].is_cached || (keys[key].is_checked && keys[key].outdated_us == 0))) {
@@ -59,36 +59,36 @@ static bool has_work(const struct actor *actor)
     return actor->is_greeted && find_open_key(actor) < CACHED_KEYS;
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
-    struct cacher *cacher = cacher_of(actor);
+    struct tracking_client *cacher = tracking_client_of(actor);
     if (!actor->is_greeted) {
-        *cacher = (struct cacher){.asked = CACHED_KEYS};
-        actor_say(actor, "HELLO 3");
-        actor_say(actor, "CLIENT TRACKING ON%s",
-                  prng_chance(&actor->prng, 1, 4) ? " BCAST PREFIX cached" : "");
+        *cacher = (struct tracking_client){.asked = CACHED_KEYS};
+        actor_send(actor, "HELLO 3");
+        actor_send(actor, "CLIENT TRACKING ON%s",
+                   prng_chance(&actor->prng, 1, 4) ? " BCAST PREFIX cached" : "");
         return;
     }
     cacher->asked = actor->world->phase == PHASE_FIRE ? draw_key(actor) : find_open_key(actor);
     if (cacher->asked == CACHED_KEYS || cacher->keys[cacher->asked].outdated_us != 0) {
         /* Reading it again could repair what is being checked. */
-        actor_say(actor, "PING");
+        actor_send(actor, "PING");
     } else {
-        actor_say(actor, "GET cached%u", cacher->asked);
+        actor_send(actor, "GET cached%u", cacher->asked);
     }
 }
 
 /* "invalidate,(nil)", or "invalidate," and keys with commas between them. */
 static void take_invalidation(struct actor *actor, const struct resp_reply *reply)
 {
-    struct cacher *cacher = cacher_of(actor);
+    struct tracking_client *cacher = tracking_client_of(actor);
     if (bytes_equal(reply->text, bytes_of_text("invalidate,(nil)"))) {
         memset(cacher->keys, 0, sizeof cacher->keys);
         return;
     }
     if (reply->text.size < sizeof KEY_HEAD ||
         memcmp(reply->text.data, KEY_HEAD, sizeof KEY_HEAD - 1) != 0) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
         return;
     }
     uint32_t key = 0;
@@ -113,7 +113,7 @@ static void take_value(struct actor *actor, struct cached_value *cached, int64_t
 }
 
 /* Faults may delay an invalidation, so the time of a debt runs only without them. */
-static void judge_debt(struct actor *actor, struct cached_value *cached)
+static void check_debt(struct actor *actor, struct cached_value *cached)
 {
     struct world *world = actor->world;
     if (world->phase != PHASE_CLOSING || cached->outdated_us == 0) {
@@ -126,14 +126,14 @@ static void judge_debt(struct actor *actor, struct cached_value *cached)
         violation_report(&world->violation, "tracking",
                          "cacher %u holds the outdated value %lld of cached%u, and node %u has "
                          "neither invalidated nor flushed it",
-                         actor->number, (long long)cached->value, cacher_of(actor)->asked,
+                         actor->number, (long long)cached->value, tracking_client_of(actor)->asked,
                          actor->connection.host);
     }
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
-    struct cacher *cacher = cacher_of(actor);
+    struct tracking_client *cacher = tracking_client_of(actor);
     int64_t value = 0;
     if (at == ACTOR_PUSH) {
         take_invalidation(actor, reply);
@@ -142,22 +142,22 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     } else if (cacher->asked == CACHED_KEYS || reply->kind == RESP_ERROR) {
         return;
     } else if (reply->kind == RESP_STATUS) {
-        judge_debt(actor, &cacher->keys[cacher->asked]);
+        check_debt(actor, &cacher->keys[cacher->asked]);
     } else if (reply->kind == RESP_NIL || bytes_to_int64(reply->text, &value)) {
         take_value(actor, &cacher->keys[cacher->asked], value);
     } else {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
 }
 
-void cachers_init(struct world *world)
+void tracking_clients_init(struct world *world)
 {
     static const struct actor_role WRITER = {
-        .name = "cache writer", .act = writer_act, .hear = writer_hear};
+        .name = "cache writer", .fill_batch = writer_act, .on_reply = writer_on_reply};
     static const struct actor_role CACHER = {.name = "cacher",
                                              .has_work = has_work,
-                                             .act = act,
-                                             .hear = hear,
+                                             .fill_batch = fill_batch,
+                                             .on_reply = on_reply,
                                              .takes_pushes = true,
                                              .stays = true};
     if (!world->options.cachers) {

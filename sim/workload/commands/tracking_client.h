@@ -11,7 +11,7 @@
 #define CACHERS     2
 #define CACHED_KEYS 48
 
-struct cacher {
+struct tracking_client {
     struct cached_value {
         int64_t value;        /* 0 = the key did not exist. */
         uint64_t outdated_us; /* When a read showed another value; 0 = none has. */
@@ -21,6 +21,6 @@ struct cacher {
     uint32_t asked; /* The key of the GET in flight; CACHED_KEYS = another command. */
 };
 
-void cachers_init(struct world *world);
+void tracking_clients_init(struct world *world);
 
 #endif

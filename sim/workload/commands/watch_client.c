@@ -9,54 +9,54 @@
 
 #include <stdio.h>
 
-static void wake_later(struct onlooker *onlooker)
+static void wake_later(struct watch_client *watcher)
 {
-    struct world *world = onlooker->world;
-    const uint64_t after_us = draw_exponential(&onlooker->prng, world->options.onlooker_every_us);
+    struct world *world = watcher->world;
+    const uint64_t after_us = draw_exponential(&watcher->prng, world->options.onlooker_every_us);
     events_push(&world->events,
-                (struct event){.at_us = world->now_us + after_us, .kind = EVENT_ONLOOKER});
+                (struct event){.at_us = world->now_us + after_us, .kind = EVENT_WATCH});
 }
 
-void onlooker_init(struct onlooker *onlooker, struct world *world)
+void watch_client_init(struct watch_client *watcher, struct world *world)
 {
-    *onlooker = (struct onlooker){.world = world, .knows_all = true};
-    prng_init(&onlooker->prng,
+    *watcher = (struct watch_client){.world = world, .knows_all = true};
+    prng_init(&watcher->prng,
               hash_bytes_seeded(bytes_of_text("onlooker at work"), world->options.seed));
     if (world->options.onlooker_every_us > 0) {
-        wake_later(onlooker);
+        wake_later(watcher);
     }
 }
 
-static void forget_all(struct onlooker *onlooker)
+static void forget_all(struct watch_client *watcher)
 {
-    for (size_t i = 0; i < onlooker->sighting_count; i++) {
-        heap_free(onlooker->sightings[i].key);
+    for (size_t i = 0; i < watcher->sighting_count; i++) {
+        heap_free(watcher->sightings[i].key);
     }
-    onlooker->sighting_count = 0;
+    watcher->sighting_count = 0;
 }
 
-static void end_feed(struct onlooker *onlooker)
+static void end_feed(struct watch_client *watcher)
 {
-    if (onlooker->feed.front != NULL) {
-        feed_deinit(&onlooker->feed);
-        onlooker->feed = (struct feed){0};
+    if (watcher->feed.front != NULL) {
+        feed_deinit(&watcher->feed);
+        watcher->feed = (struct feed){0};
     }
 }
 
-void onlooker_deinit(struct onlooker *onlooker)
+void watch_client_deinit(struct watch_client *watcher)
 {
-    end_feed(onlooker);
-    forget_all(onlooker);
-    heap_free(onlooker->sightings);
-    buf_deinit(&onlooker->position);
+    end_feed(watcher);
+    forget_all(watcher);
+    heap_free(watcher->sightings);
+    buf_deinit(&watcher->position);
 }
 
 /* ---- what it has seen ---- */
 
-static struct sighting *find(struct onlooker *onlooker, struct bytes key)
+static struct sighting *find(struct watch_client *watcher, struct bytes key)
 {
-    for (size_t i = 0; i < onlooker->sighting_count; i++) {
-        struct sighting *sighting = &onlooker->sightings[i];
+    for (size_t i = 0; i < watcher->sighting_count; i++) {
+        struct sighting *sighting = &watcher->sightings[i];
         if (bytes_equal(bytes_of(sighting->key, sighting->key_size), key)) {
             return sighting;
         }
@@ -64,16 +64,16 @@ static struct sighting *find(struct onlooker *onlooker, struct bytes key)
     return NULL;
 }
 
-static struct sighting *add(struct onlooker *onlooker, struct bytes key)
+static struct sighting *add(struct watch_client *watcher, struct bytes key)
 {
-    if (onlooker->sighting_count == onlooker->sighting_capacity) {
+    if (watcher->sighting_count == watcher->sighting_capacity) {
         const size_t capacity =
-            onlooker->sighting_capacity == 0 ? 64 : onlooker->sighting_capacity * 2;
-        onlooker->sightings =
-            heap_realloc(onlooker->sightings, capacity * sizeof *onlooker->sightings);
-        onlooker->sighting_capacity = capacity;
+            watcher->sighting_capacity == 0 ? 64 : watcher->sighting_capacity * 2;
+        watcher->sightings =
+            heap_realloc(watcher->sightings, capacity * sizeof *watcher->sightings);
+        watcher->sighting_capacity = capacity;
     }
-    struct sighting *sighting = &onlooker->sightings[onlooker->sighting_count++];
+    struct sighting *sighting = &watcher->sightings[watcher->sighting_count++];
     *sighting = (struct sighting){.key = heap_alloc_raw(key.size + 1), .key_size = key.size};
     if (key.size > 0) {
         memcpy(sighting->key, key.data, key.size);
@@ -82,23 +82,23 @@ static struct sighting *add(struct onlooker *onlooker, struct bytes key)
 }
 
 /* Keys that have gone to another shard may show older changes behind newer ones: versions tell. */
-static void take_change(struct onlooker *onlooker,
+static void take_change(struct watch_client *watcher,
                         struct bytes key,
                         struct bytes what,
                         hlc_time version)
 {
-    struct sighting *sighting = find(onlooker, key);
+    struct sighting *sighting = find(watcher, key);
     const bool is_expiry = bytes_equal_word(what, "EXPIRED") || bytes_equal_word(what, "HEXPIRED");
     /* A transaction's lock removes what has expired, and its write has the version of the lock. */
     const bool follows_expiry =
         sighting != NULL && sighting->version == version && sighting->is_expiry && !is_expiry;
-    onlooker->changes++;
+    watcher->changes++;
     if (sighting == NULL) {
-        sighting = add(onlooker, key);
+        sighting = add(watcher, key);
     } else if (sighting->version == version && !follows_expiry &&
                !bytes_equal(what, bytes_of_text("expired"))) {
         /* A key that expires while it moves is told so by the old shard and by the new one. */
-        violation_report(&onlooker->world->violation, "changes",
+        violation_report(&watcher->world->violation, "changes",
                          "the change %llx of key '%.*s' was told twice",
                          (unsigned long long)version, (int)key.size, (const char *)key.data);
     }
@@ -115,42 +115,42 @@ static void take_change(struct onlooker *onlooker,
 
 static void on_done(struct feed *feed, struct bytes error)
 {
-    struct onlooker *onlooker = feed->owner;
-    onlooker->is_reading = false;
+    struct watch_client *watcher = feed->owner;
+    watcher->is_reading = false;
     if (error.size > 0) {
         return; /* It comes again, from where it was. */
     }
     if (feed->has_missed) {
-        onlooker->knows_all = false;
-        onlooker->missed_until = onlooker->newest_stamp;
-        forget_all(onlooker);
+        watcher->knows_all = false;
+        watcher->missed_until = watcher->newest_stamp;
+        forget_all(watcher);
     }
     struct reader r = reader_of(buf_bytes(&feed->found));
     struct change_event event;
-    world_trace(onlooker->world, "onlooker: from %.*s, %zu changes",
-                (int)buf_size(&onlooker->position),
-                (const char *)buf_bytes(&onlooker->position).data, feed->found_count);
+    world_trace(watcher->world, "onlooker: from %.*s, %zu changes",
+                (int)buf_size(&watcher->position), (const char *)buf_bytes(&watcher->position).data,
+                feed->found_count);
     while (change_event_read(&r, &event)) {
-        world_trace(onlooker->world, "onlooker: %.*s %.*s %llx", (int)event.key.size,
+        world_trace(watcher->world, "onlooker: %.*s %.*s %llx", (int)event.key.size,
                     (const char *)event.key.data, (int)event.name.size,
                     (const char *)event.name.data, (unsigned long long)event.version.hlc);
-        take_change(onlooker, event.key, event.name, event.version.hlc);
+        take_change(watcher, event.key, event.name, event.version.hlc);
     }
-    buf_clear(&onlooker->position);
-    feed_print_position(feed, &onlooker->position);
+    buf_clear(&watcher->position);
+    feed_print_position(feed, &watcher->position);
 }
 
 /* From the first entry on, of the shards that there were at first: some may have gone by now. */
-static void begin_position(struct onlooker *onlooker, const struct cluster_map *map)
+static void begin_position(struct watch_client *watcher, const struct cluster_map *map)
 {
-    buf_append_format(&onlooker->position, "%08x.1.%u/", (uint32_t)map->cluster_id,
-                      GROUP_FIRST + onlooker->world->options.shard_count);
-    for (group_id i = 0; i < onlooker->world->options.shard_count; i++) {
-        buf_append_format(&onlooker->position, "%s%u:1", i > 0 ? "," : "", GROUP_FIRST + i);
+    buf_append_format(&watcher->position, "%08x.1.%u/", (uint32_t)map->cluster_id,
+                      GROUP_FIRST + watcher->world->options.shard_count);
+    for (group_id i = 0; i < watcher->world->options.shard_count; i++) {
+        buf_append_format(&watcher->position, "%s%u:1", i > 0 ? "," : "", GROUP_FIRST + i);
     }
 }
 
-static bool begin_reading(struct onlooker *onlooker,
+static bool begin_reading(struct watch_client *watcher,
                           struct host *host,
                           uint64_t wait_ms,
                           size_t most)
@@ -160,56 +160,55 @@ static bool begin_reading(struct onlooker *onlooker,
     if (map == NULL || keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT) {
         return false;
     }
-    if (buf_size(&onlooker->position) == 0) {
-        begin_position(onlooker, map);
+    if (buf_size(&watcher->position) == 0) {
+        begin_position(watcher, map);
     }
-    end_feed(onlooker);
-    onlooker->feed = (struct feed){.front = &host->front,
-                                   .keyspace = keyspace->id,
-                                   .count_max = most,
-                                   .wait_ms = wait_ms,
-                                   .done = on_done,
-                                   .owner = onlooker};
-    if (!feed_init(&onlooker->feed, (struct bytes){0}, buf_bytes(&onlooker->position))) {
-        violation_report(&onlooker->world->violation, "changes",
+    end_feed(watcher);
+    watcher->feed = (struct feed){.front = &host->front,
+                                  .keyspace = keyspace->id,
+                                  .count_max = most,
+                                  .wait_ms = wait_ms,
+                                  .done = on_done,
+                                  .owner = watcher};
+    if (!feed_init(&watcher->feed, (struct bytes){0}, buf_bytes(&watcher->position))) {
+        violation_report(&watcher->world->violation, "changes",
                          "node %u does not understand a position of another one", host->id);
         return false;
     }
-    onlooker->is_reading = true;
-    feed_go(&onlooker->feed);
+    watcher->is_reading = true;
+    feed_start(&watcher->feed);
     return true;
 }
 
-void onlooker_wake(struct onlooker *onlooker)
+void watch_client_wake(struct watch_client *watcher)
 {
-    struct world *world = onlooker->world;
-    const node_id id = (node_id)prng_between(&onlooker->prng, 1, world->options.node_count);
-    const uint64_t wait_ms = prng_below(&onlooker->prng, 3) * 700;
-    const size_t most = (size_t)prng_between(&onlooker->prng, 1, 200);
+    struct world *world = watcher->world;
+    const node_id id = (node_id)prng_between(&watcher->prng, 1, world->options.node_count);
+    const uint64_t wait_ms = prng_below(&watcher->prng, 3) * 700;
+    const size_t most = (size_t)prng_between(&watcher->prng, 1, 200);
     struct host *host = &world->hosts[id];
     if (world->phase == PHASE_OVER) {
         return;
     }
-    if (!onlooker->is_reading && host_has_booted(host) && !host_is_paused(host)) {
-        (void)begin_reading(onlooker, host, wait_ms, most);
+    if (!watcher->is_reading && host_has_booted(host) && !host_is_paused(host)) {
+        (void)begin_reading(watcher, host, wait_ms, most);
         host_touch(host);
     }
-    wake_later(onlooker);
+    wake_later(watcher);
 }
 
 /* ---- the end ---- */
 
 /* A key as the state has it. */
-static void compare(struct onlooker *onlooker, node_id id, struct bytes key, hlc_time version)
+static void compare(struct watch_client *watcher, node_id id, struct bytes key, hlc_time version)
 {
-    const struct sighting *sighting = find(onlooker, key);
-    if (sighting != NULL && sighting->version < version && version <= onlooker->missed_until) {
+    const struct sighting *sighting = find(watcher, key);
+    if (sighting != NULL && sighting->version < version && version <= watcher->missed_until) {
         return;
     }
-    if (sighting == NULL ? onlooker->knows_all
-                         : sighting->version != version || sighting->is_gone) {
+    if (sighting == NULL ? watcher->knows_all : sighting->version != version || sighting->is_gone) {
         violation_report(
-            &onlooker->world->violation, "changes",
+            &watcher->world->violation, "changes",
             "node %u has key '%.*s' of version %llx, and the last change told was %llx", id,
             (int)key.size, (const char *)key.data, (unsigned long long)version,
             (unsigned long long)(sighting != NULL ? sighting->version : 0));
@@ -217,7 +216,7 @@ static void compare(struct onlooker *onlooker, node_id id, struct bytes key, hlc
 }
 
 /* All rows of keys of a group. Returns how many there are. */
-static size_t compare_group(struct onlooker *onlooker, struct host *host, group_id group)
+static size_t compare_group(struct watch_client *watcher, struct host *host, group_id group)
 {
     const struct engine_ops *ops = host->engine->ops;
     struct storage_key from;
@@ -234,7 +233,7 @@ static size_t compare_group(struct onlooker *onlooker, struct host *host, group_
         struct reader r = reader_of(ops->iterator_value(iterator));
         value_header_read(&r, &header);
         if (storage_key_split(ops->iterator_key(iterator), &place, &key)) {
-            compare(onlooker, host->id, key, header.hlc);
+            compare(watcher, host->id, key, header.hlc);
             count++;
         }
     }
@@ -247,8 +246,9 @@ static struct host *find_whole(struct world *world, const struct cluster_keyspac
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
-        const struct cluster_map *map =
-            atlas_is_in_core(world, id) && host_has_booted(host) ? node_map(host->node->ctx) : NULL;
+        const struct cluster_map *map = budget_is_in_core(world, id) && host_has_booted(host)
+                                            ? node_map(host->node->ctx)
+                                            : NULL;
         *out_keyspace = map != NULL ? node_keyspace(host->node->ctx, KEYSPACE_NONE) : NULL;
         bool is_whole = *out_keyspace != NULL && !host->is_damaged;
         for (size_t i = 0; is_whole && i < map->shard_count; i++) {
@@ -262,37 +262,37 @@ static struct host *find_whole(struct world *world, const struct cluster_keyspac
     return NULL;
 }
 
-void onlooker_judge(struct onlooker *onlooker)
+void watch_client_check(struct watch_client *watcher)
 {
-    struct world *world = onlooker->world;
+    struct world *world = watcher->world;
     const struct cluster_keyspace *keyspace = NULL;
     struct host *host = find_whole(world, &keyspace);
-    if (world->options.onlooker_every_us == 0 || host == NULL || onlooker->is_reading) {
+    if (world->options.onlooker_every_us == 0 || host == NULL || watcher->is_reading) {
         return;
     }
     uint64_t before = 0;
     do { /* A replica at hand answers at once. */
-        before = onlooker->changes;
-        if (!begin_reading(onlooker, host, 0, FEED_COUNT_MAX) || onlooker->is_reading) {
+        before = watcher->changes;
+        if (!begin_reading(watcher, host, 0, FEED_COUNT_MAX) || watcher->is_reading) {
             return;
         }
-    } while (onlooker->changes > before);
+    } while (watcher->changes > before);
     const struct cluster_map *map = node_map(host->node->ctx);
     size_t there = 0;
     for (size_t i = 0; i < map->shard_count; i++) {
         there += map->shards[i].keyspace == keyspace->id
-                     ? compare_group(onlooker, host, map->shards[i].group)
+                     ? compare_group(watcher, host, map->shards[i].group)
                      : 0;
     }
     size_t left = 0;
-    for (size_t i = 0; i < onlooker->sighting_count; i++) {
-        const struct sighting *sighting = &onlooker->sightings[i];
-        left += !sighting->is_gone && sighting->version > onlooker->missed_until;
+    for (size_t i = 0; i < watcher->sighting_count; i++) {
+        const struct sighting *sighting = &watcher->sightings[i];
+        left += !sighting->is_gone && sighting->version > watcher->missed_until;
     }
-    if (left > there || (onlooker->knows_all && left != there)) {
+    if (left > there || (watcher->knows_all && left != there)) {
         violation_report(&world->violation, "changes",
                          "node %u has %zu keys, and %zu should be there after all changes told",
                          host->id, there, left);
     }
-    end_feed(onlooker);
+    end_feed(watcher);
 }

@@ -23,7 +23,7 @@ struct sighting {
     bool is_expiry; /* Of the key or of fields. A write may follow with the same version. */
 };
 
-struct onlooker {
+struct watch_client {
     struct world *world;
     struct prng prng; /* Its own, so that others draw what they would without it. */
     struct feed feed;
@@ -38,10 +38,10 @@ struct onlooker {
     uint64_t changes; /* Seen so far. */
 };
 
-void onlooker_init(struct onlooker *onlooker, struct world *world);
-void onlooker_deinit(struct onlooker *onlooker);
-void onlooker_wake(struct onlooker *onlooker);
+void watch_client_init(struct watch_client *watcher, struct world *world);
+void watch_client_deinit(struct watch_client *watcher);
+void watch_client_wake(struct watch_client *watcher);
 /* The end: reads what is left, and compares. */
-void onlooker_judge(struct onlooker *onlooker);
+void watch_client_check(struct watch_client *watcher);
 
 #endif

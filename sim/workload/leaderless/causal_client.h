@@ -15,31 +15,31 @@
 #include "sim/workload/resp_reader.h"
 #include "sim/world/events.h"
 
-#define ROVERS_MAX 4
-#define ROVER_KEYS 6
+#define CAUSAL_WORKLOAD_CLIENTS 4
+#define CAUSAL_CLIENT_KEYS      6
 /* Behind the keys, in closing reads: a counter and a set. */
-#define ROVER_COUNTER ROVER_KEYS
-#define ROVER_SET     (ROVER_KEYS + 1)
-#define ROVER_CLOSED  (ROVER_KEYS + 2)
+#define CAUSAL_COUNTER_KEY   CAUSAL_CLIENT_KEYS
+#define CAUSAL_SET_KEY       (CAUSAL_CLIENT_KEYS + 1)
+#define CAUSAL_CLIENT_CLOSED (CAUSAL_CLIENT_KEYS + 2)
 /* And behind those, the set and the counter that get deleted. */
-#define ROVER_ALL_CLOSED (ROVER_CLOSED + 2)
-#define ROVER_KEYSPACE   19 /* For SELECT, which would create one below 16 by itself. */
+#define CAUSAL_CLIENT_ALL_CLOSED (CAUSAL_CLIENT_CLOSED + 2)
+#define CAUSAL_KEYSPACE          19 /* For SELECT, which would create one below 16 by itself. */
 /* Behind those keys: in the keyspace that all other clients use. */
-#define ROVER_ORDERED_KEYS 2
+#define CAUSAL_ORDERED_KEYS 2
 
 struct world;
 
-struct rover_erasing {
+struct causal_client_erasing {
     uint32_t key; /* 0 = the set, 1 = the counter. */
     struct erasure_ask ask;
     bool goes_on; /* The next deed is about that key, too, and at once. */
 };
 
-struct rover {
+struct causal_client {
     struct world *world;
     uint32_t number;
     struct prng prng; /* Its own: others draw what they would without it. */
-    uint32_t deeds_left;
+    uint32_t ops_left;
     uint32_t host;           /* 0 = none. */
     struct session *session; /* NULL until the first bytes arrived. */
     uint64_t connection;     /* Counts connections, and batches of commands. */
@@ -57,7 +57,7 @@ struct rover {
     bool is_erasing;  /* It is about those that get deleted: `erasing`. */
     bool is_on_quota; /* The turn was given to `quota`. */
     struct merged_ask merged_ask;
-    struct rover_erasing erasing;
+    struct causal_client_erasing erasing;
     struct quota quota;
     struct hint_audit_maps maps;
     struct buf siblings; /* Owned: what it has read of them last, behind their context. */
@@ -67,7 +67,7 @@ struct rover {
 };
 
 /* The rovers' common part. */
-struct roving {
+struct causal_workload {
     struct causal causal;
     struct merged merged;
     struct erasure erasures[2];
@@ -80,31 +80,33 @@ struct roving {
 
 /* The rovers' values are small, so in half of their runs a frame is taken to hold no larger message
  * about a leaderless shard than this; SIZE_MAX in the others. */
-size_t rovers_message_size_max(const struct world *world);
-void rovers_init(struct world *world);
-void rovers_deinit(struct world *world);
-/* EVENT_ROVER, EVENT_ROVER_REQUEST, EVENT_ROVER_TIMEOUT. */
-void rover_wake(struct rover *rover, const struct event *event);
-void rover_request(struct rover *rover, const struct event *event);
-void rover_timeout(struct rover *rover, const struct event *event);
-void rover_collect(struct rover *rover);
-void rover_disconnect(struct rover *rover);
-void rover_wake_after(struct rover *rover, uint64_t delay_us);
-bool rover_is_idle(const struct rover *rover);
+size_t causal_clients_message_size_max(const struct world *world);
+void causal_clients_init(struct world *world);
+void causal_clients_deinit(struct world *world);
+/* EVENT_CAUSAL, EVENT_CAUSAL_REQUEST, EVENT_CAUSAL_TIMEOUT. */
+void causal_client_wake(struct causal_client *client, const struct event *event);
+void causal_client_request(struct causal_client *client, const struct event *event);
+void causal_client_timeout(struct causal_client *client, const struct event *event);
+void causal_client_collect(struct causal_client *client);
+void causal_client_disconnect(struct causal_client *client);
+void causal_client_wake_after(struct causal_client *client, uint64_t delay_us);
+bool causal_client_is_idle(const struct causal_client *client);
 /* Every key was read once more. */
-bool rovers_are_closed(const struct world *world);
+bool causal_clients_are_closed(const struct world *world);
 
 /* ---- causal_erasure.c ---- */
 
-const char *rover_erasure_key(uint32_t index);
+const char *causal_client_erasure_key(uint32_t index);
 /* Fills in rover->erasing. False: the next deed is another one. */
-bool rover_draw_erasure(struct rover *rover);
+bool causal_client_draw_erasure(struct causal_client *client);
 /* Its command; returns the number of words, of which one may be written into `argument`. */
-size_t rover_say_erasure(struct rover *rover, const char *words[3], char argument[24]);
+size_t causal_client_send_erasure(struct causal_client *client,
+                                  const char *words[3],
+                                  char argument[24]);
 /* Its answer; `node` is the origin of a write. */
-void rover_end_erasure(struct rover *rover,
-                       struct bytes value,
-                       uint32_t node,
-                       const struct erasure_fate *fate);
+void causal_client_end_erasure(struct causal_client *client,
+                               struct bytes value,
+                               uint32_t node,
+                               const struct erasure_fate *fate);
 
 #endif

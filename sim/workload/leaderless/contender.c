@@ -40,7 +40,7 @@ static const struct cluster_keyspace *find_keyspace(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
     const struct cluster_keyspace *keyspace =
-        map->version > 0 ? cluster_map_keyspace_by_number(map, ROVER_KEYSPACE) : NULL;
+        map->version > 0 ? cluster_map_keyspace_by_number(map, CAUSAL_KEYSPACE) : NULL;
     return keyspace != NULL && !keyspace->keeps_siblings ? keyspace : NULL;
 }
 
@@ -54,7 +54,7 @@ static bool times_agree(const struct world *world)
     uint64_t latest_ms = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        if (!atlas_is_in_core(world, id) || node == NULL ||
+        if (!budget_is_in_core(world, id) || node == NULL ||
             !leaderless_clock_is_set(node->leaderless)) {
             continue;
         }
@@ -88,7 +88,7 @@ static enum causal_level level_owed(const struct actor *actor)
         cluster_map_shard(map, node_group_of_key(node->ctx, keyspace->id, key));
     size_t sound = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        sound += atlas_is_in_core(world, shard->replicas.nodes[i]);
+        sound += budget_is_in_core(world, shard->replicas.nodes[i]);
     }
     if (cluster_shard_is_moving(shard)) {
         return CAUSAL_ONE;
@@ -120,7 +120,7 @@ static bool depends_on_unreachable_write(const struct actor *actor)
     for (size_t i = 0; i < holders.count; i++) {
         const node_id id = holders.members[i].node;
         struct leaderless_status status;
-        if (atlas_is_in_core(world, id) && host_copy(&world->hosts[id], group, &status)) {
+        if (budget_is_in_core(world, id) && host_copy(&world->hosts[id], group, &status)) {
             /* A full vector says less, and so only excuses more. */
             (void)vector_merge(&reachable, &status.applied);
             (void)vector_raise(&reachable, (struct dot){.hlc = UINT64_MAX, .origin = id});
@@ -247,24 +247,24 @@ static void send_request(struct actor *actor)
     const char *level = LEVELS[draw_level(actor)];
     const char *key = KEYS[contender->key];
     if (contender->kind == HISTORY_WRITE) {
-        actor_say(actor, "SET %s %s LEVEL %s", key, value, level);
+        actor_send(actor, "SET %s %s LEVEL %s", key, value, level);
     } else {
-        actor_say(actor, "%s %s LEVEL %s", contender->kind == HISTORY_READ ? "GET" : "DEL", key,
-                  level);
+        actor_send(actor, "%s %s LEVEL %s", contender->kind == HISTORY_READ ? "GET" : "DEL", key,
+                   level);
     }
     if (contender->key != CONTENDED_ANY_LEVEL) {
         record_request(actor, value);
     }
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
     if (find_keyspace(actor->world) == NULL) {
         return;
     }
     if (!actor->is_greeted) {
         contender_of(actor)->last_value = 0;
-        actor_say(actor, "SELECT %d", ROVER_KEYSPACE);
+        actor_send(actor, "SELECT %d", CAUSAL_KEYSPACE);
     } else if (continue_burst(actor)) {
         send_request(actor);
     }
@@ -302,7 +302,7 @@ static void check_order(const struct actor *actor, const struct resp_reply *repl
     int64_t value = contender->kind == HISTORY_WRITE ? contender->value : 0;
     if (reply->kind == RESP_BULK && (!bytes_to_int64(reply->text, &value) || value < 1 ||
                                      value > world->contenders.request_count)) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
         return;
     }
     overwrites_add(world->contenders.overwrites, contender->last_value, (uint32_t)value,
@@ -320,7 +320,7 @@ static void end_request(const struct actor *actor, const struct resp_reply *repl
     }
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     const bool was_greeted = actor->is_greeted;
@@ -338,7 +338,7 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     }
 }
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
     if (actor->is_greeted) {
         end_request(actor, NULL);
@@ -351,9 +351,9 @@ void contenders_init(struct world *world)
 {
     static const struct actor_role ROLE = {.name = "contender",
                                            .has_work = has_work,
-                                           .act = act,
-                                           .hear = hear,
-                                           .lose = lose,
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect,
                                            .wakes_in_step = true};
     struct contenders *contenders = &world->contenders;
     contenders->all = heap_alloc(CONTENDERS_MAX * sizeof *contenders->all);
@@ -371,7 +371,7 @@ void contenders_deinit(struct world *world)
     heap_free(world->contenders.overwrites);
 }
 
-void contenders_judge(struct world *world)
+void contenders_check(struct world *world)
 {
     const struct history *history = world->contenders.history;
     const struct verdict verdicts[] = {history_check_failures(history),

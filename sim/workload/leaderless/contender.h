@@ -41,6 +41,6 @@ struct contenders {
 void contenders_init(struct world *world);
 void contenders_deinit(struct world *world);
 /* At the end of a run: checks the history. */
-void contenders_judge(struct world *world);
+void contenders_check(struct world *world);
 
 #endif

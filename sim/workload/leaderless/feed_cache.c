@@ -6,24 +6,24 @@
 #include "sim/world/world.h"
 
 static const char *const KEYS[] = {"k0", "k1", "k2", "k3", "k4", "k5", "counter", "set"};
-_Static_assert(sizeof KEYS / sizeof KEYS[0] == ROVER_CLOSED, "all keys of the rovers");
+_Static_assert(sizeof KEYS / sizeof KEYS[0] == CAUSAL_CLIENT_CLOSED, "all keys of the rovers");
 
-static void wake_after(struct cache *cache, uint64_t after_us)
+static void wake_after(struct feed_cache *cache, uint64_t after_us)
 {
     events_push(&cache->world->events,
                 (struct event){.at_us = cache->world->now_us + after_us, .kind = EVENT_CACHE});
 }
 
-void cache_init(struct cache *cache, struct world *world)
+void feed_cache_init(struct feed_cache *cache, struct world *world)
 {
-    *cache = (struct cache){.world = world};
+    *cache = (struct feed_cache){.world = world};
     prng_init(&cache->prng, hash_bytes_seeded(bytes_of_text("cache"), world->options.seed));
     if (world->options.cache_every_us > 0) {
         wake_after(cache, 0);
     }
 }
 
-static void end_feed(struct cache *cache)
+static void end_feed(struct feed_cache *cache)
 {
     if (cache->feed.front != NULL) {
         feed_deinit(&cache->feed);
@@ -31,7 +31,7 @@ static void end_feed(struct cache *cache)
     }
 }
 
-void cache_deinit(struct cache *cache)
+void feed_cache_deinit(struct feed_cache *cache)
 {
     end_feed(cache);
     buf_deinit(&cache->position);
@@ -41,9 +41,9 @@ void cache_deinit(struct cache *cache)
 
 static void on_done(struct feed *feed, struct bytes error)
 {
-    struct cache *cache = feed->owner;
+    struct feed_cache *cache = feed->owner;
     if (error.size > 0) {
-        cache->state = CACHE_IDLE; /* It comes again, from where it was. */
+        cache->state = FEED_CACHE_IDLE; /* It comes again, from where it was. */
         wake_after(cache, cache->world->options.cache_every_us);
         return;
     }
@@ -52,7 +52,7 @@ static void on_done(struct feed *feed, struct bytes error)
     world_trace(cache->world, "cache: %zu changes up to %.*s%s", feed->found_count,
                 (int)buf_size(&cache->position), (const char *)buf_bytes(&cache->position).data,
                 feed->has_missed ? ", some missed" : "");
-    for (size_t i = 0; i < ROVER_CLOSED; i++) {
+    for (size_t i = 0; i < CAUSAL_CLIENT_CLOSED; i++) {
         struct reader r = reader_of(buf_bytes(&feed->found));
         struct change_event event;
         cache->keys[i].is_valid &= !feed->has_missed;
@@ -60,17 +60,17 @@ static void on_done(struct feed *feed, struct bytes error)
             cache->keys[i].is_valid &= !bytes_equal(event.key, bytes_of_text(KEYS[i]));
         }
     }
-    cache->state = CACHE_HAS_READ;
+    cache->state = FEED_CACHE_HAS_READ;
     wake_after(cache, 0); /* Nodes are looked into between their turns. */
 }
 
-static bool begin_reading(struct cache *cache)
+static bool begin_reading(struct feed_cache *cache)
 {
     struct world *world = cache->world;
     struct host *host = &world->hosts[prng_between(&cache->prng, 1, world->options.node_count)];
     const struct cluster_keyspace *keyspace =
         host_has_booted(host) && !host_is_paused(host)
-            ? node_keyspace_by_number(host->node->ctx, ROVER_KEYSPACE)
+            ? node_keyspace_by_number(host->node->ctx, CAUSAL_KEYSPACE)
             : NULL;
     if (keyspace == NULL) {
         return false;
@@ -85,8 +85,8 @@ static bool begin_reading(struct cache *cache)
                          "node %u does not understand a position of another one", host->id);
         return false;
     }
-    cache->state = CACHE_READING;
-    feed_go(&cache->feed);
+    cache->state = FEED_CACHE_READING;
+    feed_start(&cache->feed);
     host_touch(host);
     return true;
 }
@@ -94,13 +94,13 @@ static bool begin_reading(struct cache *cache)
 /* ---- judging ---- */
 
 /* With the keys of one shard, as the source has them. */
-static void compare(struct cache *cache, struct host *host, const struct feed_place *place)
+static void compare(struct feed_cache *cache, struct host *host, const struct feed_place *place)
 {
     const keyspace_id keyspace = cache->feed.keyspace;
     if (!host_has_booted(host) || node_keyspace(host->node->ctx, keyspace) == NULL) {
         return;
     }
-    for (size_t i = 0; i < ROVER_CLOSED; i++) {
+    for (size_t i = 0; i < CAUSAL_CLIENT_CLOSED; i++) {
         const struct bytes key = bytes_of_text(KEYS[i]);
         uint64_t hash = 0;
         if (node_group_of_key(host->node->ctx, keyspace, key) != place->group ||
@@ -117,17 +117,17 @@ static void compare(struct cache *cache, struct host *host, const struct feed_pl
     }
 }
 
-void cache_wake(struct cache *cache)
+void feed_cache_wake(struct feed_cache *cache)
 {
     struct world *world = cache->world;
-    if (world->phase == PHASE_OVER || (cache->state == CACHE_IDLE && begin_reading(cache))) {
+    if (world->phase == PHASE_OVER || (cache->state == FEED_CACHE_IDLE && begin_reading(cache))) {
         return;
     }
-    for (size_t i = 0; cache->state == CACHE_HAS_READ && i < cache->feed.place_count; i++) {
+    for (size_t i = 0; cache->state == FEED_CACHE_HAS_READ && i < cache->feed.place_count; i++) {
         for (node_id id = 1; id <= world->options.node_count; id++) {
             compare(cache, &world->hosts[id], &cache->feed.places[i]);
         }
     }
-    cache->state = CACHE_IDLE;
+    cache->state = FEED_CACHE_IDLE;
     wake_after(cache, draw_exponential(&cache->prng, world->options.cache_every_us));
 }

@@ -15,18 +15,18 @@ struct cached_key {
     uint64_t hash; /* Of what reads find. */
 };
 
-struct cache {
+struct feed_cache {
     struct world *world;
     struct prng prng; /* Its own, so that others draw what they would without it. */
     struct feed feed;
-    enum { CACHE_IDLE, CACHE_READING, CACHE_HAS_READ } state;
+    enum { FEED_CACHE_IDLE, FEED_CACHE_READING, FEED_CACHE_HAS_READ } state;
     struct buf position; /* Owned; empty = it has not begun. */
-    struct cached_key keys[ROVER_CLOSED];
+    struct cached_key keys[CAUSAL_CLIENT_CLOSED];
 };
 
-void cache_init(struct cache *cache, struct world *world);
-void cache_deinit(struct cache *cache);
+void feed_cache_init(struct feed_cache *cache, struct world *world);
+void feed_cache_deinit(struct feed_cache *cache);
 /* EVENT_CACHE. */
-void cache_wake(struct cache *cache);
+void feed_cache_wake(struct feed_cache *cache);
 
 #endif

@@ -7,10 +7,11 @@
 
 #define TTL_MS 300
 
-void quota_init(struct quota *quota, const struct world *world, uint32_t rover)
+void quota_init(struct quota *quota, const struct world *world, uint32_t client)
 {
-    *quota = (struct quota){.rover = rover};
-    prng_init(&quota->prng, hash_bytes_seeded(bytes_of_text("quota"), world->options.seed) ^ rover);
+    *quota = (struct quota){.client = client};
+    prng_init(&quota->prng,
+              hash_bytes_seeded(bytes_of_text("quota"), world->options.seed) ^ client);
 }
 
 bool quota_is_due(struct quota *quota, const struct world *world)
@@ -41,7 +42,7 @@ void quota_ask(struct quota *quota, struct world *world, struct buf *out)
     quota->asked = quota->next;
     quota->next = QUOTA_SET;
     quota->number += quota->asked == QUOTA_SET;
-    (void)snprintf(key, sizeof key, "quota%u.%u", quota->rover, quota->number);
+    (void)snprintf(key, sizeof key, "quota%u.%u", quota->client, quota->number);
     if (quota->asked == QUOTA_SET) {
         print_set(quota, world, key, command);
     } else {
@@ -49,7 +50,7 @@ void quota_ask(struct quota *quota, struct world *world, struct buf *out)
                        quota->asked == QUOTA_DECREMENT ? "DECR" : "GET", key);
     }
     buf_append_format(out, "Q.WITH LEVEL quorum %s\r\n", command);
-    world_trace(world, "rover %u: %s", quota->rover, command);
+    world_trace(world, "rover %u: %s", quota->client, command);
 }
 
 void quota_answered(struct quota *quota, struct world *world, const struct resp_reply *reply)
@@ -64,6 +65,6 @@ void quota_answered(struct quota *quota, struct world *world, const struct resp_
                bytes_equal(reply->text, bytes_of_text("-1"))) {
         violation_report(&world->violation, "merged",
                          "quota%u.%u is -1: a decrement has outlived the value it was made on",
-                         quota->rover, quota->number);
+                         quota->client, quota->number);
     }
 }

@@ -16,14 +16,14 @@ enum quota_step { QUOTA_SET, QUOTA_DECREMENT, QUOTA_READ };
 
 struct quota {
     struct prng prng; /* Its own, so that the rover's draws stay the same. */
-    uint32_t rover;
+    uint32_t client;
     uint32_t number; /* Of the current key. */
     enum quota_step next;
     enum quota_step asked;
     uint64_t read_at_us;
 };
 
-void quota_init(struct quota *quota, const struct world *world, uint32_t rover);
+void quota_init(struct quota *quota, const struct world *world, uint32_t client);
 /* Whether it wants the rover's next turn. */
 bool quota_is_due(struct quota *quota, const struct world *world);
 /* Appends its command. Without an answer it begins again with another key. */

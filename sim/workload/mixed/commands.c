@@ -59,7 +59,7 @@ static struct mixed_command *last_sent(struct mixed_client *client)
     return &client->pending[client->talk.pending_count - 1];
 }
 
-__attribute__((format(printf, 4, 5))) static void say(
+__attribute__((format(printf, 4, 5))) static void send_command(
     struct mixed_client *client, enum mixed_kind kind, uint32_t argument, const char *format, ...)
 {
     struct mixed *mixed = client->mixed;
@@ -87,33 +87,34 @@ __attribute__((format(printf, 4, 5))) static void say(
 
 /* ---- writes ---- */
 
-static void say_stream_step(struct mixed_client *client, enum mixed_kind kind, uint32_t number)
+static void send_stream_step(struct mixed_client *client, enum mixed_kind kind, uint32_t number)
 {
     const struct mixed_write *write = &client->mixed->writes[number];
     switch (write->stream_step) {
     case MIXED_NO_STREAM: break;
     case MIXED_XADD:
     case MIXED_XADD_CAPPED:
-        say(client, kind, number, "XADD " MIXED_STREAM_PREFIX "%u MAXLEN %d %u-0 write %u",
-            write->stream, write->stream_step == MIXED_XADD ? 9 : 1, write->entry, number);
+        send_command(client, kind, number, "XADD " MIXED_STREAM_PREFIX "%u MAXLEN %d %u-0 write %u",
+                     write->stream, write->stream_step == MIXED_XADD ? 9 : 1, write->entry, number);
         break;
     case MIXED_XDEL:
-        say(client, kind, number, "XDEL " MIXED_STREAM_PREFIX "%u 1-0", write->stream);
+        send_command(client, kind, number, "XDEL " MIXED_STREAM_PREFIX "%u 1-0", write->stream);
         break;
     case MIXED_XTRIM:
-        say(client, kind, number, "XTRIM " MIXED_STREAM_PREFIX "%u MINID 2", write->stream);
+        send_command(client, kind, number, "XTRIM " MIXED_STREAM_PREFIX "%u MINID 2",
+                     write->stream);
         break;
     case MIXED_DEL:
-        say(client, kind, number, "DEL " MIXED_STREAM_PREFIX "%u", write->stream);
+        send_command(client, kind, number, "DEL " MIXED_STREAM_PREFIX "%u", write->stream);
         break;
     }
 }
 
 /* Outside a transaction, a write is drawn so that this is a single command. */
-static void say_body(struct mixed_client *client,
-                     enum mixed_kind kind,
-                     uint32_t number,
-                     const char *prefix)
+static void send_body(struct mixed_client *client,
+                      enum mixed_kind kind,
+                      uint32_t number,
+                      const char *prefix)
 {
     const struct mixed_write *write = &client->mixed->writes[number];
     struct buf keys = {0};
@@ -121,30 +122,30 @@ static void say_body(struct mixed_client *client,
         if ((write->lists >> list & 1) != 0 && write->is_script) {
             buf_append_format(&keys, " %s", KEYS[list]);
         } else if ((write->lists >> list & 1) != 0) {
-            say(client, kind, number, "%sRPUSH %s %u", prefix, KEYS[list], number);
+            send_command(client, kind, number, "%sRPUSH %s %u", prefix, KEYS[list], number);
             last_sent(client)->lists = 1U << list;
         }
     }
     if (write->is_script) {
-        say(client, kind, number, "%sEVAL " SCRIPT " %d%.*s %u %d", prefix,
-            __builtin_popcount(write->lists), (int)buf_size(&keys),
-            (const char *)buf_bytes(&keys).data, number, write->publishes);
+        send_command(client, kind, number, "%sEVAL " SCRIPT " %d%.*s %u %d", prefix,
+                     __builtin_popcount(write->lists), (int)buf_size(&keys),
+                     (const char *)buf_bytes(&keys).data, number, write->publishes);
         last_sent(client)->lists = write->lists;
     } else if (write->publishes) {
-        say(client, kind, number, "PUBLISH " MIXED_CHANNEL " %u", number);
+        send_command(client, kind, number, "PUBLISH " MIXED_CHANNEL " %u", number);
     }
-    say_stream_step(client, kind, number);
+    send_stream_step(client, kind, number);
     buf_deinit(&keys);
 }
 
-static void say_queued(struct mixed_client *client, uint32_t number)
+static void send_queued(struct mixed_client *client, uint32_t number)
 {
-    say(client, MIXED_MULTI, 0, "MULTI");
-    say(client, MIXED_QUEUED, 0, "ECHO %u", number);
-    say_body(client, MIXED_QUEUED, number, "");
+    send_command(client, MIXED_MULTI, 0, "MULTI");
+    send_command(client, MIXED_QUEUED, 0, "ECHO %u", number);
+    send_body(client, MIXED_QUEUED, number, "");
 }
 
-static void say_write(struct mixed_client *client, uint32_t number)
+static void send_write(struct mixed_client *client, uint32_t number)
 {
     const struct mixed_write *write = &client->mixed->writes[number];
     char prefix[64] = "";
@@ -153,10 +154,10 @@ static void say_write(struct mixed_client *client, uint32_t number)
                        (unsigned long long)write->id_ms, number);
     }
     if (write->is_transaction) {
-        say_queued(client, number);
-        say(client, MIXED_WRITE, number, "%sEXEC", prefix);
+        send_queued(client, number);
+        send_command(client, MIXED_WRITE, number, "%sEXEC", prefix);
     } else {
-        say_body(client, MIXED_WRITE, number, prefix);
+        send_body(client, MIXED_WRITE, number, prefix);
     }
     last_sent(client)->lists = write->lists;
     last_sent(client)->features |= feature_if(FEATURE_MULTI, write->is_transaction) |
@@ -197,15 +198,15 @@ static void step_write(struct mixed_client *client)
     const struct mixed_write write = draw_write(client);
     const uint32_t number = add_write(client, write);
     if (write.is_transaction && write.id_ms == 0 && one_in(client, 6)) {
-        say(client, MIXED_WATCH, 0, "WATCH %s", KEYS[draw_below(client, 2)]);
+        send_command(client, MIXED_WATCH, 0, "WATCH %s", KEYS[draw_below(client, 2)]);
     }
     if (write.is_transaction && one_in(client, 12)) {
-        say_queued(client, number);
-        say(client, MIXED_DISCARD, 0, "DISCARD");
+        send_queued(client, number);
+        send_command(client, MIXED_DISCARD, 0, "DISCARD");
         effects_refused(&client->mixed->effects, number);
         return;
     }
-    say_write(client, number);
+    send_write(client, number);
     client->repeatable = write.id_ms > MIXED_EXPIRED_ID_MS ? number : client->repeatable;
 }
 
@@ -213,14 +214,14 @@ static void step_repeat(struct mixed_client *client)
 {
     if (client->repeatable != 0) {
         effects_send_again(&client->mixed->effects, client->repeatable);
-        say_write(client, client->repeatable);
+        send_write(client, client->repeatable);
         last_sent(client)->is_repeat = true;
     }
 }
 
 static void step_publish(struct mixed_client *client)
 {
-    say_write(client, add_write(client, (struct mixed_write){.publishes = true}));
+    send_write(client, add_write(client, (struct mixed_write){.publishes = true}));
 }
 
 /* ---- reads and blocking commands ---- */
@@ -228,23 +229,23 @@ static void step_publish(struct mixed_client *client)
 static void step_length(struct mixed_client *client)
 {
     const uint32_t list = one_in(client, 12) ? EFFECT_SECRET : draw_below(client, 2);
-    say(client, MIXED_LENGTH, list, "LLEN %s", KEYS[list]);
+    send_command(client, MIXED_LENGTH, list, "LLEN %s", KEYS[list]);
     last_sent(client)->lists = 1U << list;
 }
 
 static void step_echo(struct mixed_client *client)
 {
     const bool pings = one_in(client, 2);
-    say(client, pings ? MIXED_PING : MIXED_ECHO, 0, "%s tag%u", pings ? "PING" : "ECHO",
-        next_number(client));
+    send_command(client, pings ? MIXED_PING : MIXED_ECHO, 0, "%s tag%u", pings ? "PING" : "ECHO",
+                 next_number(client));
 }
 
 static void step_pop(struct mixed_client *client)
 {
     const uint32_t bucket = draw_below(client, EFFECT_BUCKETS);
     effects_send_pop(&client->mixed->effects, bucket);
-    say(client, MIXED_POP, bucket, "BLMOVE %s %s LEFT RIGHT 0.%03u", KEYS[EFFECT_JOBS],
-        KEYS[EFFECT_LISTS + bucket], (uint32_t)draw_log_uniform(&client->prng, 2, 500));
+    send_command(client, MIXED_POP, bucket, "BLMOVE %s %s LEFT RIGHT 0.%03u", KEYS[EFFECT_JOBS],
+                 KEYS[EFFECT_LISTS + bucket], (uint32_t)draw_log_uniform(&client->prng, 2, 500));
     last_sent(client)->lists = 1U << EFFECT_JOBS;
     last_sent(client)->features |= feature_if(FEATURE_BLOCKING, true);
 }
@@ -254,9 +255,9 @@ static void step_read_stream(struct mixed_client *client)
     static const char *const ENDS[] = {"0", "$", "{a}mix:none 0 0", "{b}mix:none 0 0"};
     const uint32_t timeout_ms = 200 + draw_below(client, 400);
     const char *count = one_in(client, 3) ? "COUNT 1 " : "";
-    say(client, MIXED_READ_STREAM, timeout_ms,
-        "XREAD %sBLOCK %u STREAMS " MIXED_STREAM_PREFIX "%u %s", count, timeout_ms,
-        next_number(client), ENDS[draw_below(client, 4)]);
+    send_command(client, MIXED_READ_STREAM, timeout_ms,
+                 "XREAD %sBLOCK %u STREAMS " MIXED_STREAM_PREFIX "%u %s", count, timeout_ms,
+                 next_number(client), ENDS[draw_below(client, 4)]);
     last_sent(client)->features |= feature_if(FEATURE_BLOCKING, true);
     last_sent(client)->disturbances = mixed_disturbances(client->mixed->world);
 }
@@ -266,17 +267,17 @@ static void step_read_stream(struct mixed_client *client)
 static void step_hello(struct mixed_client *client)
 {
     const uint32_t protocol = one_in(client, 3) ? 2 : 3;
-    say(client, MIXED_HELLO, protocol, "HELLO %u", protocol);
+    send_command(client, MIXED_HELLO, protocol, "HELLO %u", protocol);
 }
 
 static void step_auth(struct mixed_client *client)
 {
     if (one_in(client, 8)) {
-        say(client, MIXED_WRONG_AUTH, 0, "AUTH app wrong");
+        send_command(client, MIXED_WRONG_AUTH, 0, "AUTH app wrong");
     } else if (one_in(client, 6)) {
-        say(client, MIXED_AUTH, 0, "AUTH default any");
+        send_command(client, MIXED_AUTH, 0, "AUTH default any");
     } else {
-        say(client, MIXED_AUTH, 1, "AUTH app right");
+        send_command(client, MIXED_AUTH, 1, "AUTH app right");
     }
 }
 
@@ -285,9 +286,9 @@ static void step_auth(struct mixed_client *client)
 static void step_set_user(struct mixed_client *client)
 {
     if (client->mixed->has_users) {
-        say(client, MIXED_SET_USER, 0,
-            "ACL SETUSER app on >right ~{a}mix:* ~{b}mix:* +@all -acl %clindex",
-            one_in(client, 2) ? '+' : '-');
+        send_command(client, MIXED_SET_USER, 0,
+                     "ACL SETUSER app on >right ~{a}mix:* ~{b}mix:* +@all -acl %clindex",
+                     one_in(client, 2) ? '+' : '-');
     }
 }
 
@@ -296,42 +297,43 @@ static void step_on_error(struct mixed_client *client)
     static const char *const NAMES[] = {
         [ON_ERROR_CONTINUE] = "CONTINUE", [ON_ERROR_HALT] = "HALT", [ON_ERROR_STRICT] = "STRICT"};
     const uint32_t mode = one_in(client, 4) ? draw_below(client, 3) : ON_ERROR_STRICT;
-    say(client, MIXED_ON_ERROR, mode, "CLIENT ON-ERROR %s", NAMES[mode]);
+    send_command(client, MIXED_ON_ERROR, mode, "CLIENT ON-ERROR %s", NAMES[mode]);
 }
 
 static void step_tracking(struct mixed_client *client)
 {
-    say(client, MIXED_TRACKING, 0, "CLIENT TRACKING OFF");
+    send_command(client, MIXED_TRACKING, 0, "CLIENT TRACKING OFF");
     if (!one_in(client, 6)) {
-        say(client, MIXED_TRACKING, 1, "CLIENT TRACKING ON%s",
-            one_in(client, 3) ? " BCAST PREFIX " MIXED_LEFT_KEY " PREFIX " MIXED_RIGHT_KEY : "");
+        send_command(client, MIXED_TRACKING, 1, "CLIENT TRACKING ON%s",
+                     one_in(client, 3) ? " BCAST PREFIX " MIXED_LEFT_KEY " PREFIX " MIXED_RIGHT_KEY
+                                       : "");
     }
 }
 
-static void say_subscription(struct mixed_client *client, enum mixed_kind kind, uint32_t topic)
+static void send_subscription(struct mixed_client *client, enum mixed_kind kind, uint32_t topic)
 {
-    say(client, kind, topic, "%s%sSUBSCRIBE %s", topic == MIXED_TOPIC_PATTERN ? "P" : "",
-        kind == MIXED_SUBSCRIBE ? "" : "UN", mixed_topic_name((enum mixed_topic)topic));
+    send_command(client, kind, topic, "%s%sSUBSCRIBE %s", topic == MIXED_TOPIC_PATTERN ? "P" : "",
+                 kind == MIXED_SUBSCRIBE ? "" : "UN", mixed_topic_name((enum mixed_topic)topic));
 }
 
 static void step_subscribe(struct mixed_client *client)
 {
-    say_subscription(client, MIXED_SUBSCRIBE, draw_below(client, MIXED_TOPICS));
+    send_subscription(client, MIXED_SUBSCRIBE, draw_below(client, MIXED_TOPICS));
 }
 
 static void step_unsubscribe(struct mixed_client *client)
 {
-    say_subscription(client, MIXED_UNSUBSCRIBE, draw_below(client, MIXED_TOPICS));
+    send_subscription(client, MIXED_UNSUBSCRIBE, draw_below(client, MIXED_TOPICS));
 }
 
 static void step_reset(struct mixed_client *client)
 {
-    say(client, MIXED_RESET, 0, "RESET");
+    send_command(client, MIXED_RESET, 0, "RESET");
 }
 
 static void step_quit(struct mixed_client *client)
 {
-    say(client, MIXED_QUIT, 0, "QUIT");
+    send_command(client, MIXED_QUIT, 0, "QUIT");
 }
 
 /* ---- bursts ---- */
@@ -388,7 +390,7 @@ void mixed_send_greeting(struct mixed_client *client)
         step_set_user(client);
     }
     if (wants(client, FEATURE_RESP3)) {
-        say(client, MIXED_HELLO, 3, "HELLO 3");
+        send_command(client, MIXED_HELLO, 3, "HELLO 3");
     }
     for (const struct step *step = STEPS; step < STEPS + STEP_COUNT; step++) {
         if (step->is_greeting && wants(client, step->needs)) {
@@ -415,20 +417,20 @@ void mixed_send_stream_writes(struct mixed_client *client, uint32_t stream)
     for (uint32_t entry = 1; entry <= count; entry++) {
         const uint32_t step = MIXED_XADD + draw_below(client, entry == 1 ? 1 : MIXED_DEL);
         const bool is_transaction = crosses_shards && !one_in(client, 5);
-        say_write(client, add_write(client, (struct mixed_write){
-                                                .lists = is_transaction ? 1U << EFFECT_RIGHT : 0,
-                                                .stream_step = (enum mixed_stream_step)step,
-                                                .stream = stream,
-                                                .entry = entry,
-                                                .is_transaction = is_transaction}));
+        send_write(client, add_write(client, (struct mixed_write){
+                                                 .lists = is_transaction ? 1U << EFFECT_RIGHT : 0,
+                                                 .stream_step = (enum mixed_stream_step)step,
+                                                 .stream = stream,
+                                                 .entry = entry,
+                                                 .is_transaction = is_transaction}));
     }
 }
 
 void mixed_send_final_read(struct mixed_client *client)
 {
-    say(client, MIXED_MULTI, 0, "MULTI");
+    send_command(client, MIXED_MULTI, 0, "MULTI");
     for (size_t i = 0; i < sizeof KEYS / sizeof KEYS[0]; i++) {
-        say(client, MIXED_QUEUED, 0, "LRANGE %s 0 -1", KEYS[i]);
+        send_command(client, MIXED_QUEUED, 0, "LRANGE %s 0 -1", KEYS[i]);
     }
-    say(client, MIXED_FINAL_READ, 0, "EXEC");
+    send_command(client, MIXED_FINAL_READ, 0, "EXEC");
 }

@@ -41,7 +41,7 @@ static bool reconnect(struct mixed_client *client)
     disconnect(client);
     node_id id = mixed->clients[0].connection.host;
     if (id == NODE_NONE || prng_chance(&client->prng, 1, 2)) {
-        id = atlas_choose_host(mixed->world, &client->prng);
+        id = budget_choose_host(mixed->world, &client->prng);
     }
     const struct host *host = &mixed->world->hosts[id];
     if (id == NODE_NONE || !host_has_booted(host) || host->front.directory == NULL ||
@@ -84,7 +84,7 @@ static void deliver_end(struct mixed_client *client)
 }
 
 /* The bytes may arrive in pieces that end anywhere. */
-static void deliver(struct mixed_client *client, struct host *host)
+static void deliver_input(struct mixed_client *client, struct host *host)
 {
     const size_t size = buf_size(&client->connection.request);
     client->talk.is_delivering = false;
@@ -154,10 +154,10 @@ static bool are_all_disconnected(const struct mixed *mixed)
 }
 
 /* After the faults, a client waits for all its replies. The last one reads the final state. */
-static void wind_down(struct mixed_client *client, uint64_t timeout_us)
+static void drain_client(struct mixed_client *client, uint64_t timeout_us)
 {
     const struct world *world = client->mixed->world;
-    if (client->talk.pending_count == 0 || !atlas_is_in_core(world, client->connection.host)) {
+    if (client->talk.pending_count == 0 || !budget_is_in_core(world, client->connection.host)) {
         disconnect(client);
     } else if (world->phase != PHASE_CLOSING) {
         client->talk.progress_us = world->now_us;
@@ -188,12 +188,12 @@ static uint64_t draw_gap(struct mixed_client *client)
 }
 
 /* Clients with even numbers never give up, so that a lost reply shows after the faults. */
-static void wake(struct mixed_client *client)
+static void wake_client(struct mixed_client *client)
 {
     const struct world *world = client->mixed->world;
     const uint64_t timeout_us = MILLISECOND * world->options.request_timeout_ms;
     if (world->phase != PHASE_FIRE) {
-        wind_down(client, timeout_us);
+        drain_client(client, timeout_us);
     } else if (client->number % 2 == 1 && client->talk.pending_count > 0 &&
                world->now_us > client->talk.progress_us + timeout_us + PATIENCE_US) {
         disconnect(client);
@@ -226,7 +226,7 @@ static void read_frames(struct mixed_client *client, struct buf *output)
 }
 
 /* The session ends under the same conditions as in net/listener/connection.c. */
-static void collect(struct mixed_client *client)
+static void read_replies(struct mixed_client *client)
 {
     struct session *session = client->connection.session;
     struct buf *output = session_output(session);
@@ -309,7 +309,7 @@ void mixed_collect(struct mixed *mixed, uint32_t host)
         for (uint32_t i = 0; i < mixed->client_count; i++) {
             struct mixed_client *client = &mixed->clients[i];
             if (client->connection.host == host && client->connection.has_output) {
-                collect(client);
+                read_replies(client);
                 has_read = true;
             } else if (client->connection.host == host && mixed_stream_has_blocked(client)) {
                 wake_stream_writer(client);
@@ -331,8 +331,8 @@ void mixed_happen(struct mixed *mixed, const struct event *event)
 {
     struct mixed_client *client = &mixed->clients[event->a];
     if (event->node == NODE_NONE && event->b == client->wake_number) {
-        wake(client);
+        wake_client(client);
     } else if (event->node != NODE_NONE && connection_takes(&client->connection, event)) {
-        deliver(client, &mixed->world->hosts[event->node]);
+        deliver_input(client, &mixed->world->hosts[event->node]);
     }
 }

@@ -141,7 +141,7 @@ struct mixed_stream_wait {
 struct mixed_client {
     struct mixed *mixed;
     struct prng prng;
-    struct connection connection;
+    struct sim_connection connection;
     struct mixed_conversation talk;
     struct mixed_command pending[MIXED_PENDING_MAX]; /* The oldest first. */
     struct mixed_stream_wait wait;

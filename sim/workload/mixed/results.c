@@ -137,7 +137,7 @@ bool mixed_take_final_read(struct mixed_client *client, const char *text)
         }
     }
     if (fits) {
-        effects_judge(&mixed->effects);
+        effects_check(&mixed->effects);
         mixed->is_judged = true;
     }
     return fits;

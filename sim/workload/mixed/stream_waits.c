@@ -15,7 +15,7 @@ uint64_t mixed_disturbances(const struct world *world)
     return count;
 }
 
-static void judge(const struct mixed_client *reader)
+static void check_wait(const struct mixed_client *reader)
 {
     struct world *world = reader->mixed->world;
     const struct mixed_stream_wait *wait = &reader->wait;
@@ -54,7 +54,7 @@ void mixed_stream_added(struct mixed *mixed, uint32_t stream)
         struct mixed_stream_wait *wait = &mixed->clients[i].wait;
         if (wait->stream == stream) {
             wait->is_owed = mixed->world->now_us < wait->safe_until_us;
-            judge(&mixed->clients[i]);
+            check_wait(&mixed->clients[i]);
         }
     }
 }
@@ -91,7 +91,7 @@ bool mixed_take_stream(struct mixed_client *client, const char *text)
         client->wait.first_entry = first;
         client->wait.is_answered = true;
         client->wait.needs_writer = false;
-        judge(client);
+        check_wait(client);
     }
     return true;
 }

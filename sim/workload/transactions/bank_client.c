@@ -8,233 +8,233 @@
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
-void teller_init(struct teller *teller, struct world *world, uint32_t number)
+void bank_client_init(struct bank_client *client, struct world *world, uint32_t number)
 {
     const struct sim_options *options = &world->options;
-    *teller = (struct teller){.world = world, .number = number};
+    *client = (struct bank_client){.world = world, .number = number};
     /* A source of its own: tellers draw nothing from the world, and change no run without them. */
-    prng_init(&teller->prng, hash_bytes_seeded(bytes_of_text("tellers"), options->seed) ^
+    prng_init(&client->prng, hash_bytes_seeded(bytes_of_text("tellers"), options->seed) ^
                                  (uint64_t)options->variation << 40 ^ number);
     const uint32_t share = options->operation_count / options->client_count + 1;
-    teller->deeds_left = share < TELLER_DEEDS_MAX ? share : TELLER_DEEDS_MAX;
+    client->ops_left = share < BANK_OPERATIONS_MAX ? share : BANK_OPERATIONS_MAX;
 }
 
-void teller_deinit(struct teller *teller)
+void bank_client_deinit(struct bank_client *client)
 {
-    session_free(teller->session);
-    buf_deinit(&teller->request);
-    buf_deinit(&teller->joined);
-    buf_deinit(&teller->first_answer);
+    session_free(client->session);
+    buf_deinit(&client->request);
+    buf_deinit(&client->joined);
+    buf_deinit(&client->first_answer);
 }
 
-bool teller_is_idle(const struct teller *teller)
+bool bank_client_is_idle(const struct bank_client *client)
 {
-    return teller->deed == DEED_NONE;
+    return client->op == BANK_OP_NONE;
 }
 
-void teller_wake_after(struct teller *teller, uint64_t delay_us)
+void bank_client_wake_after(struct bank_client *client, uint64_t delay_us)
 {
-    events_push(&teller->world->events, (struct event){.at_us = teller->world->now_us + delay_us,
-                                                       .kind = EVENT_TELLER,
-                                                       .a = teller->number,
-                                                       .b = ++teller->wake_number});
+    events_push(&client->world->events, (struct event){.at_us = client->world->now_us + delay_us,
+                                                       .kind = EVENT_BANK,
+                                                       .a = client->number,
+                                                       .b = ++client->wake_number});
 }
 
-static uint64_t think_time(struct teller *teller)
+static uint64_t think_time(struct bank_client *client)
 {
-    const struct sim_options *options = &teller->world->options;
-    if (teller->world->phase != PHASE_FIRE || teller->deed != DEED_NONE) {
+    const struct sim_options *options = &client->world->options;
+    if (client->world->phase != PHASE_FIRE || client->op != BANK_OP_NONE) {
         return 10 * MILLISECOND;
     }
-    return draw_exponential(&teller->prng, options->duration_us * options->client_count /
+    return draw_exponential(&client->prng, options->duration_us * options->client_count /
                                                (options->operation_count + UINT64_C(1)));
 }
 
 /* The last read of the accounts is for what the core owes, as the closing reads of clients. */
 static bool would_ask(const struct world *world, node_id id)
 {
-    return world->phase != PHASE_CLOSING || atlas_is_in_core(world, id);
+    return world->phase != PHASE_CLOSING || budget_is_in_core(world, id);
 }
 
-static node_id choose_host(struct teller *teller)
+static node_id choose_host(struct bank_client *client)
 {
-    const struct world *world = teller->world;
+    const struct world *world = client->world;
     node_id up[SIM_NODES_MAX];
     size_t count = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        if (id == teller->shuns && world->options.node_count > 1) {
+        if (id == client->shuns && world->options.node_count > 1) {
             continue;
         }
         if (world->hosts[id].node != NULL && would_ask(world, id)) {
             up[count++] = id;
         }
     }
-    teller->shuns = NODE_NONE;
-    return count == 0 ? NODE_NONE : up[prng_below(&teller->prng, count)];
+    client->shuns = NODE_NONE;
+    return count == 0 ? NODE_NONE : up[prng_below(&client->prng, count)];
 }
 
-static bool has_work(const struct teller *teller)
+static bool has_work(const struct bank_client *client)
 {
-    const struct world *world = teller->world;
-    if (teller->deed != DEED_NONE) {
+    const struct world *world = client->world;
+    if (client->op != BANK_OP_NONE) {
         return true;
     }
-    return world->phase == PHASE_FIRE ? teller->deeds_left > 0
-                                      : world->phase == PHASE_CLOSING && teller->number == 0 &&
+    return world->phase == PHASE_FIRE ? client->ops_left > 0
+                                      : world->phase == PHASE_CLOSING && client->number == 0 &&
                                             world->bank_closed < BANK_LINES;
 }
 
-static void send(struct teller *teller)
+static void send(struct bank_client *client)
 {
-    struct world *world = teller->world;
-    teller_say(teller);
-    teller->replies_due = teller->reply_count;
-    teller->connection++; /* The patience of the batch before is not that of this one. */
-    const size_t size = buf_size(&teller->request);
+    struct world *world = client->world;
+    bank_client_send(client);
+    client->replies_due = client->reply_count;
+    client->connection++; /* The patience of the batch before is not that of this one. */
+    const size_t size = buf_size(&client->request);
     world->request_size_max = size > world->request_size_max ? size : world->request_size_max;
-    world_trace(world, "teller %u -> node %u: %s", teller->number, teller->host,
-                teller_text(teller));
+    world_trace(world, "teller %u -> node %u: %s", client->number, client->host,
+                bank_client_text(client));
     events_push(&world->events,
-                (struct event){.at_us = world->now_us + prng_below(&teller->prng, 500),
-                               .kind = EVENT_TELLER_REQUEST,
-                               .node = teller->host,
-                               .incarnation = world->hosts[teller->host].incarnation,
-                               .a = teller->number,
-                               .b = teller->connection});
+                (struct event){.at_us = world->now_us + prng_below(&client->prng, 500),
+                               .kind = EVENT_BANK_REQUEST,
+                               .node = client->host,
+                               .incarnation = world->hosts[client->host].incarnation,
+                               .a = client->number,
+                               .b = client->connection});
     const uint64_t patience_us = world->phase == PHASE_FIRE
                                      ? world->options.patience_us
                                      : SECOND + MILLISECOND * world->options.request_timeout_ms;
     events_push(&world->events, (struct event){.at_us = world->now_us + patience_us,
-                                               .kind = EVENT_TELLER_TIMEOUT,
-                                               .a = teller->number,
-                                               .b = teller->connection});
+                                               .kind = EVENT_BANK_TIMEOUT,
+                                               .a = client->number,
+                                               .b = client->connection});
 }
 
-void teller_wake(struct teller *teller, const struct event *event)
+void bank_client_wake(struct bank_client *client, const struct event *event)
 {
-    struct world *world = teller->world;
-    if (event->b != teller->wake_number || teller->replies_due > 0 || world->phase == PHASE_OVER ||
-        !has_work(teller)) {
+    struct world *world = client->world;
+    if (event->b != client->wake_number || client->replies_due > 0 || world->phase == PHASE_OVER ||
+        !has_work(client)) {
         return;
     }
     /* What WATCH noted would be gone with the connection. */
-    const bool watches = teller->deed == DEED_COUNT && teller->executes;
-    const bool leaves = !watches && prng_chance(&teller->prng, world->options.switch_percent, 100);
-    if (teller->host == NODE_NONE || leaves || !would_ask(world, teller->host)) {
-        teller_disconnect(teller);
-        teller->host = choose_host(teller);
+    const bool watches = client->op == BANK_OP_COUNT && client->executes;
+    const bool leaves = !watches && prng_chance(&client->prng, world->options.switch_percent, 100);
+    if (client->host == NODE_NONE || leaves || !would_ask(world, client->host)) {
+        bank_client_disconnect(client);
+        client->host = choose_host(client);
     }
-    if (teller->host == NODE_NONE) {
-        teller_wake_after(teller, 100 * MILLISECOND);
+    if (client->host == NODE_NONE) {
+        bank_client_wake_after(client, 100 * MILLISECOND);
         return;
     }
-    if (teller->deed == DEED_NONE) {
-        teller_draw(teller);
+    if (client->op == BANK_OP_NONE) {
+        bank_client_draw(client);
     }
-    send(teller);
+    send(client);
 }
 
 static void wake_session(void *context, struct session *session)
 {
-    struct teller *teller = context;
-    Q_CHECK(teller->session == NULL || teller->session == session);
-    teller->has_output = true;
+    struct bank_client *client = context;
+    Q_CHECK(client->session == NULL || client->session == session);
+    client->has_output = true;
 }
 
-void teller_request(struct teller *teller, const struct event *event)
+void bank_client_request(struct bank_client *client, const struct event *event)
 {
-    struct host *host = &teller->world->hosts[event->node];
-    if (teller->connection != event->b || teller->host != host->id ||
+    struct host *host = &client->world->hosts[event->node];
+    if (client->connection != event->b || client->host != host->id ||
         host->stop.stage == STOP_DRAINING) {
         return;
     }
-    if (teller->session == NULL) {
-        teller->session =
-            session_new(&host->front, SESSION_RESP, "10.1.0.2:1", wake_session, teller);
+    if (client->session == NULL) {
+        client->session =
+            session_new(&host->front, SESSION_RESP, "10.1.0.2:1", wake_session, client);
     }
     /* In two pieces: a transaction need not come as one. */
-    struct bytes rest = buf_bytes(&teller->request);
-    size_t piece = (size_t)prng_between(&teller->prng, 1, rest.size);
+    struct bytes rest = buf_bytes(&client->request);
+    size_t piece = (size_t)prng_between(&client->prng, 1, rest.size);
     while (rest.size > 0) {
-        memcpy(session_input_reserve(teller->session, piece), rest.data, piece);
-        session_input_added(teller->session, piece);
+        memcpy(session_input_reserve(client->session, piece), rest.data, piece);
+        session_input_added(client->session, piece);
         rest = bytes_of(rest.data + piece, rest.size - piece);
         piece = rest.size;
     }
-    teller->has_output = true;
+    client->has_output = true;
     host_touch(host);
 }
 
 /* Under fire tellers come back to whom they please. Later they learn: a node may stay slow. */
-static void shun(struct teller *teller)
+static void avoid_node(struct bank_client *client)
 {
-    if (teller->world->phase != PHASE_FIRE) {
-        teller->shuns = teller->host;
-        teller->leaves = true;
+    if (client->world->phase != PHASE_FIRE) {
+        client->shuns = client->host;
+        client->leaves = true;
     }
 }
 
-void teller_collect(struct teller *teller)
+void bank_client_collect(struct bank_client *client)
 {
-    struct world *world = teller->world;
-    teller->has_output = false;
-    if (teller->session == NULL) {
+    struct world *world = client->world;
+    client->has_output = false;
+    if (client->session == NULL) {
         return;
     }
-    struct buf *output = session_output(teller->session);
-    check_session(&world->violation, session_input_size(teller->session), buf_size(output));
+    struct buf *output = session_output(client->session);
+    check_session(&world->violation, session_input_size(client->session), buf_size(output));
     while (buf_size(output) > 0 && !world->violation.found) {
         struct resp_reply reply;
         size_t consumed = 0;
-        const int err = resp_read(buf_bytes(output), &teller->joined, &reply, &consumed);
+        const int err = resp_read(buf_bytes(output), &client->joined, &reply, &consumed);
         if (err == Q_EAGAIN) {
             break;
         }
-        if (err != Q_OK || teller->replies_due == 0) {
-            violation_report(&world->violation, "protocol", "teller %u: %s", teller->number,
+        if (err != Q_OK || client->replies_due == 0) {
+            violation_report(&world->violation, "protocol", "teller %u: %s", client->number,
                              err != Q_OK ? "malformed reply" : "a reply nobody asked for");
             return;
         }
         if (reply.kind == RESP_ERROR) {
-            shun(teller);
+            avoid_node(client);
         }
-        world_note(world, hash_bytes(reply.text), (uint64_t)reply.kind << 32 | teller->number);
-        teller_hear(teller, teller->reply_count - teller->replies_due--, &reply);
+        world_note(world, hash_bytes(reply.text), (uint64_t)reply.kind << 32 | client->number);
+        bank_client_on_reply(client, client->reply_count - client->replies_due--, &reply);
         buf_trim(output, consumed);
-        if (teller->replies_due == 0) {
-            teller_wake_after(teller, think_time(teller));
+        if (client->replies_due == 0) {
+            bank_client_wake_after(client, think_time(client));
         }
     }
-    session_resume(teller->session);
-    if (teller->leaves && teller->replies_due == 0) {
-        teller_disconnect(teller);
+    session_resume(client->session);
+    if (client->leaves && client->replies_due == 0) {
+        bank_client_disconnect(client);
     }
 }
 
-void teller_disconnect(struct teller *teller)
+void bank_client_disconnect(struct bank_client *client)
 {
-    session_free(teller->session);
-    teller->session = NULL;
-    teller->has_output = false;
-    teller->host = NODE_NONE;
-    teller->leaves = false;
-    teller->connection++;
-    if (teller->replies_due > 0) {
-        teller->replies_due = 0;
-        teller_lose(teller);
-        teller_wake_after(teller, prng_below(&teller->prng, 200 * MILLISECOND));
+    session_free(client->session);
+    client->session = NULL;
+    client->has_output = false;
+    client->host = NODE_NONE;
+    client->leaves = false;
+    client->connection++;
+    if (client->replies_due > 0) {
+        client->replies_due = 0;
+        bank_client_on_disconnect(client);
+        bank_client_wake_after(client, prng_below(&client->prng, 200 * MILLISECOND));
     }
-    if (teller->deed == DEED_COUNT) {
-        teller->executes = false; /* It watches nothing any more. */
+    if (client->op == BANK_OP_COUNT) {
+        client->executes = false; /* It watches nothing any more. */
     }
 }
 
-void teller_timeout(struct teller *teller, const struct event *event)
+void bank_client_timeout(struct bank_client *client, const struct event *event)
 {
-    if (teller->connection == event->b && teller->replies_due > 0) {
-        world_trace(teller->world, "teller %u gives up waiting for node %u", teller->number,
-                    teller->host);
-        shun(teller);
-        teller_disconnect(teller);
+    if (client->connection == event->b && client->replies_due > 0) {
+        world_trace(client->world, "teller %u gives up waiting for node %u", client->number,
+                    client->host);
+        avoid_node(client);
+        bank_client_disconnect(client);
     }
 }

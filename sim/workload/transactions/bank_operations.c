@@ -26,7 +26,7 @@
 
 /* One command, its words separated by one space. */
 static void __attribute__((format(printf, 2, 3)))
-say(struct teller *teller, const char *format, ...)
+send_command(struct bank_client *client, const char *format, ...)
 {
     char text[512];
     va_list arguments;
@@ -34,87 +34,87 @@ say(struct teller *teller, const char *format, ...)
     const int size = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     Q_CHECK(size > 0 && (size_t)size < sizeof text);
-    resp_append_words(&teller->request, text);
-    teller->reply_count++;
+    resp_append_words(&client->request, text);
+    client->reply_count++;
 }
 
-static void say_exec(struct teller *teller)
+static void send_exec(struct bank_client *client)
 {
-    if (teller->request_id[0] == '\0') {
-        say(teller, "EXEC");
+    if (client->request_id[0] == '\0') {
+        send_command(client, "EXEC");
     } else {
-        say(teller, "EXEC REQID %s", teller->request_id);
+        send_command(client, "EXEC REQID %s", client->request_id);
     }
 }
 
-static void say_count(struct teller *teller)
+static void send_count(struct bank_client *client)
 {
-    const unsigned line = (unsigned)teller->ticket.line;
-    if (!teller->executes) {
-        say(teller, "WATCH {t%u}n", line);
-        say(teller, "GET {t%u}n", line);
+    const unsigned line = (unsigned)client->ticket.line;
+    if (!client->executes) {
+        send_command(client, "WATCH {t%u}n", line);
+        send_command(client, "GET {t%u}n", line);
         return;
     }
-    say(teller, "MULTI");
-    say(teller, "SET {t%u}n %lld", line, (long long)teller->seen + 1);
-    say(teller, "GET {t%u}n", line);
-    say_exec(teller);
+    send_command(client, "MULTI");
+    send_command(client, "SET {t%u}n %lld", line, (long long)client->seen + 1);
+    send_command(client, "GET {t%u}n", line);
+    send_exec(client);
 }
 
-static void say_transfer_script(struct teller *teller)
+static void send_transfer_script(struct bank_client *client)
 {
     const struct script_sha sha = script_sha_of(bytes_of_text(TRANSFER_SCRIPT));
-    const bool is_by_sha = teller->form == TELLER_EVALSHA;
-    const bool is_in_multi = teller->form == TELLER_EVAL_IN_MULTI;
+    const bool is_by_sha = client->form == BANK_CLIENT_EVALSHA;
+    const bool is_in_multi = client->form == BANK_CLIENT_EVAL_IN_MULTI;
     const struct bytes script = is_by_sha ? script_sha_bytes(&sha) : bytes_of_text(TRANSFER_SCRIPT);
     char options[96] = "";
     if (is_in_multi) {
-        say(teller, "MULTI");
-    } else if (teller->request_id[0] != '\0') {
-        (void)snprintf(options, sizeof options, "Q.WITH REQID %s ", teller->request_id);
+        send_command(client, "MULTI");
+    } else if (client->request_id[0] != '\0') {
+        (void)snprintf(options, sizeof options, "Q.WITH REQID %s ", client->request_id);
     }
-    say(teller, "%s%s %.*s 1 {t%u} %lld %llu", options, is_by_sha ? "EVALSHA" : "EVAL",
-        (int)script.size, (const char *)script.data, (unsigned)teller->ticket.line,
-        (long long)teller->amount, (unsigned long long)teller->ticket.change);
+    send_command(client, "%s%s %.*s 1 {t%u} %lld %llu", options, is_by_sha ? "EVALSHA" : "EVAL",
+                 (int)script.size, (const char *)script.data, (unsigned)client->ticket.line,
+                 (long long)client->amount, (unsigned long long)client->ticket.change);
     if (is_in_multi) {
-        say_exec(teller);
+        send_exec(client);
     }
 }
 
-static void say_transfer(struct teller *teller)
+static void send_transfer(struct bank_client *client)
 {
-    const unsigned line = (unsigned)teller->ticket.line;
-    if (teller->form != TELLER_COMMANDS) {
-        say_transfer_script(teller);
+    const unsigned line = (unsigned)client->ticket.line;
+    if (client->form != BANK_CLIENT_COMMANDS) {
+        send_transfer_script(client);
         return;
     }
-    say(teller, "MULTI");
-    say(teller, "INCRBY {t%u}a %lld", line, (long long)-teller->amount);
-    say(teller, "INCRBY {t%u}b %lld", line, (long long)teller->amount);
-    say(teller, "INCR {t%u}n", line);
-    say(teller, "RPUSH {t%u}l %llu", line, (unsigned long long)teller->ticket.change);
-    say(teller, "LRANGE {t%u}l -1 -1", line);
-    say(teller, "MGET {t%u}a {t%u}b", line, line);
-    say_exec(teller);
+    send_command(client, "MULTI");
+    send_command(client, "INCRBY {t%u}a %lld", line, (long long)-client->amount);
+    send_command(client, "INCRBY {t%u}b %lld", line, (long long)client->amount);
+    send_command(client, "INCR {t%u}n", line);
+    send_command(client, "RPUSH {t%u}l %llu", line, (unsigned long long)client->ticket.change);
+    send_command(client, "LRANGE {t%u}l -1 -1", line);
+    send_command(client, "MGET {t%u}a {t%u}b", line, line);
+    send_exec(client);
 }
 
-static void say_audit(struct teller *teller)
+static void send_audit(struct bank_client *client)
 {
-    const unsigned line = (unsigned)teller->ticket.line;
-    if (teller->form != TELLER_COMMANDS) {
-        say(teller, "%sEVAL_RO " AUDIT_SCRIPT " 1 {t%u}",
-            teller->is_local ? "Q.WITH LEVEL local " : "", line);
+    const unsigned line = (unsigned)client->ticket.line;
+    if (client->form != BANK_CLIENT_COMMANDS) {
+        send_command(client, "%sEVAL_RO " AUDIT_SCRIPT " 1 {t%u}",
+                     client->is_local ? "Q.WITH LEVEL local " : "", line);
         return;
     }
-    if (teller->in_transaction) {
-        say(teller, "MULTI");
-        say(teller, "GET {t%u}n", line);
-        say(teller, "MGET {t%u}a {t%u}b", line, line);
-        say(teller, "EXEC");
+    if (client->in_transaction) {
+        send_command(client, "MULTI");
+        send_command(client, "GET {t%u}n", line);
+        send_command(client, "MGET {t%u}a {t%u}b", line, line);
+        send_command(client, "EXEC");
         return;
     }
-    say(teller, "MGET {t%u}n {t%u}a {t%u}b%s", line, line, line,
-        teller->is_local ? " LEVEL local" : "");
+    send_command(client, "MGET {t%u}n {t%u}a {t%u}b%s", line, line, line,
+                 client->is_local ? " LEVEL local" : "");
 }
 
 /* Each is to have no effect. An answer begins with what stands behind the command; "?" is any. */
@@ -148,109 +148,110 @@ static const struct odd_line ODD[][6] = {
 #define ODD_LEAVES (ODD_COUNT - 1)
 
 /* The slot rule holds only with several shards, and before cluster version 3. */
-static bool may_have_slot_rule(const struct teller *teller)
+static bool may_have_slot_rule(const struct bank_client *client)
 {
-    const struct sim_options *options = &teller->world->options;
+    const struct sim_options *options = &client->world->options;
     return options->upgrades && (options->shard_count > 1 || options->steward_every_us > 0);
 }
 
-static void say_odd(struct teller *teller)
+static void send_odd(struct bank_client *client)
 {
     char number[16];
-    (void)snprintf(number, sizeof number, "%u", (unsigned)teller->ticket.line);
-    for (const struct odd_line *line = ODD[teller->oddity]; line->command != NULL; line++) {
+    (void)snprintf(number, sizeof number, "%u", (unsigned)client->ticket.line);
+    for (const struct odd_line *line = ODD[client->edge_case]; line->command != NULL; line++) {
         const char *text =
             line->one_shard_command != NULL ? line->one_shard_command : line->command;
         const char *hole = strstr(text, "%u");
         if (hole == NULL) {
-            say(teller, "%s", text);
+            send_command(client, "%s", text);
         } else {
-            say(teller, "%.*s%s%s", (int)(hole - text), text, number, hole + 2);
+            send_command(client, "%.*s%s%s", (int)(hole - text), text, number, hole + 2);
         }
     }
 }
 
 /* The key is a new one each time, so that no write in doubt can bring it back. */
-static void say_delete(struct teller *teller)
+static void send_delete(struct bank_client *client)
 {
     char key[48];
-    (void)snprintf(key, sizeof key, "{t%u}w%u-%u", (unsigned)teller->ticket.line, teller->number,
-                   teller->deeds_left);
-    if (teller->watches_absent) {
-        say(teller, "WATCH %s", key);
-        say(teller, "SET %s 1", key);
+    (void)snprintf(key, sizeof key, "{t%u}w%u-%u", (unsigned)client->ticket.line, client->number,
+                   client->ops_left);
+    if (client->watches_absent) {
+        send_command(client, "WATCH %s", key);
+        send_command(client, "SET %s 1", key);
     } else {
-        say(teller, "SET %s 1", key);
-        say(teller, "WATCH %s", key);
+        send_command(client, "SET %s 1", key);
+        send_command(client, "WATCH %s", key);
     }
-    say(teller, "DEL %s", key);
-    if (teller->watches_absent && prng_chance(&teller->prng, 1, 2)) {
-        say(teller, "TYPE %s", key); /* With a read between them, DEL is applied before EXEC. */
+    send_command(client, "DEL %s", key);
+    if (client->watches_absent && prng_chance(&client->prng, 1, 2)) {
+        send_command(client, "TYPE %s",
+                     key); /* With a read between them, DEL is applied before EXEC. */
     }
-    say(teller, "MULTI");
-    say(teller, "DEL %s", key);
-    say(teller, "EXEC");
+    send_command(client, "MULTI");
+    send_command(client, "DEL %s", key);
+    send_command(client, "EXEC");
 }
 
-static void say_close(struct teller *teller)
+static void send_close(struct bank_client *client)
 {
-    const unsigned line = (unsigned)teller->ticket.line;
-    say(teller, "MGET {t%u}n {t%u}a {t%u}b", line, line, line);
-    say(teller, "LRANGE {t%u}l 0 -1", line);
+    const unsigned line = (unsigned)client->ticket.line;
+    send_command(client, "MGET {t%u}n {t%u}a {t%u}b", line, line, line);
+    send_command(client, "LRANGE {t%u}l 0 -1", line);
 }
 
-void teller_say(struct teller *teller)
+void bank_client_send(struct bank_client *client)
 {
-    buf_clear(&teller->request);
-    teller->reply_count = 0;
-    teller->watch_failed = teller->executes && teller->watch_failed;
-    switch (teller->deed) {
-    case DEED_COUNT: say_count(teller); break;
-    case DEED_TRANSFER: say_transfer(teller); break;
-    case DEED_AUDIT: say_audit(teller); break;
-    case DEED_ODD: say_odd(teller); break;
-    case DEED_DELETE: say_delete(teller); break;
-    case DEED_LOAD: say(teller, "SCRIPT LOAD " TRANSFER_SCRIPT); break;
-    case DEED_CLOSE: say_close(teller); break;
-    case DEED_NONE: Q_CHECK(false);
+    buf_clear(&client->request);
+    client->reply_count = 0;
+    client->watch_failed = client->executes && client->watch_failed;
+    switch (client->op) {
+    case BANK_OP_COUNT: send_count(client); break;
+    case BANK_OP_TRANSFER: send_transfer(client); break;
+    case BANK_OP_AUDIT: send_audit(client); break;
+    case BANK_OP_ODD: send_odd(client); break;
+    case BANK_OP_DELETE: send_delete(client); break;
+    case BANK_OP_LOAD: send_command(client, "SCRIPT LOAD " TRANSFER_SCRIPT); break;
+    case BANK_OP_CLOSE: send_close(client); break;
+    case BANK_OP_NONE: Q_CHECK(false);
     }
 }
 
-const char *teller_text(const struct teller *teller)
+const char *bank_client_text(const struct bank_client *client)
 {
-    static const char *const FORMS[] = {[TELLER_EVAL] = "EVAL",
-                                        [TELLER_EVALSHA] = "EVALSHA",
-                                        [TELLER_EVAL_IN_MULTI] = "MULTI EVAL EXEC"};
-    if (teller->form != TELLER_COMMANDS) {
-        return teller->deed == DEED_AUDIT ? "EVAL_RO" : FORMS[teller->form];
+    static const char *const FORMS[] = {[BANK_CLIENT_EVAL] = "EVAL",
+                                        [BANK_CLIENT_EVALSHA] = "EVALSHA",
+                                        [BANK_CLIENT_EVAL_IN_MULTI] = "MULTI EVAL EXEC"};
+    if (client->form != BANK_CLIENT_COMMANDS) {
+        return client->op == BANK_OP_AUDIT ? "EVAL_RO" : FORMS[client->form];
     }
-    switch (teller->deed) {
-    case DEED_COUNT: return teller->executes ? "MULTI SET GET EXEC" : "WATCH GET";
-    case DEED_TRANSFER: return "MULTI INCRBY INCRBY INCR RPUSH LRANGE MGET EXEC";
-    case DEED_AUDIT: return teller->in_transaction ? "MULTI GET MGET EXEC" : "MGET";
-    case DEED_ODD: return "a transaction without effect";
-    case DEED_DELETE:
-        return teller->watches_absent ? "WATCH SET DEL MULTI DEL EXEC"
+    switch (client->op) {
+    case BANK_OP_COUNT: return client->executes ? "MULTI SET GET EXEC" : "WATCH GET";
+    case BANK_OP_TRANSFER: return "MULTI INCRBY INCRBY INCR RPUSH LRANGE MGET EXEC";
+    case BANK_OP_AUDIT: return client->in_transaction ? "MULTI GET MGET EXEC" : "MGET";
+    case BANK_OP_ODD: return "a transaction without effect";
+    case BANK_OP_DELETE:
+        return client->watches_absent ? "WATCH SET DEL MULTI DEL EXEC"
                                       : "SET WATCH DEL MULTI DEL EXEC";
-    case DEED_LOAD: return "SCRIPT LOAD";
-    case DEED_CLOSE: return "MGET LRANGE";
-    case DEED_NONE: break;
+    case BANK_OP_LOAD: return "SCRIPT LOAD";
+    case BANK_OP_CLOSE: return "MGET LRANGE";
+    case BANK_OP_NONE: break;
     }
     return "";
 }
 
 /* ---- what is done ---- */
 
-static void draw_request_id(struct teller *teller)
+static void draw_request_id(struct bank_client *client)
 {
-    const struct world *world = teller->world;
+    const struct world *world = client->world;
     /* A change of unknown outcome makes the books less strict: most are asked until known. */
-    if (!prng_chance(&teller->prng, 95, 100)) {
+    if (!prng_chance(&client->prng, 95, 100)) {
         return;
     }
-    (void)snprintf(teller->request_id, sizeof teller->request_id, "%llu-t%u-%u",
+    (void)snprintf(client->request_id, sizeof client->request_id, "%llu-t%u-%u",
                    (unsigned long long)(SIM_WALL_BASE_MS + world->now_us / MILLISECOND),
-                   teller->number, teller->deeds_left);
+                   client->number, client->ops_left);
 }
 
 /* Changes when a term begins anywhere, and with the cluster map. */
@@ -266,79 +267,80 @@ static uint64_t leadership_stamp(const struct world *world)
 }
 
 /* WATCH of an absent key fails if the leader's history of changes does not reach back to it. */
-static bool may_lack_history(const struct teller *teller)
+static bool may_lack_history(const struct bank_client *client)
 {
-    const struct world *world = teller->world;
-    return teller->has_watched_absent &&
+    const struct world *world = client->world;
+    return client->has_watched_absent &&
            (world->options.changes_size > 0 || world->maps.map->keyspaces[0].next_count > 0 ||
-            leadership_stamp(world) != teller->leadership);
+            leadership_stamp(world) != client->leadership);
 }
 
 /* Turns some deeds into those that need cluster version 2. */
-static void draw_variant(struct teller *teller)
+static void draw_variant(struct bank_client *client)
 {
-    const struct world *world = teller->world;
-    if (teller->deed == DEED_DELETE && world->options.watch_absent) {
-        teller->watches_absent = prng_chance(&teller->prng, 1, 2);
+    const struct world *world = client->world;
+    if (client->op == BANK_OP_DELETE && world->options.watch_absent) {
+        client->watches_absent = prng_chance(&client->prng, 1, 2);
     }
-    const bool is_audit = teller->deed == DEED_AUDIT && !teller->in_transaction;
-    if (!world->options.scripts || (teller->deed != DEED_TRANSFER && !is_audit)) {
+    const bool is_audit = client->op == BANK_OP_AUDIT && !client->in_transaction;
+    if (!world->options.scripts || (client->op != BANK_OP_TRANSFER && !is_audit)) {
         return;
     }
-    teller->form = (enum teller_form)prng_below(&teller->prng, is_audit ? TELLER_EVAL + 1
-                                                                        : TELLER_EVAL_IN_MULTI + 1);
-    teller->is_loaded = world->has_loaded_script;
-    if (teller->form == TELLER_EVALSHA && !teller->is_loaded && prng_chance(&teller->prng, 1, 2)) {
-        teller->deed = DEED_LOAD;
-        teller->form = TELLER_COMMANDS;
+    client->form = (enum bank_client_form)prng_below(
+        &client->prng, is_audit ? BANK_CLIENT_EVAL + 1 : BANK_CLIENT_EVAL_IN_MULTI + 1);
+    client->is_loaded = world->has_loaded_script;
+    if (client->form == BANK_CLIENT_EVALSHA && !client->is_loaded &&
+        prng_chance(&client->prng, 1, 2)) {
+        client->op = BANK_OP_LOAD;
+        client->form = BANK_CLIENT_COMMANDS;
     }
 }
 
-void teller_draw(struct teller *teller)
+void bank_client_draw(struct bank_client *client)
 {
-    struct world *world = teller->world;
-    teller->was_unknown = false;
-    teller->is_repeat = false;
-    teller->executes = false;
-    teller->watch_failed = false;
-    teller->is_local = false;
-    teller->in_transaction = false;
-    teller->watches_absent = false;
-    teller->has_watched_absent = false;
-    teller->leadership = leadership_stamp(world);
-    teller->form = TELLER_COMMANDS;
-    teller->attempts = 0;
-    teller->request_id[0] = '\0';
+    struct world *world = client->world;
+    client->was_unknown = false;
+    client->is_repeat = false;
+    client->executes = false;
+    client->watch_failed = false;
+    client->is_local = false;
+    client->in_transaction = false;
+    client->watches_absent = false;
+    client->has_watched_absent = false;
+    client->leadership = leadership_stamp(world);
+    client->form = BANK_CLIENT_COMMANDS;
+    client->attempts = 0;
+    client->request_id[0] = '\0';
     if (world->phase == PHASE_CLOSING) {
-        teller->deed = DEED_CLOSE;
-        teller->ticket = bank_begin(&world->bank, world->bank_closed);
+        client->op = BANK_OP_CLOSE;
+        client->ticket = bank_begin(&world->bank, world->bank_closed);
         return;
     }
-    teller->deeds_left--;
+    client->ops_left--;
     world->operations_done++;
-    const size_t line = (size_t)prng_below(&teller->prng, BANK_LINES);
-    const uint64_t kind = prng_below(&teller->prng, 16);
-    teller->ticket = bank_begin(&world->bank, line);
+    const size_t line = (size_t)prng_below(&client->prng, BANK_LINES);
+    const uint64_t kind = prng_below(&client->prng, 16);
+    client->ticket = bank_begin(&world->bank, line);
     if (kind == 0) {
-        teller->deed = DEED_ODD;
-        teller->oddity = (uint8_t)prng_below(&teller->prng, ODD_COUNT);
+        client->op = BANK_OP_ODD;
+        client->edge_case = (uint8_t)prng_below(&client->prng, ODD_COUNT);
     } else if (kind < 5) {
-        teller->deed = DEED_AUDIT;
-        teller->is_local = kind == 1;
-        teller->in_transaction = kind == 2;
+        client->op = BANK_OP_AUDIT;
+        client->is_local = kind == 1;
+        client->in_transaction = kind == 2;
     } else if (kind == 5 && world->options.watch_deletes) {
-        teller->deed = DEED_DELETE;
+        client->op = BANK_OP_DELETE;
     } else {
-        teller->deed = line < BANK_COUNTERS ? DEED_COUNT : DEED_TRANSFER;
-        draw_request_id(teller);
+        client->op = line < BANK_COUNTERS ? BANK_OP_COUNT : BANK_OP_TRANSFER;
+        draw_request_id(client);
     }
-    if (host_has_version_2(&world->hosts[teller->host])) {
-        draw_variant(teller);
+    if (host_has_version_2(&world->hosts[client->host])) {
+        draw_variant(client);
     }
-    if (teller->deed == DEED_TRANSFER) {
-        teller->executes = true;
-        teller->amount = (int64_t)prng_between(&teller->prng, 1, 99);
-        bank_ask(&world->bank, &teller->ticket);
+    if (client->op == BANK_OP_TRANSFER) {
+        client->executes = true;
+        client->amount = (int64_t)prng_between(&client->prng, 1, 99);
+        bank_ask(&world->bank, &client->ticket);
     }
 }
 
@@ -351,55 +353,55 @@ static bool starts_with(struct bytes text, const char *prefix)
 }
 
 /* A script may be repeated at a node that has not learned of the upgrade yet. */
-static bool is_too_new(const struct teller *teller, const struct resp_reply *reply)
+static bool is_too_new(const struct bank_client *client, const struct resp_reply *reply)
 {
     const struct bytes end = bytes_of_text("`quorate upgrade finalize` first");
     const struct bytes text = reply->text;
-    return teller->world->options.upgrades && reply->kind == RESP_ERROR && text.size >= end.size &&
+    return client->world->options.upgrades && reply->kind == RESP_ERROR && text.size >= end.size &&
            bytes_equal(bytes_of(text.data + text.size - end.size, end.size), end);
 }
 
-static void complain(struct teller *teller, const struct resp_reply *reply)
+static void report_reply(struct bank_client *client, const struct resp_reply *reply)
 {
-    violation_report(&teller->world->violation, "protocol", "teller %u: %s: was answered %.*s",
-                     teller->number, teller_text(teller),
+    violation_report(&client->world->violation, "protocol", "teller %u: %s: was answered %.*s",
+                     client->number, bank_client_text(client),
                      (int)(reply->text.size > 200 ? 200 : reply->text.size),
                      (const char *)reply->text.data);
 }
 
-static void finish(struct teller *teller)
+static void finish_operation(struct bank_client *client)
 {
-    teller->deed = DEED_NONE;
-    teller->executes = false;
+    client->op = BANK_OP_NONE;
+    client->executes = false;
 }
 
 /* The change is over without an answer, or is tried again by its id. */
-static void doubt(struct teller *teller)
+static void mark_unknown(struct bank_client *client)
 {
-    teller->was_unknown = true;
-    const bool tries = teller->request_id[0] != '\0' && teller->attempts < ATTEMPTS_MAX &&
-                       teller->world->phase <= PHASE_CONVERGE;
+    client->was_unknown = true;
+    const bool tries = client->request_id[0] != '\0' && client->attempts < ATTEMPTS_MAX &&
+                       client->world->phase <= PHASE_CONVERGE;
     if (tries) {
-        teller->executes = teller->deed == DEED_TRANSFER;
+        client->executes = client->op == BANK_OP_TRANSFER;
         return;
     }
-    if (!teller->is_repeat) {
-        bank_doubted(&teller->world->bank, &teller->ticket);
+    if (!client->is_repeat) {
+        bank_doubted(&client->world->bank, &client->ticket);
     }
-    finish(teller);
+    finish_operation(client);
 }
 
 /* Nothing was done by this attempt. */
-static void refuse(struct teller *teller)
+static void mark_refused(struct bank_client *client)
 {
-    if (teller->was_unknown) {
-        doubt(teller);
+    if (client->was_unknown) {
+        mark_unknown(client);
         return;
     }
-    if (!teller->is_repeat) {
-        bank_refused(&teller->world->bank, &teller->ticket);
+    if (!client->is_repeat) {
+        bank_refused(&client->world->bank, &client->ticket);
     }
-    finish(teller);
+    finish_operation(client);
 }
 
 /* The numbers in an array of `count`; an absent value is 0. False when it is none. */
@@ -421,156 +423,156 @@ static bool numbers_of(struct bytes text, int64_t *out, size_t count)
     return at == text.size + 1;
 }
 
-static void succeed(struct teller *teller, const struct resp_reply *reply)
+static void succeed(struct bank_client *client, const struct resp_reply *reply)
 {
-    struct bank *bank = &teller->world->bank;
-    const size_t line = teller->ticket.line;
+    struct bank *bank = &client->world->bank;
+    const size_t line = client->ticket.line;
     int64_t n[7] = {0};
     int64_t number = 0;
-    if (teller->deed == DEED_COUNT) {
+    if (client->op == BANK_OP_COUNT) {
         if (!starts_with(reply->text, "OK,") ||
             !numbers_of(bytes_of(reply->text.data + 3, reply->text.size - 3), n, 1)) {
-            complain(teller, reply);
+            report_reply(client, reply);
             return;
         }
         number = n[0];
     } else {
         /* a, b, n, length, last change, a again, b again */
         if (!numbers_of(reply->text, n, 7) || n[0] != n[5] || n[1] != n[6] || n[2] != n[3] ||
-            (uint64_t)n[4] != teller->ticket.change) {
-            violation_report(&teller->world->violation, "bank",
+            (uint64_t)n[4] != client->ticket.change) {
+            violation_report(&client->world->violation, "bank",
                              "line %zu: replies of one EXEC contradict each other: %.*s", line,
                              (int)reply->text.size, (const char *)reply->text.data);
             return;
         }
         number = n[2];
     }
-    if (teller->is_repeat) {
-        check_repeat(&teller->world->violation, bytes_of_text(teller->request_id),
-                     buf_bytes(&teller->first_answer), reply->text);
-        finish(teller);
+    if (client->is_repeat) {
+        check_repeat(&client->world->violation, bytes_of_text(client->request_id),
+                     buf_bytes(&client->first_answer), reply->text);
+        finish_operation(client);
         return;
     }
-    bank_done(bank, &teller->ticket, number);
-    if (teller->deed == DEED_TRANSFER) {
+    bank_done(bank, &client->ticket, number);
+    if (client->op == BANK_OP_TRANSFER) {
         bank_saw_balances(bank, line, number, n[0], n[1]);
     }
-    if (teller->request_id[0] == '\0' || teller->world->phase != PHASE_FIRE ||
-        !prng_chance(&teller->prng, 1, 3)) {
-        finish(teller);
+    if (client->request_id[0] == '\0' || client->world->phase != PHASE_FIRE ||
+        !prng_chance(&client->prng, 1, 3)) {
+        finish_operation(client);
         return;
     }
     /* Asked again: the same answer, and no second effect. */
-    buf_clear(&teller->first_answer);
-    buf_append(&teller->first_answer, reply->text);
-    teller->is_repeat = true;
-    teller->was_unknown = false;
-    teller->attempts = 0;
-    teller->executes = teller->deed == DEED_TRANSFER;
+    buf_clear(&client->first_answer);
+    buf_append(&client->first_answer, reply->text);
+    client->is_repeat = true;
+    client->was_unknown = false;
+    client->attempts = 0;
+    client->executes = client->op == BANK_OP_TRANSFER;
 }
 
 /* The reply to the EXEC of a change. */
-static void hear_exec(struct teller *teller, const struct resp_reply *reply)
+static void handle_exec(struct bank_client *client, const struct resp_reply *reply)
 {
-    if (teller->watch_failed) {
+    if (client->watch_failed) {
         if (reply->kind != RESP_ERROR || !starts_with(reply->text, "EXECABORT ")) {
-            complain(teller, reply);
+            report_reply(client, reply);
         }
-        refuse(teller);
+        mark_refused(client);
     } else if (reply->kind == RESP_ARRAY) {
-        succeed(teller, reply);
-    } else if (reply->kind == RESP_NIL && teller->deed == DEED_COUNT) {
+        succeed(client, reply);
+    } else if (reply->kind == RESP_NIL && client->op == BANK_OP_COUNT) {
         /* Whichever attempt it was that found the line changed: its id is used up. */
-        if (teller->is_repeat) {
-            complain(teller, reply);
-        } else if (may_lack_history(teller)) {
-            bank_refused(&teller->world->bank, &teller->ticket);
+        if (client->is_repeat) {
+            report_reply(client, reply);
+        } else if (may_lack_history(client)) {
+            bank_refused(&client->world->bank, &client->ticket);
         } else {
-            bank_nil(&teller->world->bank, &teller->ticket);
+            bank_nil(&client->world->bank, &client->ticket);
         }
-        finish(teller);
+        finish_operation(client);
     } else if (reply->kind == RESP_ERROR && starts_with(reply->text, "OUTCOMEUNKNOWN")) {
-        doubt(teller);
+        mark_unknown(client);
     } else if (reply->kind == RESP_ERROR && starts_with(reply->text, "REQIDEXPIRED ")) {
-        teller->attempts = ATTEMPTS_MAX;
-        refuse(teller);
-    } else if (resp_is_error(reply, "NOSCRIPT ") && teller->is_loaded) {
-        violation_report(&teller->world->violation, "bank",
-                         "node %u does not know a script that was loaded", teller->host);
+        client->attempts = ATTEMPTS_MAX;
+        mark_refused(client);
+    } else if (resp_is_error(reply, "NOSCRIPT ") && client->is_loaded) {
+        violation_report(&client->world->violation, "bank",
+                         "node %u does not know a script that was loaded", client->host);
     } else if (resp_is_refusal(reply) || resp_is_error(reply, "NOSCRIPT ") ||
-               is_too_new(teller, reply)) {
-        refuse(teller);
+               is_too_new(client, reply)) {
+        mark_refused(client);
     } else {
-        complain(teller, reply);
+        report_reply(client, reply);
     }
 }
 
-static void hear_change(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+static void handle_change(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    if (at + 1 == teller->reply_count) {
-        hear_exec(teller, reply);
+    if (at + 1 == client->reply_count) {
+        handle_exec(client, reply);
     } else if (reply->kind != RESP_STATUS ||
                !bytes_equal(reply->text, bytes_of_text(at == 0 ? "OK" : "QUEUED"))) {
-        complain(teller, reply);
+        report_reply(client, reply);
     }
 }
 
 /* WATCH and GET before the change. */
-static void hear_watch(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+static void handle_watch(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
     if (at == 0) {
-        teller->watch_failed = resp_is_refusal(reply);
-        if (!teller->watch_failed && reply->kind != RESP_STATUS) {
-            complain(teller, reply);
+        client->watch_failed = resp_is_refusal(reply);
+        if (!client->watch_failed && reply->kind != RESP_STATUS) {
+            report_reply(client, reply);
         }
         return;
     }
-    teller->seen = 0;
-    teller->has_watched_absent |= reply->kind == RESP_NIL;
+    client->seen = 0;
+    client->has_watched_absent |= reply->kind == RESP_NIL;
     const bool has_read = reply->kind == RESP_NIL ||
-                          (reply->kind == RESP_BULK && bytes_to_int64(reply->text, &teller->seen));
+                          (reply->kind == RESP_BULK && bytes_to_int64(reply->text, &client->seen));
     if (!has_read && !resp_is_refusal(reply)) {
-        complain(teller, reply);
+        report_reply(client, reply);
         return;
     }
     /* With a WATCH that failed it goes on now and then: EXEC must not do anything. */
-    if (!has_read || (teller->watch_failed && prng_chance(&teller->prng, 1, 2))) {
-        teller->watch_failed = false;
-        teller->leaves = true; /* Else the next EXEC here would be aborted. */
-        teller->attempts++;
-        if (teller->ticket.change == 0) {
-            finish(teller);
-        } else if (teller->is_repeat) {
-            doubt(teller);
+    if (!has_read || (client->watch_failed && prng_chance(&client->prng, 1, 2))) {
+        client->watch_failed = false;
+        client->leaves = true; /* Else the next EXEC here would be aborted. */
+        client->attempts++;
+        if (client->ticket.change == 0) {
+            finish_operation(client);
+        } else if (client->is_repeat) {
+            mark_unknown(client);
         } else {
-            refuse(teller);
+            mark_refused(client);
         }
         return;
     }
-    if (teller->ticket.change == 0) {
-        bank_ask(&teller->world->bank, &teller->ticket);
+    if (client->ticket.change == 0) {
+        bank_ask(&client->world->bank, &client->ticket);
     }
-    if (!teller->is_repeat) {
-        bank_saw(&teller->world->bank, &teller->ticket, teller->seen, true);
+    if (!client->is_repeat) {
+        bank_saw(&client->world->bank, &client->ticket, client->seen, true);
     }
-    teller->executes = true;
+    client->executes = true;
 }
 
-static void hear_audit(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+static void handle_audit(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    if (at + 1 < teller->reply_count) {
-        hear_change(teller, at, reply);
+    if (at + 1 < client->reply_count) {
+        handle_change(client, at, reply);
         return;
     }
     int64_t n[3] = {0};
     if (reply->kind == RESP_ARRAY && numbers_of(reply->text, n, 3)) {
-        bank_saw(&teller->world->bank, &teller->ticket, n[0], !teller->is_local);
-        bank_saw_balances(&teller->world->bank, teller->ticket.line, n[0], n[1], n[2]);
+        bank_saw(&client->world->bank, &client->ticket, n[0], !client->is_local);
+        bank_saw_balances(&client->world->bank, client->ticket.line, n[0], n[1], n[2]);
     } else if (!resp_is_refusal(reply) &&
-               !(teller->in_transaction && starts_with(reply->text, "OUTCOMEUNKNOWN"))) {
-        complain(teller, reply);
+               !(client->in_transaction && starts_with(reply->text, "OUTCOMEUNKNOWN"))) {
+        report_reply(client, reply);
     }
-    finish(teller);
+    finish_operation(client);
 }
 
 static bool is_answer(const struct resp_reply *reply, const char *answer)
@@ -578,111 +580,111 @@ static bool is_answer(const struct resp_reply *reply, const char *answer)
     return answer[0] == '?' || starts_with(reply->text, answer);
 }
 
-static void hear_odd(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+static void handle_odd(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    const struct odd_line *line = &ODD[teller->oddity][at];
+    const struct odd_line *line = &ODD[client->edge_case][at];
     const bool may_lack_rule = line->one_shard_command != NULL;
-    const bool may_have_rule = !may_lack_rule || may_have_slot_rule(teller);
+    const bool may_have_rule = !may_lack_rule || may_have_slot_rule(client);
     if (!(may_have_rule && is_answer(reply, line->answer)) &&
         !(may_lack_rule && is_answer(reply, line->one_shard_answer))) {
-        complain(teller, reply);
+        report_reply(client, reply);
     }
-    if (at + 1 == teller->reply_count) {
-        teller->leaves = teller->oddity == ODD_LEAVES;
-        finish(teller);
+    if (at + 1 == client->reply_count) {
+        client->leaves = client->edge_case == ODD_LEAVES;
+        finish_operation(client);
     }
 }
 
-static void hear_delete(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+static void handle_delete(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    if (at + 1 < teller->reply_count) {
+    if (at + 1 < client->reply_count) {
         /* Nothing follows unless the key was set, was watched, and was deleted. */
         const bool is_done = at == 2 ? reply->kind == RESP_INTEGER && reply->integer == 1
                                      : reply->kind == RESP_STATUS;
-        teller->watch_failed = teller->watch_failed || !is_done;
+        client->watch_failed = client->watch_failed || !is_done;
         return;
     }
-    if (!teller->watch_failed && reply->kind == RESP_ARRAY) {
-        violation_report(&teller->world->violation, "bank",
+    if (!client->watch_failed && reply->kind == RESP_ARRAY) {
+        violation_report(&client->world->violation, "bank",
                          "teller %u: EXEC was applied though a watched key had been deleted",
-                         teller->number);
+                         client->number);
     }
-    finish(teller);
+    finish_operation(client);
 }
 
-static void hear_load(struct teller *teller, const struct resp_reply *reply)
+static void handle_load(struct bank_client *client, const struct resp_reply *reply)
 {
     if (reply->kind == RESP_BULK) {
-        teller->world->has_loaded_script = true;
+        client->world->has_loaded_script = true;
     } else if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN")) {
-        complain(teller, reply);
+        report_reply(client, reply);
     }
-    finish(teller);
+    finish_operation(client);
 }
 
-static void hear_close(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+static void handle_close(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    struct world *world = teller->world;
-    const size_t line = teller->ticket.line;
+    struct world *world = client->world;
+    const size_t line = client->ticket.line;
     if (resp_is_refusal(reply)) {
-        teller->watch_failed = true; /* Asked once more. */
+        client->watch_failed = true; /* Asked once more. */
     }
     if (reply->kind != RESP_ARRAY && !resp_is_refusal(reply)) {
-        complain(teller, reply);
+        report_reply(client, reply);
     }
     int64_t n[3] = {0};
-    if (at == 0 && !teller->watch_failed) {
+    if (at == 0 && !client->watch_failed) {
         if (!numbers_of(reply->text, n, 3)) {
-            complain(teller, reply);
+            report_reply(client, reply);
             return;
         }
         bank_closing(&world->bank, line, n[0]);
         bank_saw_balances(&world->bank, line, n[0], n[1], n[2]);
     }
     if (at == 1) {
-        if (!teller->watch_failed && line >= BANK_COUNTERS) {
+        if (!client->watch_failed && line >= BANK_COUNTERS) {
             bank_closing_list(&world->bank, line, reply->text);
         }
-        world->bank_closed += teller->watch_failed ? 0 : 1;
-        finish(teller);
+        world->bank_closed += client->watch_failed ? 0 : 1;
+        finish_operation(client);
     }
 }
 
-void teller_hear(struct teller *teller, uint32_t at, const struct resp_reply *reply)
+void bank_client_on_reply(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    world_trace(teller->world, "teller %u <- node %u: %.*s", teller->number, teller->host,
+    world_trace(client->world, "teller %u <- node %u: %.*s", client->number, client->host,
                 (int)(reply->text.size > 60 ? 60 : reply->text.size),
                 (const char *)reply->text.data);
-    if (teller->executes && at + 1 == teller->reply_count) {
-        teller->attempts++;
+    if (client->executes && at + 1 == client->reply_count) {
+        client->attempts++;
     }
-    switch (teller->deed) {
-    case DEED_COUNT:
-        if (teller->executes) {
-            hear_change(teller, at, reply);
+    switch (client->op) {
+    case BANK_OP_COUNT:
+        if (client->executes) {
+            handle_change(client, at, reply);
         } else {
-            hear_watch(teller, at, reply);
+            handle_watch(client, at, reply);
         }
         break;
-    case DEED_TRANSFER: hear_change(teller, at, reply); break;
-    case DEED_AUDIT: hear_audit(teller, at, reply); break;
-    case DEED_ODD: hear_odd(teller, at, reply); break;
-    case DEED_DELETE: hear_delete(teller, at, reply); break;
-    case DEED_LOAD: hear_load(teller, reply); break;
-    case DEED_CLOSE: hear_close(teller, at, reply); break;
-    case DEED_NONE: Q_CHECK(false);
+    case BANK_OP_TRANSFER: handle_change(client, at, reply); break;
+    case BANK_OP_AUDIT: handle_audit(client, at, reply); break;
+    case BANK_OP_ODD: handle_odd(client, at, reply); break;
+    case BANK_OP_DELETE: handle_delete(client, at, reply); break;
+    case BANK_OP_LOAD: handle_load(client, reply); break;
+    case BANK_OP_CLOSE: handle_close(client, at, reply); break;
+    case BANK_OP_NONE: Q_CHECK(false);
     }
 }
 
-void teller_lose(struct teller *teller)
+void bank_client_on_disconnect(struct bank_client *client)
 {
-    teller->attempts++;
-    const bool changes = teller->deed == DEED_COUNT || teller->deed == DEED_TRANSFER;
-    if (!changes || teller->ticket.change == 0) {
-        finish(teller);
-    } else if (teller->executes || teller->is_repeat) {
-        doubt(teller);
+    client->attempts++;
+    const bool changes = client->op == BANK_OP_COUNT || client->op == BANK_OP_TRANSFER;
+    if (!changes || client->ticket.change == 0) {
+        finish_operation(client);
+    } else if (client->executes || client->is_repeat) {
+        mark_unknown(client);
     } else {
-        refuse(teller); /* WATCH and GET of another attempt. */
+        mark_refused(client); /* WATCH and GET of another attempt. */
     }
 }

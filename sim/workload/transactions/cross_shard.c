@@ -31,14 +31,14 @@ static const char COUNT_SCRIPT[] = "local\tn=0\tfor\ti=0,2\tdo\t"
 
 static const char SUM_SCRIPT[] = "return\tredis.call('MGET','xa',unpack(redis.call('KEYS','xa?')))";
 
-static struct crosser *crosser_of(const struct actor *actor)
+static struct cross_client *cross_client_of(const struct actor *actor)
 {
-    return &actor->world->crossers.all[actor->number];
+    return &actor->world->cross_clients.all[actor->number];
 }
 
-static bool is_on_lists(const struct crosser *crosser)
+static bool is_on_lists(const struct cross_client *client)
 {
-    return crosser->kind <= CROSSING_PLAIN;
+    return client->kind <= CROSS_PLAIN;
 }
 
 /* ---- asking ---- */
@@ -51,72 +51,73 @@ static uint32_t draw_lists(struct prng *prng)
 
 static void draw(struct actor *actor)
 {
-    static const enum crossing KINDS[] = {
-        CROSSING_MULTI,    CROSSING_MULTI,    CROSSING_MULTI,  CROSSING_SCRIPT,   CROSSING_SCRIPT,
-        CROSSING_PLAIN,    CROSSING_PLAIN,    CROSSING_PLAIN,  CROSSING_AUDIT,    CROSSING_AUDIT,
-        CROSSING_TRANSFER, CROSSING_TRANSFER, CROSSING_RENAME, CROSSING_COUNT_SET};
+    static const enum cross_kind KINDS[] = {
+        CROSS_MULTI,    CROSS_MULTI,    CROSS_MULTI,  CROSS_SCRIPT,   CROSS_SCRIPT,
+        CROSS_PLAIN,    CROSS_PLAIN,    CROSS_PLAIN,  CROSS_AUDIT,    CROSS_AUDIT,
+        CROSS_TRANSFER, CROSS_TRANSFER, CROSS_RENAME, CROSS_COUNT_SET};
     struct world *world = actor->world;
     struct prng *prng = &actor->prng;
-    struct crosser *crosser = crosser_of(actor);
-    *crosser = (struct crosser){.kind = KINDS[prng_below(prng, sizeof KINDS / sizeof KINDS[0])]};
+    struct cross_client *client = cross_client_of(actor);
+    *client =
+        (struct cross_client){.kind = KINDS[prng_below(prng, sizeof KINDS / sizeof KINDS[0])]};
     const bool writes = prng_chance(prng, 2, 3);
     if (world->phase != PHASE_FIRE) {
-        *crosser = (struct crosser){.kind = CROSSING_PLAIN,
-                                    .reads = 1U << world->crossers.closing_list,
-                                    .is_closing = true};
-    } else if (world->crossers.step != PAUSE_NONE && prng_chance(prng, 2, 3)) {
-        crosser->kind = CROSSING_TRANSFER; /* The pause checks the accounts. */
-    } else if (crosser->kind == CROSSING_PLAIN) {
-        *(writes ? &crosser->appends : &crosser->reads) = 1U << prng_below(prng, SERIAL_LISTS);
-    } else if (is_on_lists(crosser)) {
-        crosser->appends = writes ? draw_lists(prng) : 0;
-        crosser->reads = !writes ? ALL_LISTS : prng_chance(prng, 1, 2) ? draw_lists(prng) : 0;
-        crosser->hidden = (uint32_t)prng_below(prng, SERIAL_LISTS + 1);
+        *client = (struct cross_client){.kind = CROSS_PLAIN,
+                                        .reads = 1U << world->cross_clients.closing_list,
+                                        .is_closing = true};
+    } else if (world->cross_clients.step != PAUSE_NONE && prng_chance(prng, 2, 3)) {
+        client->kind = CROSS_TRANSFER; /* The pause checks the accounts. */
+    } else if (client->kind == CROSS_PLAIN) {
+        *(writes ? &client->appends : &client->reads) = 1U << prng_below(prng, SERIAL_LISTS);
+    } else if (is_on_lists(client)) {
+        client->appends = writes ? draw_lists(prng) : 0;
+        client->reads = !writes ? ALL_LISTS : prng_chance(prng, 1, 2) ? draw_lists(prng) : 0;
+        client->hidden = (uint32_t)prng_below(prng, SERIAL_LISTS + 1);
     }
-    if (is_on_lists(crosser)) {
-        crosser->number = serial_begin(&world->crossers.serial, world->now_us, crosser->appends);
+    if (is_on_lists(client)) {
+        client->number = serial_begin(&world->cross_clients.serial, world->now_us, client->appends);
     }
-    if (crosser->appends != 0 && prng_chance(prng, 1, 3)) {
-        (void)snprintf(crosser->request_id, sizeof crosser->request_id, "%llu-x%u",
+    if (client->appends != 0 && prng_chance(prng, 1, 3)) {
+        (void)snprintf(client->request_id, sizeof client->request_id, "%llu-x%u",
                        (unsigned long long)(SIM_WALL_BASE_MS + world->now_us / MILLISECOND),
-                       crosser->number);
+                       client->number);
     }
 }
 
 /* The words that give a command its request id. */
-static const char *with_id(const struct crosser *crosser, char text[80])
+static const char *with_id(const struct cross_client *client, char text[80])
 {
-    (void)snprintf(text, 80, "Q.WITH REQID %s ", crosser->request_id);
-    return crosser->request_id[0] != '\0' ? text : "";
+    (void)snprintf(text, 80, "Q.WITH REQID %s ", client->request_id);
+    return client->request_id[0] != '\0' ? text : "";
 }
 
-static void say_multi(struct actor *actor, const struct crosser *crosser)
+static void send_multi(struct actor *actor, const struct cross_client *client)
 {
     char id[80];
-    actor_say(actor, "MULTI");
+    actor_send(actor, "MULTI");
     for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
-        if ((crosser->reads >> list & 1) != 0) {
-            actor_say(actor, "LRANGE xl%u 0 -1", list);
-            actor_say(actor, "ECHO |");
+        if ((client->reads >> list & 1) != 0) {
+            actor_send(actor, "LRANGE xl%u 0 -1", list);
+            actor_send(actor, "ECHO |");
         }
     }
     for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
-        if ((crosser->appends >> list & 1) != 0) {
-            actor_say(actor, "RPUSH xl%u %u", list, crosser->number);
+        if ((client->appends >> list & 1) != 0) {
+            actor_send(actor, "RPUSH xl%u %u", list, client->number);
         }
     }
-    actor_say(actor, "%sEXEC", with_id(crosser, id));
+    actor_send(actor, "%sEXEC", with_id(client, id));
 }
 
-static void say_script(struct actor *actor, const struct crosser *crosser)
+static void send_script(struct actor *actor, const struct cross_client *client)
 {
     struct buf keys = {0};
     struct buf steps = {0};
     uint32_t key_count = 0;
     for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
-        const bool reads = (crosser->reads >> list & 1) != 0;
-        const bool appends = (crosser->appends >> list & 1) != 0;
-        if ((reads || appends) && list >= crosser->hidden) {
+        const bool reads = (client->reads >> list & 1) != 0;
+        const bool appends = (client->appends >> list & 1) != 0;
+        if ((reads || appends) && list >= client->hidden) {
             buf_append_format(&keys, " xl%u", list);
             key_count++;
         }
@@ -128,69 +129,69 @@ static void say_script(struct actor *actor, const struct crosser *crosser)
         }
     }
     char id[80];
-    actor_say(actor, "%s%s %s %u%.*s %u%.*s", with_id(crosser, id),
-              crosser->appends != 0 ? "EVAL" : "EVAL_RO", LISTS_SCRIPT, key_count,
-              (int)buf_size(&keys), (const char *)buf_bytes(&keys).data, crosser->number,
-              (int)buf_size(&steps), (const char *)buf_bytes(&steps).data);
+    actor_send(actor, "%s%s %s %u%.*s %u%.*s", with_id(client, id),
+               client->appends != 0 ? "EVAL" : "EVAL_RO", LISTS_SCRIPT, key_count,
+               (int)buf_size(&keys), (const char *)buf_bytes(&keys).data, client->number,
+               (int)buf_size(&steps), (const char *)buf_bytes(&steps).data);
     buf_deinit(&keys);
     buf_deinit(&steps);
 }
 
-static void say_plain(struct actor *actor, const struct crosser *crosser)
+static void send_plain(struct actor *actor, const struct cross_client *client)
 {
     char id[80];
-    const int list = __builtin_ctz(crosser->reads | crosser->appends);
-    if (crosser->reads != 0) {
-        actor_say(actor, "LRANGE xl%d 0 -1", list);
+    const int list = __builtin_ctz(client->reads | client->appends);
+    if (client->reads != 0) {
+        actor_send(actor, "LRANGE xl%d 0 -1", list);
     } else {
-        actor_say(actor, "%sRPUSH xl%d %u", with_id(crosser, id), list, crosser->number);
+        actor_send(actor, "%sRPUSH xl%d %u", with_id(client, id), list, client->number);
     }
 }
 
-static void say_transfer(struct actor *actor)
+static void send_transfer(struct actor *actor)
 {
     const unsigned amount = (unsigned)prng_between(&actor->prng, 1, 1000);
     if (prng_chance(&actor->prng, 1, 4)) {
-        actor_say(actor, "WATCH xa0 xa1");
+        actor_send(actor, "WATCH xa0 xa1");
     }
-    actor_say(actor, "MULTI");
-    actor_say(actor, "DECRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
-              amount);
-    actor_say(actor, "INCRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
-              amount);
-    actor_say(actor, "EXEC");
+    actor_send(actor, "MULTI");
+    actor_send(actor, "DECRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSS_SHARD_ACCOUNTS),
+               amount);
+    actor_send(actor, "INCRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSS_SHARD_ACCOUNTS),
+               amount);
+    actor_send(actor, "EXEC");
 }
 
-static void say_audit(struct actor *actor)
+static void send_audit(struct actor *actor)
 {
     if (prng_chance(&actor->prng, 1, 5)) {
-        actor_say(actor, "EVAL_RO %s 0", SUM_SCRIPT);
+        actor_send(actor, "EVAL_RO %s 0", SUM_SCRIPT);
     } else {
-        actor_say(actor, "MGET xa0 xa1 xa2 xa3 xa4");
+        actor_send(actor, "MGET xa0 xa1 xa2 xa3 xa4");
     }
 }
 
 /* In MULTI, lookups of absent members make the coordinator prefetch pages. */
-static void say_rename(struct actor *actor)
+static void send_rename(struct actor *actor)
 {
     const unsigned long long name = prng_next(&actor->prng);
-    actor_say(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
-              (unsigned)prng_below(&actor->prng, 3), SET_SIZE, name);
+    actor_send(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
+               (unsigned)prng_below(&actor->prng, 3), SET_SIZE, name);
 }
 
-static void say_count(struct actor *actor)
+static void send_count(struct actor *actor)
 {
     if (actor->number % 2 == 0) {
-        actor_say(actor, "EVAL_RO %s 0", COUNT_SCRIPT);
+        actor_send(actor, "EVAL_RO %s 0", COUNT_SCRIPT);
         return;
     }
-    actor_say(actor, "MULTI");
+    actor_send(actor, "MULTI");
     for (unsigned i = 0; i < 3; i++) {
-        actor_say(actor, "SINTERCARD 1 xs%u", i);
-        actor_say(actor, "SISMEMBER xs%u m200x", i);
-        actor_say(actor, "SISMEMBER xs%u m270x", i);
+        actor_send(actor, "SINTERCARD 1 xs%u", i);
+        actor_send(actor, "SISMEMBER xs%u m200x", i);
+        actor_send(actor, "SISMEMBER xs%u m270x", i);
     }
-    actor_say(actor, "EXEC");
+    actor_send(actor, "EXEC");
 }
 
 /* The last reads begin when all other transactions are over. Each takes one list: on slow links,
@@ -204,12 +205,12 @@ static bool has_work(const struct actor *actor)
             return false;
         }
     }
-    return actor->number == 0 && world->crossers.closed_count < SERIAL_LISTS &&
-           buf_size(&world->crossers.serial.transactions) > 0;
+    return actor->number == 0 && world->cross_clients.closed_count < SERIAL_LISTS &&
+           buf_size(&world->cross_clients.serial.transactions) > 0;
 }
 
 /* A transaction is at risk between its decision and its last commit, which is a short time. */
-static void stir_another(struct actor *actor)
+static void wake_another_client(struct actor *actor)
 {
     const struct world *world = actor->world;
     if (world->phase == PHASE_FIRE && prng_chance(&actor->prng, 2, 3)) {
@@ -221,35 +222,35 @@ static void stir_another(struct actor *actor)
     }
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
-    const struct crosser *crosser = crosser_of(actor);
+    const struct cross_client *client = cross_client_of(actor);
     if (!actor_has_version_3(actor)) {
         return;
     }
-    if (crosser->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
+    if (client->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
         draw(actor);
     }
-    stir_another(actor);
-    switch (crosser->kind) {
-    case CROSSING_MULTI: say_multi(actor, crosser); return;
-    case CROSSING_SCRIPT: say_script(actor, crosser); return;
-    case CROSSING_PLAIN: say_plain(actor, crosser); return;
-    case CROSSING_TRANSFER: say_transfer(actor); return;
-    case CROSSING_AUDIT: say_audit(actor); return;
-    case CROSSING_RENAME: say_rename(actor); return;
-    case CROSSING_COUNT_SET: say_count(actor); return;
+    wake_another_client(actor);
+    switch (client->kind) {
+    case CROSS_MULTI: send_multi(actor, client); return;
+    case CROSS_SCRIPT: send_script(actor, client); return;
+    case CROSS_PLAIN: send_plain(actor, client); return;
+    case CROSS_TRANSFER: send_transfer(actor); return;
+    case CROSS_AUDIT: send_audit(actor); return;
+    case CROSS_RENAME: send_rename(actor); return;
+    case CROSS_COUNT_SET: send_count(actor); return;
     }
 }
 
 /* ---- hearing ---- */
 
 /* Its outcome stays unknown, unless a repeat tells it. */
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
-    struct crosser *crosser = crosser_of(actor);
-    const bool repeats = crosser->request_id[0] != '\0' && crosser->repeat_count < REPEATS_MAX;
-    crosser->repeat_count = repeats ? crosser->repeat_count + 1 : 0;
+    struct cross_client *client = cross_client_of(actor);
+    const bool repeats = client->request_id[0] != '\0' && client->repeat_count < REPEATS_MAX;
+    client->repeat_count = repeats ? client->repeat_count + 1 : 0;
 }
 
 static struct bytes without_commas(struct bytes text)
@@ -264,31 +265,31 @@ static struct bytes without_commas(struct bytes text)
 }
 
 /* A bar follows each list, but for that of a single command. */
-static void hear_lists(struct actor *actor, struct bytes text)
+static void handle_lists(struct actor *actor, struct bytes text)
 {
     struct world *world = actor->world;
-    struct crossers *crossers = &world->crossers;
-    const struct crosser *crosser = crosser_of(actor);
-    const struct buf *order = &crossers->serial.orders[crossers->closing_list];
+    struct cross_clients *cross_clients = &world->cross_clients;
+    const struct cross_client *client = cross_client_of(actor);
+    const struct buf *order = &cross_clients->serial.orders[cross_clients->closing_list];
     const size_t known_size = buf_size(order);
     for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
-        if ((crosser->reads >> list & 1) == 0) {
+        if ((client->reads >> list & 1) == 0) {
             continue;
         }
         const uint8_t *bar = text.size > 0 ? memchr(text.data, '|', text.size) : NULL;
         const size_t size = bar != NULL ? (size_t)(bar - text.data) : text.size;
-        serial_read(&crossers->serial, crosser->number, list,
+        serial_read(&cross_clients->serial, client->number, list,
                     without_commas(bytes_of(text.data, size)), &world->violation);
         text = bar != NULL ? bytes_of(bar + 1, text.size - size - 1) : bytes_of("", 0);
     }
-    serial_end(&crossers->serial, crosser->number, SERIAL_DONE, world->now_us);
-    if (crosser->is_closing) {
+    serial_end(&cross_clients->serial, client->number, SERIAL_DONE, world->now_us);
+    if (client->is_closing) {
         const bool has_grown = buf_size(order) > known_size;
-        crossers->closed_count = has_grown ? 0 : crossers->closed_count + 1;
-        crossers->closing_list = (crossers->closing_list + 1) % SERIAL_LISTS;
+        cross_clients->closed_count = has_grown ? 0 : cross_clients->closed_count + 1;
+        cross_clients->closing_list = (cross_clients->closing_list + 1) % SERIAL_LISTS;
     }
-    if (crosser->is_closing && crossers->closed_count == SERIAL_LISTS) {
-        serial_check(&crossers->serial, &world->violation);
+    if (client->is_closing && cross_clients->closed_count == SERIAL_LISTS) {
+        serial_check(&cross_clients->serial, &world->violation);
     }
 }
 
@@ -311,51 +312,51 @@ static int64_t sum_of(struct bytes text)
 static bool may_exceed_memory(const struct actor *actor)
 {
     const struct sim_options *options = &actor->world->options;
-    return crosser_of(actor)->kind == CROSSING_RENAME && options->command_memory > 0 &&
+    return cross_client_of(actor)->kind == CROSS_RENAME && options->command_memory > 0 &&
            options->purge_max > 0;
 }
 
-static void hear_error(struct actor *actor, const struct resp_reply *reply)
+static void handle_error(struct actor *actor, const struct resp_reply *reply)
 {
-    struct crosser *crosser = crosser_of(actor);
+    struct cross_client *client = cross_client_of(actor);
     const bool is_refused =
         resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") ||
         resp_is_error(reply, "NOSPACE ") ||
         (may_exceed_memory(actor) && resp_is_error(reply, "TOOBIG the request needs more")) ||
-        (crosser->has_watch_failed && resp_is_error(reply, "EXECABORT "));
-    if (resp_is_error(reply, "OUTCOMEUNKNOWN") || (is_refused && crosser->repeat_count > 0)) {
-        lose(actor);
+        (client->has_watch_failed && resp_is_error(reply, "EXECABORT "));
+    if (resp_is_error(reply, "OUTCOMEUNKNOWN") || (is_refused && client->repeat_count > 0)) {
+        on_disconnect(actor);
     } else if (!is_refused) {
-        actor_complain(actor, reply);
-    } else if (is_on_lists(crosser)) {
-        serial_end(&actor->world->crossers.serial, crosser->number, SERIAL_REFUSED, 0);
+        actor_report_reply(actor, reply);
+    } else if (is_on_lists(client)) {
+        serial_end(&actor->world->cross_clients.serial, client->number, SERIAL_REFUSED, 0);
     }
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
-    struct crosser *crosser = crosser_of(actor);
+    struct cross_client *client = cross_client_of(actor);
     struct violation *violation = &actor->world->violation;
     if (at + 1 < actor->reply_count) {
-        if (at == 0 && crosser->kind == CROSSING_TRANSFER && resp_is_refusal(reply)) {
-            crosser->has_watch_failed = true;
+        if (at == 0 && client->kind == CROSS_TRANSFER && resp_is_refusal(reply)) {
+            client->has_watch_failed = true;
         } else if (reply->kind != RESP_STATUS) {
-            actor_complain(actor, reply);
+            actor_report_reply(actor, reply);
         }
         return;
     }
     if (reply->kind == RESP_ERROR) {
-        hear_error(actor, reply);
+        handle_error(actor, reply);
         return;
     }
-    crosser->repeat_count = 0;
+    client->repeat_count = 0;
     const int64_t members = reply->kind == RESP_INTEGER ? reply->integer : sum_of(reply->text);
-    if (is_on_lists(crosser)) {
-        hear_lists(actor, reply->text);
-    } else if (crosser->kind == CROSSING_AUDIT && sum_of(reply->text) != 0) {
+    if (is_on_lists(client)) {
+        handle_lists(actor, reply->text);
+    } else if (client->kind == CROSS_AUDIT && sum_of(reply->text) != 0) {
         violation_report(violation, "serializable", "the accounts add up to %lld",
                          (long long)sum_of(reply->text));
-    } else if (crosser->kind == CROSSING_COUNT_SET && members != 0 && members != SET_SIZE) {
+    } else if (client->kind == CROSS_COUNT_SET && members != 0 && members != SET_SIZE) {
         violation_report(violation, "serializable", "the renamed set has %lld members",
                          (long long)members);
     }
@@ -366,21 +367,21 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 static void pause_done(struct write_pause *pause)
 {
     struct world *world = pause->owner;
-    struct crossers *crossers = &world->crossers;
-    const bool has_ended = crossers->step == PAUSE_ENDING;
-    if (has_ended && pause->is_held && crossers->sum != 0) {
+    struct cross_clients *cross_clients = &world->cross_clients;
+    const bool has_ended = cross_clients->step == PAUSE_ENDING;
+    if (has_ended && pause->is_held && cross_clients->sum != 0) {
         violation_report(&world->violation, "serializable",
                          "the accounts add up to %lld while writes are paused",
-                         (long long)crossers->sum);
+                         (long long)cross_clients->sum);
     }
-    crossers->step = pause->is_held && !has_ended ? PAUSE_READING : PAUSE_NONE;
-    crossers->read_count = 0;
-    crossers->sum = 0;
-    actor_wake_after(crossers->pauser, 1);
+    cross_clients->step = pause->is_held && !has_ended ? PAUSE_READING : PAUSE_NONE;
+    cross_clients->read_count = 0;
+    cross_clients->sum = 0;
+    actor_wake_after(cross_clients->pauser, 1);
 }
 
 /* A pause proves nothing unless a transaction meets it. The crossers precede the pauser. */
-static void stir_a_crosser(struct actor *pauser)
+static void wake_one_client(struct actor *pauser)
 {
     const struct world *world = pauser->world;
     if (world->phase == PHASE_FIRE) {
@@ -399,54 +400,60 @@ static bool pauser_has_work(const struct actor *actor)
 /* A PING gives the node a turn. A pause that is left alone ends by itself. */
 static void pauser_act(struct actor *actor)
 {
-    struct crossers *crossers = &actor->world->crossers;
+    struct cross_clients *cross_clients = &actor->world->cross_clients;
     struct node *node = actor->world->hosts[actor->connection.host].node;
-    if (crossers->step == PAUSE_READING && crossers->read_count < CROSSER_ACCOUNTS) {
-        if (crossers->read_count == 0) {
-            stir_a_crosser(actor);
+    if (cross_clients->step == PAUSE_READING && cross_clients->read_count < CROSS_SHARD_ACCOUNTS) {
+        if (cross_clients->read_count == 0) {
+            wake_one_client(actor);
         }
-        actor_say(actor, "GET xa%u", crossers->read_count);
+        actor_send(actor, "GET xa%u", cross_clients->read_count);
         return;
     }
-    if (crossers->step == PAUSE_READING) {
-        crossers->step = PAUSE_ENDING;
-        node_pause_end(node->router, &crossers->pause);
-    } else if (crossers->step == PAUSE_NONE && actor_has_version_3(actor) &&
-               actor->world->now_us >= crossers->pause_at_us) {
-        crossers->step = PAUSE_BEGINNING;
-        stir_a_crosser(actor);
-        crossers->pause_at_us = actor->world->now_us + actor->gap_mean_us;
-        crossers->pause = (struct write_pause){.done = pause_done, .owner = actor->world};
-        node_pause_begin(node->router, &crossers->pause,
+    if (cross_clients->step == PAUSE_READING) {
+        cross_clients->step = PAUSE_ENDING;
+        node_pause_end(node->router, &cross_clients->pause);
+    } else if (cross_clients->step == PAUSE_NONE && actor_has_version_3(actor) &&
+               actor->world->now_us >= cross_clients->pause_at_us) {
+        cross_clients->step = PAUSE_BEGINNING;
+        wake_one_client(actor);
+        cross_clients->pause_at_us = actor->world->now_us + actor->gap_mean_us;
+        cross_clients->pause = (struct write_pause){.done = pause_done, .owner = actor->world};
+        node_pause_begin(node->router, &cross_clients->pause,
                          node_keyspace(node->ctx, KEYSPACE_NONE)->id, PAUSE_MS);
     }
-    actor_say(actor, "PING");
+    actor_send(actor, "PING");
 }
 
-static void pauser_hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void pauser_on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
-    struct crossers *crossers = &actor->world->crossers;
-    if (crossers->step == PAUSE_READING && (reply->kind == RESP_BULK || reply->kind == RESP_NIL)) {
-        crossers->sum += reply->kind == RESP_BULK ? sum_of(reply->text) : 0;
-        crossers->read_count++;
+    struct cross_clients *cross_clients = &actor->world->cross_clients;
+    if (cross_clients->step == PAUSE_READING &&
+        (reply->kind == RESP_BULK || reply->kind == RESP_NIL)) {
+        cross_clients->sum += reply->kind == RESP_BULK ? sum_of(reply->text) : 0;
+        cross_clients->read_count++;
         actor_wake_after(actor, 1 + prng_below(&actor->prng, 40 * MILLISECOND));
     }
 }
 
-void crossers_init(struct world *world)
+void cross_clients_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "crosser", .has_work = has_work, .act = act, .hear = hear, .lose = lose};
+    static const struct actor_role ROLE = {.name = "crosser",
+                                           .has_work = has_work,
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect};
     /* Transactions that begin together conflict. */
     static const struct actor_role IN_STEP = {.name = "crosser",
                                               .has_work = has_work,
-                                              .act = act,
-                                              .hear = hear,
-                                              .lose = lose,
+                                              .fill_batch = fill_batch,
+                                              .on_reply = on_reply,
+                                              .on_disconnect = on_disconnect,
                                               .wakes_in_step = true};
-    static const struct actor_role PAUSER = {
-        .name = "pauser", .has_work = pauser_has_work, .act = pauser_act, .hear = pauser_hear};
+    static const struct actor_role PAUSER = {.name = "pauser",
+                                             .has_work = pauser_has_work,
+                                             .fill_batch = pauser_act,
+                                             .on_reply = pauser_on_reply};
     const struct sim_options *options = &world->options;
     for (uint32_t i = 0; i < options->crosser_count; i++) {
         actors_add(world, options->seed % 2 == 0 ? &ROLE : &IN_STEP, i,
@@ -454,13 +461,13 @@ void crossers_init(struct world *world)
     }
     if (options->crosser_count > 0) {
         actors_add(world, &PAUSER, 0, PAUSE_COUNT);
-        world->crossers.pauser = &world->actors.all[world->actors.count - 1];
+        world->cross_clients.pauser = &world->actors.all[world->actors.count - 1];
     }
-    crowd_init(world);
+    ticket_group_init(world);
 }
 
-void crossers_deinit(struct world *world)
+void cross_clients_deinit(struct world *world)
 {
-    crowd_deinit(world);
-    serial_deinit(&world->crossers.serial);
+    ticket_group_deinit(world);
+    serial_deinit(&world->cross_clients.serial);
 }

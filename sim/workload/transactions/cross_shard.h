@@ -14,20 +14,20 @@
 #include "sim/workload/actor.h"
 #include "sim/workload/transactions/deadlines.h"
 
-#define CROSSER_ACCOUNTS 5
+#define CROSS_SHARD_ACCOUNTS 5
 
-enum crossing {
-    CROSSING_MULTI,
-    CROSSING_SCRIPT,
-    CROSSING_PLAIN, /* One command on one list. */
-    CROSSING_TRANSFER,
-    CROSSING_AUDIT,
-    CROSSING_RENAME,
-    CROSSING_COUNT_SET
+enum cross_kind {
+    CROSS_MULTI,
+    CROSS_SCRIPT,
+    CROSS_PLAIN, /* One command on one list. */
+    CROSS_TRANSFER,
+    CROSS_AUDIT,
+    CROSS_RENAME,
+    CROSS_COUNT_SET
 };
 
-struct crosser {
-    enum crossing kind;
+struct cross_client {
+    enum cross_kind kind;
     uint32_t number; /* In the history of the lists. */
     uint32_t reads;  /* A bit for each list. */
     uint32_t appends;
@@ -40,8 +40,8 @@ struct crosser {
 
 enum pause_step { PAUSE_NONE, PAUSE_BEGINNING, PAUSE_READING, PAUSE_ENDING };
 
-struct crossers {
-    struct crosser all[CROSSERS_MAX];
+struct cross_clients {
+    struct cross_client all[CROSSERS_MAX];
     struct serial serial;
     struct deadlines deadlines;
     uint32_t closing_list; /* At the end the lists are read in turn, ... */
@@ -55,7 +55,7 @@ struct crossers {
     int64_t sum;
 };
 
-void crossers_init(struct world *world);
-void crossers_deinit(struct world *world);
+void cross_clients_init(struct world *world);
+void cross_clients_deinit(struct world *world);
 
 #endif

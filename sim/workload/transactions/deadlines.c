@@ -23,25 +23,25 @@ static const char EXTEND_SCRIPT[] =
 
 static unsigned draw_ttl_ms(struct actor *actor)
 {
-    return 1 + (unsigned)prng_below(&actor->prng,
-                                    2 * (uint64_t)actor->world->crossers.deadlines.took_ms + 2);
+    return 1 + (unsigned)prng_below(
+                   &actor->prng, 2 * (uint64_t)actor->world->cross_clients.deadlines.took_ms + 2);
 }
 
-static void say_count(struct actor *actor, const char *keys)
+static void send_count(struct actor *actor, const char *keys)
 {
     const uint64_t form = prng_below(&actor->prng, 6);
     if (form == 0) {
-        actor_say(actor, "EXISTS %s", keys);
+        actor_send(actor, "EXISTS %s", keys);
     } else if (form < 3) {
-        actor_say(actor, "%s %s 1 %s", form == 1 ? "EVAL" : "EVAL_RO", COUNT_SCRIPT, keys);
+        actor_send(actor, "%s %s 1 %s", form == 1 ? "EVAL" : "EVAL_RO", COUNT_SCRIPT, keys);
     } else {
-        actor_say(actor, "EVAL %s 3 %s %u", EXTEND_SCRIPT, keys, 2 * draw_ttl_ms(actor));
+        actor_send(actor, "EVAL %s 3 %s %u", EXTEND_SCRIPT, keys, 2 * draw_ttl_ms(actor));
     }
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
-    struct deadlines *deadlines = &actor->world->crossers.deadlines;
+    struct deadlines *deadlines = &actor->world->cross_clients.deadlines;
     if (!actor_has_version_3(actor)) {
         return;
     }
@@ -51,26 +51,26 @@ static void act(struct actor *actor)
     (void)snprintf(keys, sizeof keys, "xe0.%u xe1.%u xe2.%u", number, number, number);
     switch (deadlines->step) {
     case DEADLINE_CREATES:
-        actor_say(actor, "EVAL %s 3 %s %u", CREATE_SCRIPT, keys,
-                  deadlines->took_ms + draw_ttl_ms(actor));
+        actor_send(actor, "EVAL %s 3 %s %u", CREATE_SCRIPT, keys,
+                   deadlines->took_ms + draw_ttl_ms(actor));
         return;
-    case DEADLINE_COUNTS: say_count(actor, keys); return;
+    case DEADLINE_COUNTS: send_count(actor, keys); return;
     case DEADLINE_CONFIRMS:
         for (unsigned i = 0; i < KEY_COUNT; i++) {
-            actor_say(actor, "EXISTS xe%u.%u", i, number);
+            actor_send(actor, "EXISTS xe%u.%u", i, number);
         }
         return;
     }
 }
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
-    actor->world->crossers.deadlines.step = DEADLINE_CREATES;
+    actor->world->cross_clients.deadlines.step = DEADLINE_CREATES;
 }
 
-static void judge(struct world *world, int64_t count)
+static void check_count(struct world *world, int64_t count)
 {
-    const struct deadlines *deadlines = &world->crossers.deadlines;
+    const struct deadlines *deadlines = &world->cross_clients.deadlines;
     if (deadlines->has_rewound || count == 0) {
         return;
     }
@@ -85,15 +85,15 @@ static void judge(struct world *world, int64_t count)
     }
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     struct world *world = actor->world;
-    struct deadlines *deadlines = &world->crossers.deadlines;
+    struct deadlines *deadlines = &world->cross_clients.deadlines;
     if (reply->kind == RESP_INTEGER) {
-        judge(world, reply->integer);
+        check_count(world, reply->integer);
     } else if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN") &&
                !resp_is_error(reply, "NOSPACE ")) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     }
     if (at + 1 < actor->reply_count) {
         return;
@@ -118,8 +118,10 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 /* Q.HOLDEXPIRY stops the time of each shard at a different moment. */
 void deadlines_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "deadline client", .act = act, .hear = hear, .lose = lose};
+    static const struct actor_role ROLE = {.name = "deadline client",
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect};
     if (world->options.crosser_count > 0 && !world->options.expiry_hold) {
         actors_add(world, &ROLE, 0, GENERATIONS);
     }

@@ -10,41 +10,41 @@
 static const char SCRIPT[] = "local\tr={redis.call('INCR',KEYS[1]),redis.call('INCR',ARGV[1])}\t"
                              "if\tARGV[2]=='1'\tthen\tredis.call('KEYS','none')\tend\treturn\tr";
 
-static struct crowd_client *client_of(const struct actor *actor)
+static struct ticket_group_client *client_of(const struct actor *actor)
 {
     return &actor->world->crowd.clients[actor->number];
 }
 
 /* ---- asking ---- */
 
-static void say(struct actor *actor, const struct ticket_request *request)
+static void send_request(struct actor *actor, const struct ticket_request *request)
 {
     if (request->kind == TICKET_AUDIT) {
-        actor_say(actor, "MGET " SHARED " " OWN "0 " OWN "1 " OWN "2 " OWN "3");
+        actor_send(actor, "MGET " SHARED " " OWN "0 " OWN "1 " OWN "2 " OWN "3");
         return;
     }
     if (request->kind == TICKET_SCRIPT || request->kind == TICKET_LISTING) {
-        actor_say(actor, "EVAL %s 1 " SHARED " " OWN "%u %d", SCRIPT, actor->number,
-                  request->kind == TICKET_LISTING);
+        actor_send(actor, "EVAL %s 1 " SHARED " " OWN "%u %d", SCRIPT, actor->number,
+                   request->kind == TICKET_LISTING);
         return;
     }
     if (request->kind == TICKET_WATCHED) {
-        actor_say(actor, "WATCH " SHARED " xa-absent");
-        actor_say(actor, "GET " SHARED);
+        actor_send(actor, "WATCH " SHARED " xa-absent");
+        actor_send(actor, "GET " SHARED);
     }
-    actor_say(actor, "MULTI");
-    actor_say(actor, "INCR " SHARED);
-    actor_say(actor, "INCR " OWN "%u", actor->number);
+    actor_send(actor, "MULTI");
+    actor_send(actor, "INCR " SHARED);
+    actor_send(actor, "INCR " OWN "%u", actor->number);
     if (request->kind == TICKET_WITH_ID || request->kind == TICKET_REPEAT) {
-        actor_say(actor, "Q.WITH REQID %llu-g%u-%llu EXEC",
-                  (unsigned long long)(SIM_WALL_BASE_MS + request->id_us / MILLISECOND),
-                  actor->number, (unsigned long long)request->id_us);
+        actor_send(actor, "Q.WITH REQID %llu-g%u-%llu EXEC",
+                   (unsigned long long)(SIM_WALL_BASE_MS + request->id_us / MILLISECOND),
+                   actor->number, (unsigned long long)request->id_us);
     } else {
-        actor_say(actor, "EXEC");
+        actor_send(actor, "EXEC");
     }
 }
 
-static struct ticket_request draw(struct actor *actor, const struct crowd_client *client)
+static struct ticket_request draw(struct actor *actor, const struct ticket_group_client *client)
 {
     static const enum ticket_kind KINDS[] = {TICKET_MULTI,  TICKET_MULTI,   TICKET_SCRIPT,
                                              TICKET_SCRIPT, TICKET_WITH_ID, TICKET_WITH_ID,
@@ -63,27 +63,27 @@ static struct ticket_request draw(struct actor *actor, const struct crowd_client
                                          .id_us = actor->world->now_us + actor->reply_count};
 }
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
-    struct crowd_client *client = client_of(actor);
+    struct ticket_group_client *client = client_of(actor);
     if (!actor_has_version_3(actor)) {
         return;
     }
-    client->count = (uint32_t)prng_between(&actor->prng, 1, CROWD_BATCH_MAX);
+    client->count = (uint32_t)prng_between(&actor->prng, 1, TICKET_GROUP_BATCH_MAX);
     client->answered_count = 0;
     client->floor = actor->world->crowd.highest;
     for (uint32_t i = 0; i < client->count; i++) {
         client->batch[i] = draw(actor, client);
-        say(actor, &client->batch[i]);
+        send_request(actor, &client->batch[i]);
         client->batch[i].last_reply = actor->reply_count - 1;
     }
 }
 
 /* ---- hearing ---- */
 
-static void lose(struct actor *actor)
+static void on_disconnect(struct actor *actor)
 {
-    struct crowd_client *client = client_of(actor);
+    struct ticket_group_client *client = client_of(actor);
     client->unknown_count += client->count - client->answered_count;
 }
 
@@ -106,7 +106,7 @@ static void require(const struct actor *actor, bool holds, const char *problem, 
     }
 }
 
-static void hear_audit(const struct actor *actor, struct bytes text)
+static void handle_audit(const struct actor *actor, struct bytes text)
 {
     int64_t rest = take_number(&text);
     require(actor, rest >= client_of(actor)->floor, "the shared counter is stale", rest);
@@ -116,12 +116,12 @@ static void hear_audit(const struct actor *actor, struct bytes text)
     require(actor, rest == 0, "tickets that no client has counted", rest);
 }
 
-static void hear_ticket(struct actor *actor,
-                        const struct ticket_request *request,
-                        struct bytes text)
+static void handle_ticket(struct actor *actor,
+                          const struct ticket_request *request,
+                          struct bytes text)
 {
-    struct crowd *crowd = &actor->world->crowd;
-    struct crowd_client *client = client_of(actor);
+    struct ticket_group *crowd = &actor->world->crowd;
+    struct ticket_group_client *client = client_of(actor);
     const int64_t ticket = take_number(&text);
     const int64_t count = take_number(&text);
     require(actor, request->wanted == 0 || ticket == request->wanted,
@@ -146,9 +146,9 @@ static void hear_ticket(struct actor *actor,
     }
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
-    struct crowd_client *client = client_of(actor);
+    struct ticket_group_client *client = client_of(actor);
     struct ticket_request *request = &client->batch[client->answered_count];
     const bool is_watched = request->kind == TICKET_WATCHED;
     struct bytes text = reply->text;
@@ -168,30 +168,30 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     if (resp_is_error(reply, "OUTCOMEUNKNOWN")) {
         client->unknown_count++;
     } else if (reply->kind == RESP_ERROR) {
-        actor_complain(actor, reply);
+        actor_report_reply(actor, reply);
     } else if (request->kind == TICKET_AUDIT) {
-        hear_audit(actor, text);
+        handle_audit(actor, text);
     } else {
-        hear_ticket(actor, request, text);
+        handle_ticket(actor, request, text);
     }
 }
 
-void crowd_init(struct world *world)
+void ticket_group_init(struct world *world)
 {
     static const struct actor_role ROLE = {.name = "crowd client",
-                                           .act = act,
-                                           .hear = hear,
-                                           .lose = lose,
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .on_disconnect = on_disconnect,
                                            .wakes_in_step = true,
                                            .gathers = true};
     const struct sim_options *options = &world->options;
-    for (uint32_t i = 0; options->crosser_count > 0 && options->seed % 4 < 2 && i < CROWD_SIZE;
-         i++) {
+    for (uint32_t i = 0;
+         options->crosser_count > 0 && options->seed % 4 < 2 && i < TICKET_GROUP_SIZE; i++) {
         actors_add(world, &ROLE, i, options->operation_count / 32);
     }
 }
 
-void crowd_deinit(struct world *world)
+void ticket_group_deinit(struct world *world)
 {
     buf_deinit(&world->crowd.tickets);
 }

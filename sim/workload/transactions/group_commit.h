@@ -9,8 +9,8 @@
 
 #include "sim/workload/actor.h"
 
-#define CROWD_SIZE      4
-#define CROWD_BATCH_MAX 4
+#define TICKET_GROUP_SIZE      4
+#define TICKET_GROUP_BATCH_MAX 4
 
 enum ticket_kind {
     TICKET_MULTI,
@@ -29,8 +29,8 @@ struct ticket_request {
     int64_t wanted;      /* The only right ticket; 0 = unknown. */
 };
 
-struct crowd_client {
-    struct ticket_request batch[CROWD_BATCH_MAX];
+struct ticket_group_client {
+    struct ticket_request batch[TICKET_GROUP_BATCH_MAX];
     uint32_t count;
     uint32_t answered_count;
     int64_t floor; /* Its next ticket is higher. */
@@ -39,13 +39,13 @@ struct crowd_client {
     struct ticket_request repeat;
 };
 
-struct crowd {
-    struct crowd_client clients[CROWD_SIZE];
+struct ticket_group {
+    struct ticket_group_client clients[TICKET_GROUP_SIZE];
     struct buf tickets; /* All that were answered, u64 each. */
     int64_t highest;
 };
 
-void crowd_init(struct world *world);
-void crowd_deinit(struct world *world);
+void ticket_group_init(struct world *world);
+void ticket_group_deinit(struct world *world);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "sim/world/world.h"
 
-#define VALUE_MAX (RUSH_CLIENTS * RUSH_STEPS)
+#define VALUE_MAX (HOT_KEY_CLIENTS * HOT_KEY_STEPS)
 /* In so many first steps nobody writes the setting, so that the nodes learn to share it. */
 #define READING_STEPS 3
 
@@ -11,32 +11,32 @@ static const char READ_AND_COUNT[] =
     "return\t100*(redis.call('GET',KEYS[1])or\t0)+redis.call('INCR',KEYS[2])";
 static const char SET_ACROSS[] = "redis.call('DEL',KEYS[2])\treturn\tredis.call('INCR',KEYS[1])";
 
-static void act(struct actor *actor)
+static void fill_batch(struct actor *actor)
 {
     struct world *world = actor->world;
-    struct rush_client *client = &world->rushes.clients[actor->number];
+    struct hot_key_client *client = &world->hot_key_clients.clients[actor->number];
     const uint32_t rush = (uint32_t)(world->now_us / actor->gap_mean_us);
     if (rush != client->rush) {
-        *client = (struct rush_client){.rush = rush};
+        *client = (struct hot_key_client){.rush = rush};
     }
-    if (rush == 0 || rush > RUSH_COUNT || client->step == RUSH_STEPS ||
+    if (rush == 0 || rush > HOT_KEY_COUNT || client->step == HOT_KEY_STEPS ||
         !actor_has_version_3(actor)) {
         return;
     }
-    client->kind = client->step < READING_STEPS    ? RUSH_READ_AND_COUNT
-                   : client->step == READING_STEPS ? RUSH_SET_ACROSS
-                                                   : (enum rush_kind)prng_below(&actor->prng, 4);
+    client->kind = client->step < READING_STEPS    ? HOT_KEY_READ_AND_COUNT
+                   : client->step == READING_STEPS ? HOT_KEY_SET_ACROSS
+                                                   : (enum hot_key_kind)prng_below(&actor->prng, 4);
     client->step++;
-    client->settings_before = world->rushes.keys[rush].settings;
+    client->settings_before = world->hot_key_clients.keys[rush].settings;
     switch (client->kind) {
-    case RUSH_READ_AND_COUNT:
-        actor_say(actor, "EVAL %s 2 xr-setting%u xr%u-count", READ_AND_COUNT, rush, rush);
+    case HOT_KEY_READ_AND_COUNT:
+        actor_send(actor, "EVAL %s 2 xr-setting%u xr%u-count", READ_AND_COUNT, rush, rush);
         return;
-    case RUSH_COUNT_ALONE: actor_say(actor, "INCR xr%u-count", rush); return;
-    case RUSH_SET_ACROSS:
-        actor_say(actor, "EVAL %s 2 xr-setting%u xr-own%u", SET_ACROSS, rush, actor->number);
+    case HOT_KEY_COUNT_ALONE: actor_send(actor, "INCR xr%u-count", rush); return;
+    case HOT_KEY_SET_ACROSS:
+        actor_send(actor, "EVAL %s 2 xr-setting%u xr-own%u", SET_ACROSS, rush, actor->number);
         return;
-    case RUSH_SET_ALONE: actor_say(actor, "INCR xr-setting%u", rush); return;
+    case HOT_KEY_SET_ALONE: actor_send(actor, "INCR xr-setting%u", rush); return;
     }
 }
 
@@ -48,7 +48,9 @@ static bool take_value(uint32_t *returned, int64_t value)
     return is_new;
 }
 
-static bool take_reading(struct rush_keys *keys, const struct rush_client *client, int64_t both)
+static bool take_reading(struct hot_key_keys *keys,
+                         const struct hot_key_client *client,
+                         int64_t both)
 {
     const int64_t count = both % 100;
     const int64_t setting = both / 100;
@@ -67,20 +69,20 @@ static bool take_reading(struct rush_keys *keys, const struct rush_client *clien
     return true;
 }
 
-static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
     struct world *world = actor->world;
-    const struct rush_client *client = &world->rushes.clients[actor->number];
-    struct rush_keys *keys = &world->rushes.keys[client->rush];
-    uint32_t *returned = client->kind == RUSH_COUNT_ALONE ? &keys->counts : &keys->settings;
+    const struct hot_key_client *client = &world->hot_key_clients.clients[actor->number];
+    struct hot_key_keys *keys = &world->hot_key_clients.keys[client->rush];
+    uint32_t *returned = client->kind == HOT_KEY_COUNT_ALONE ? &keys->counts : &keys->settings;
     if (reply->kind != RESP_INTEGER) {
         if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN") &&
             !resp_is_error(reply, "NOSPACE ")) {
-            actor_complain(actor, reply);
+            actor_report_reply(actor, reply);
         }
-    } else if (client->kind == RUSH_READ_AND_COUNT ? !take_reading(keys, client, reply->integer)
-                                                   : !take_value(returned, reply->integer)) {
+    } else if (client->kind == HOT_KEY_READ_AND_COUNT ? !take_reading(keys, client, reply->integer)
+                                                      : !take_value(returned, reply->integer)) {
         violation_report(&world->violation, "serializable",
                          "in rush %u the reply %lld shows a lost increment or an outdated setting",
                          client->rush, (long long)reply->integer);
@@ -88,11 +90,14 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     actor_wake_after(actor, 1);
 }
 
-void rushes_init(struct world *world)
+void hot_key_clients_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "rush client", .act = act, .hear = hear, .stays = true, .wakes_in_step = true};
-    for (uint32_t i = 0; world->options.crosser_count >= 4 && i < RUSH_CLIENTS; i++) {
-        actors_add(world, &ROLE, i, RUSH_COUNT);
+    static const struct actor_role ROLE = {.name = "rush client",
+                                           .fill_batch = fill_batch,
+                                           .on_reply = on_reply,
+                                           .stays = true,
+                                           .wakes_in_step = true};
+    for (uint32_t i = 0; world->options.crosser_count >= 4 && i < HOT_KEY_CLIENTS; i++) {
+        actors_add(world, &ROLE, i, HOT_KEY_COUNT);
     }
 }

@@ -9,31 +9,36 @@
 
 #include "sim/workload/actor.h"
 
-#define RUSH_CLIENTS 4
-#define RUSH_STEPS   7
-#define RUSH_COUNT   3
+#define HOT_KEY_CLIENTS 4
+#define HOT_KEY_STEPS   7
+#define HOT_KEY_COUNT   3
 
-enum rush_kind { RUSH_READ_AND_COUNT, RUSH_COUNT_ALONE, RUSH_SET_ACROSS, RUSH_SET_ALONE };
+enum hot_key_kind {
+    HOT_KEY_READ_AND_COUNT,
+    HOT_KEY_COUNT_ALONE,
+    HOT_KEY_SET_ACROSS,
+    HOT_KEY_SET_ALONE
+};
 
-struct rush_client {
+struct hot_key_client {
     uint32_t rush; /* From 1; it is in the names of the keys. */
     uint32_t step;
-    enum rush_kind kind;
+    enum hot_key_kind kind;
     uint32_t settings_before; /* Those that were returned when it sent its request. */
 };
 
 /* A bit for each value that an increment has returned. */
-struct rush_keys {
+struct hot_key_keys {
     uint32_t counts;
     uint32_t settings;
-    uint8_t setting_at[RUSH_CLIENTS * RUSH_STEPS + 1]; /* By count, plus 1; 0 = unknown. */
+    uint8_t setting_at[HOT_KEY_CLIENTS * HOT_KEY_STEPS + 1]; /* By count, plus 1; 0 = unknown. */
 };
 
-struct rushes {
-    struct rush_client clients[RUSH_CLIENTS];
-    struct rush_keys keys[RUSH_COUNT + 1];
+struct hot_key_clients {
+    struct hot_key_client clients[HOT_KEY_CLIENTS];
+    struct hot_key_keys keys[HOT_KEY_COUNT + 1];
 };
 
-void rushes_init(struct world *world);
+void hot_key_clients_init(struct world *world);
 
 #endif

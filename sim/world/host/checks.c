@@ -26,7 +26,7 @@ static void note_left(struct host *host, group_id group)
 
 /* ---- after a start ---- */
 
-static void look_at_recovery(struct host *host, group_id group)
+static void check_startup(struct host *host, group_id group)
 {
     const struct raft *raft = host_raft(host, group);
     struct world *world = host->world;
@@ -50,17 +50,17 @@ static bool has_heard_it_is_gone(const struct host *host, group_id group)
     return map != NULL && cluster_map_is_gone(map, CLUSTER_GONE_SHARD, group);
 }
 
-void host_look_at_recovery(struct host *host)
+void host_check_startup(struct host *host)
 {
     struct world *world = host->world;
     host->has_raft = true;
     host->has_formed = true;
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
-        if (damage_is_judged_here(host, group)) {
+        if (damage_is_checked_here(host, group)) {
             continue;
         }
         if (host_raft(host, group) != NULL) {
-            look_at_recovery(host, group);
+            check_startup(host, group);
         } else if (has_heard_it_is_gone(host, group)) {
             note_left(host, group);
         } else if (mirror_of(host, group)->durable_term > 0 &&
@@ -126,8 +126,8 @@ static void check_quiet_group(struct host *host,
         uint64_t since_us = host->said_at_us[peer];
         since_us = since_us < of->quiet_since_us ? of->quiet_since_us : since_us;
         since_us = since_us < host->clock.origin_us ? host->clock.origin_us : since_us;
-        check_alive(&world->oracles[group], mirror_of(host, group), peer,
-                    (world->now_us - since_us) / MILLISECOND, world->options.election_min_ms);
+        check_liveness(&world->oracles[group], mirror_of(host, group), peer,
+                       (world->now_us - since_us) / MILLISECOND, world->options.election_min_ms);
     }
 }
 
@@ -221,7 +221,7 @@ static void check_leases(struct world *world, group_id group)
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         const struct raft *raft = host_raft(host, group);
-        if (raft != NULL && !damage_is_judged_here(host, group)) {
+        if (raft != NULL && !damage_is_checked_here(host, group)) {
             check_lease(&world->oracles[group], raft,
                         sim_clock_monotonic_ms(&host->clock, world->now_us));
         }
@@ -257,11 +257,11 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     struct mirror *mirror = mirror_of(host, group);
     struct host_group *of = &host->groups[group];
     if (!mirror->is_up) {
-        look_at_recovery(host, group);
+        check_startup(host, group);
     }
     of->checked_at_us = world->now_us;
     of->members = members_of(&raft->configuration);
-    mirror_look(oracle, mirror, raft);
+    mirror_update(oracle, mirror, raft);
     raft_check(raft);
     check_election_safety(oracle, mirror);
     check_monotone(oracle, mirror);
@@ -276,14 +276,14 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     check_leader_completeness(oracle, mirror);
     check_leader_quorum(oracle, mirror, raft);
     check_match(oracle, mirror, raft);
-    check_handover(oracle, mirror, raft);
-    world->crossers.deadlines.has_rewound |=
+    check_slot_migration(oracle, mirror, raft);
+    world->cross_clients.deadlines.has_rewound |=
         groups_replica(host->node->groups, group)->machine.time.rewound_by_ms != 0;
     /* A key may get its time to live and be due within one turn. */
     const uint64_t expiring_before = of->expiring_keys;
     of->expiring_keys = node_expiring_keys(host->node->groups, group);
     /* With full order a connection also sends ticks, as barriers behind writes in doubt. */
-    if (!world->steward.has_asked_full_order) {
+    if (!world->admin.has_asked_full_order) {
         check_ticks(oracle, mirror, raft, expiring_before + of->expiring_keys);
     }
     /* One that stops begins no new round, and still counts the answers to its last one. */
@@ -292,8 +292,8 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     }
     check_bounds(oracle, mirror, raft);
     note_uncommitted(world, group, raft);
-    if (raft->last_hlc > world->onlooker.newest_stamp) {
-        world->onlooker.newest_stamp = raft->last_hlc;
+    if (raft->last_hlc > world->watcher.newest_stamp) {
+        world->watcher.newest_stamp = raft->last_hlc;
     }
     if (mirror->role != mirror->role_before || mirror->term != mirror->term_before) {
         trace_role(host, group);
@@ -330,7 +330,7 @@ static void check_group(struct host *host,
         check_signs_of_life(host, group, raft, turn->connected);
         check_device(host, group);
     }
-    silent_check_fence(host, replica);
+    corruption_check_quarantine(host, replica);
     world_note(world, mirror->commit_index, mirror->applied_index << 32 | mirror->last_index);
 }
 
@@ -370,14 +370,14 @@ static size_t reshard_requests_max(const struct host *host)
 {
     size_t count = 0;
     for (size_t i = 0; i < host_group_count(host); i++) {
-        const struct handover *handover =
-            &groups_replica_at(host->node->groups, i)->machine.handover;
-        if (handover->tables == NULL) {
+        const struct slot_ownership *ownership =
+            &groups_replica_at(host->node->groups, i)->machine.ownership;
+        if (ownership->tables == NULL) {
             continue;
         }
         count += RESHARDING_CLEANERS_MAX;
-        if (!handover_is_done(handover)) {
-            count += 4 * RESHARDING_WINDOW_PARTS_MAX + handover->tables->after.shard_count;
+        if (!migration_is_done(ownership)) {
+            count += 4 * RESHARDING_WINDOW_PARTS_MAX + ownership->tables->after.shard_count;
         }
     }
     return count;
@@ -406,8 +406,8 @@ static void check_node(struct host *host, bool is_healthy)
         const struct raft_log *log = &replica->raft.log;
         limits.entries += log->last_index - log->start_index;
         /* One that fails may have stopped between two entries of a batch. */
-        if (!damage_is_judged_here(host, group) && !load.is_installing && is_healthy &&
-            !silent_is_on(world, host, group)) {
+        if (!damage_is_checked_here(host, group) && !load.is_installing && is_healthy &&
+            !corruption_is_on(world, host, group)) {
             compare_digest(host, group);
         }
     }
@@ -435,7 +435,7 @@ static uint64_t owners_by(const struct host *host)
     return hash;
 }
 
-static void look_at_map(struct host *host)
+static void check_host_map(struct host *host)
 {
     struct world *world = host->world;
     const struct cluster_map *map = node_map(host->node->ctx);
@@ -461,7 +461,7 @@ static void look_at_map(struct host *host)
 }
 
 /* Replicas that are not there any more. */
-static void look_who_left(struct host *host, size_t count)
+static void note_removed_replicas(struct host *host, size_t count)
 {
     uint64_t present = 0;
     for (size_t i = 0; i < count; i++) {
@@ -480,7 +480,7 @@ static void look_who_left(struct host *host, size_t count)
 }
 
 /* What is applied is durable. */
-static void look_at_copies(struct host *host)
+static void check_copies(struct host *host)
 {
     for (size_t i = 0; i < node_leaderless_count(host->node->leaderless); i++) {
         group_id group = 0;
@@ -489,7 +489,7 @@ static void look_at_copies(struct host *host)
             host->copy_applied[group] = applied;
         }
     }
-    silent_check_copies(host);
+    corruption_check_copies(host);
 }
 
 void host_check_turn(struct host *host)
@@ -500,19 +500,19 @@ void host_check_turn(struct host *host)
         return;
     }
     if (!host->has_raft) {
-        host_look_at_recovery(host);
+        host_check_startup(host);
     }
     const bool is_healthy = node_health(host->node->ctx, &error) == Q_OK;
     check_cluster(&host->world->violation, &host->world->cluster_id, host->id,
                   node_cluster_id(host->node->ctx));
-    silent_look(host);
+    corruption_observe(host);
     if (is_healthy) { /* What could not be stored is not lived by. */
         requests_check(host->node->router);
         leaderless_shards_check(host->node->leaderless);
-        look_at_map(host);
+        check_host_map(host);
     }
-    look_who_left(host, count);
-    look_at_copies(host);
+    note_removed_replicas(host, count);
+    check_copies(host);
     const struct turn_end turn = {.is_healthy = is_healthy,
                                   .connected = connected_peers(host),
                                   .heard = heard_by(host, 1),
@@ -532,7 +532,7 @@ void host_check_turn(struct host *host)
             check_lock_entries(&host->world->lock_entries, &replica->machine,
                                &host->world->violation);
         }
-        if (!damage_is_judged_here(host, group)) {
+        if (!damage_is_checked_here(host, group)) {
             check_group(host, replica, &turn);
         }
     }
@@ -548,8 +548,8 @@ static void sample_group(struct host *host, group_id group)
 {
     struct world *world = host->world;
     const raft_index applied = host_raft(host, group)->applied_index;
-    if (damage_is_judged_here(host, group) || applied == host->groups[group].hashed_at ||
-        silent_is_on(world, host, group)) {
+    if (damage_is_checked_here(host, group) || applied == host->groups[group].hashed_at ||
+        corruption_is_on(world, host, group)) {
         return;
     }
     const uint64_t hash = node_state_hash(host->node->groups, group);

@@ -208,7 +208,7 @@ static void note_job(struct host *host)
     struct world *world = host->world;
     for (size_t i = 0; i < host_group_count(host); i++) {
         const group_id group = node_group_at(host->node->groups, i);
-        if (damage_is_judged_here(host, group)) {
+        if (damage_is_checked_here(host, group)) {
             continue;
         }
         const struct host_group *of = &host->groups[group];
@@ -286,15 +286,15 @@ static void collect_clients(struct host *host)
         }
     }
     for (uint32_t i = 0; i < world->options.teller_count; i++) {
-        struct teller *teller = &world->tellers[i];
-        if (teller->host == host->id && teller->has_output) {
-            teller_collect(teller);
+        struct bank_client *bank_client = &world->bank_clients[i];
+        if (bank_client->host == host->id && bank_client->has_output) {
+            bank_client_collect(bank_client);
         }
     }
     for (uint32_t i = 0; i < world->options.rover_count; i++) {
-        struct rover *rover = &world->rovers[i];
-        if (rover->host == host->id && rover->has_output) {
-            rover_collect(rover);
+        struct causal_client *causal_client = &world->causal_clients[i];
+        if (causal_client->host == host->id && causal_client->has_output) {
+            causal_client_collect(causal_client);
         }
     }
     pipeliners_collect(world, host->id);
@@ -344,8 +344,8 @@ void host_turn(struct host *host)
     host_access_start(host);
     front_turn(&host->front);
     host_follow_links(host);
-    damage_look(host);
-    staged_rot_turn(host);
+    damage_observe(host);
+    snapshot_corruption_turn(host);
     (void)host_limits_charge_disk(host); /* Only the log waits for the disk. */
     if (host->log_wanted) {
         start_log_job(host);
@@ -405,7 +405,7 @@ void host_message(struct host *host, struct event *event)
         link_channels_note_data(host->node->links, from, event->is_partial);
     }
     if (err != Q_OK || readiness_audit_drops(world, frame.body) ||
-        stranding_drops(world, from, host->id, frame.body)) {
+        stranded_writes_drops(world, from, host->id, frame.body)) {
         return;
     }
     world_note(world, hash_bytes(frame.body), event->node);
@@ -419,7 +419,7 @@ void host_message(struct host *host, struct event *event)
 void host_peer(struct host *host, node_id peer, bool connected)
 {
     host_note_sent(host, peer);
-    host_tell_links(host, peer, connected);
+    host_notify_links(host, peer, connected);
     host_touch(host);
 }
 
@@ -429,7 +429,7 @@ static void note_sync(struct host *host)
     for (group_id group = CLUSTER_GROUP_ROOT; group < host->world->group_end; group++) {
         struct oracle *oracle = &host->world->oracles[group];
         struct mirror *mirror = &oracle->mirrors[host->id];
-        if (mirror->is_up && !damage_is_judged_here(host, group)) {
+        if (mirror->is_up && !damage_is_checked_here(host, group)) {
             mirror_job_synced(mirror);
             check_durable_vote(oracle, mirror);
         }

@@ -190,7 +190,7 @@ void host_turn(struct host *host);
  */
 node_id host_place_of(const struct host *host, node_id id);
 /* The connection to that place came up or broke: the process is told if it wants it. */
-void host_tell_links(struct host *host, node_id place, bool connected);
+void host_notify_links(struct host *host, node_id place, bool connected);
 /* After a turn: connections that are wanted now and are up already. */
 void host_follow_links(struct host *host);
 
@@ -198,7 +198,7 @@ void host_follow_links(struct host *host);
 /* The node's limit. Where few requests may wait, few bytes may: both are met in the same runs. */
 size_t host_waiting_bytes_max(const struct sim_options *options);
 /* Before the process does anything: it has found all it had promised to keep. */
-void host_look_at_recovery(struct host *host);
+void host_check_startup(struct host *host);
 /* After a turn of a process that knows its cluster. */
 void host_check_turn(struct host *host);
 /* Compares its state with the other nodes' when it is at a new index. */

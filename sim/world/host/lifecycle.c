@@ -117,7 +117,7 @@ static void set_node_options(struct host *host, struct node_options *out)
         .prefer_after_ms = options->prefer_after_ms,
         .checksum_every_ms = options->checksum_every_ms,
         .checksum_step_bytes = options->checksum_step,
-        .version_max = rollout_version_max(host),
+        .version_max = rolling_upgrade_version_max(host),
         .seed = prng_next(&host->world->prng)};
     if (options->zone_count > 0) {
         out->zone[0] = (char)('a' + host->id % options->zone_count);
@@ -227,8 +227,8 @@ static bool start_node(struct host *host)
     host->is_in_start = true;
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;
-    if (err == Q_OK && rovers_message_size_max(world) != SIZE_MAX) {
-        pieces_set_limit(host->node->links, rovers_message_size_max(world));
+    if (err == Q_OK && causal_clients_message_size_max(world) != SIZE_MAX) {
+        pieces_set_limit(host->node->links, causal_clients_message_size_max(world));
     }
     if (err == Q_OK) {
         advertise(host);
@@ -305,7 +305,7 @@ static bool may_start(struct host *host)
 }
 
 /* Reads fail from now on, or after some. */
-static void spoil_reads(struct host *host)
+static void fail_reads(struct host *host)
 {
     struct disk_faults *faults = disk_faults(host->disk);
     faults->reads = host->reads;
@@ -347,7 +347,7 @@ void host_start(struct host *host)
     disk_boot(host->disk);
     sim_engine_power_on(host->engine);
     damage_before_start(host);
-    spoil_reads(host);
+    fail_reads(host);
     faults_starting(host);
     if (!start_node(host)) {
         if (host->is_condemned || host->is_absent) {
@@ -371,7 +371,7 @@ void host_start(struct host *host)
     set_front(host);
     connect_idle(host);
     if (host_has_booted(host)) {
-        host_look_at_recovery(host);
+        host_check_startup(host);
     }
     for (node_id peer = 1; peer <= world->options.node_count; peer++) {
         host->heard_at_us[peer] = HEARD_NEVER;
@@ -402,13 +402,13 @@ static void disconnect_clients(struct host *host)
         }
     }
     for (uint32_t i = 0; i < world->options.teller_count; i++) {
-        if (world->tellers[i].host == host->id) {
-            teller_disconnect(&world->tellers[i]);
+        if (world->bank_clients[i].host == host->id) {
+            bank_client_disconnect(&world->bank_clients[i]);
         }
     }
     for (uint32_t i = 0; i < world->options.rover_count; i++) {
-        if (world->rovers[i].host == host->id) {
-            rover_disconnect(&world->rovers[i]);
+        if (world->causal_clients[i].host == host->id) {
+            causal_client_disconnect(&world->causal_clients[i]);
         }
     }
     pipeliners_disconnect(world, host->id);

@@ -47,7 +47,7 @@ static size_t told_at(const struct host *host, node_id id)
 }
 
 /* The next dial is refused if no process runs there. True when the node was told so. */
-static bool tell_if_refused(struct host *host, node_id id, node_id place)
+static bool notify_if_refused(struct host *host, node_id id, node_id place)
 {
     if (place == NODE_NONE || host->world->hosts[place].node != NULL) {
         return false;
@@ -56,7 +56,7 @@ static bool tell_if_refused(struct host *host, node_id id, node_id place)
     return true;
 }
 
-static void tell(struct host *host, node_id id, bool connected)
+static void notify_peer_change(struct host *host, node_id id, bool connected)
 {
     const size_t at = told_at(host, id);
     if (connected && at == HOST_LINKS_MAX) {
@@ -79,7 +79,7 @@ static bool seems_to_have_exited(const struct host *host, node_id place)
             !network_is_connected(&world->network, place, host->id));
 }
 
-void host_tell_links(struct host *host, node_id place, bool connected)
+void host_notify_links(struct host *host, node_id place, bool connected)
 {
     node_id ids[HOST_LINKS_MAX];
     size_t count = 0;
@@ -90,9 +90,9 @@ void host_tell_links(struct host *host, node_id place, bool connected)
         count += place_at(host->world, link.address) == place;
     }
     for (size_t i = 0; i < count; i++) {
-        tell(host, ids[i], connected);
+        notify_peer_change(host, ids[i], connected);
         if (!connected) {
-            (void)tell_if_refused(host, ids[i], place);
+            (void)notify_if_refused(host, ids[i], place);
         }
         if (!connected && seems_to_have_exited(host, place)) {
             host->exit_told_ms[place] = sim_clock_monotonic_ms(&host->clock, host->world->now_us);
@@ -139,9 +139,9 @@ void host_follow_links(struct host *host)
         if (place != NODE_NONE && place != host->id &&
             network_is_connected(&world->network, host->id, place) &&
             told_at(host, link.id) == HOST_LINKS_MAX) {
-            tell(host, link.id, true);
+            notify_peer_change(host, link.id, true);
             any = true;
-        } else if (tell_if_refused(host, link.id, place)) {
+        } else if (notify_if_refused(host, link.id, place)) {
             any = true;
         }
     }

@@ -40,8 +40,8 @@ static void compact(struct host_memory *memory, uint64_t now_us)
 static void fill_cache(struct host_memory *memory, uint64_t now_us)
 {
     struct memory_ledger *ledger = &memory->ledger;
-    struct ledger_account *table = &ledger->accounts[LEDGER_TABLE];
-    const uint64_t limit = ledger_limit(ledger, LEDGER_TABLE, UINT64_MAX);
+    struct ledger_account *table = &ledger->accounts[LEDGER_WRITE_CACHE];
+    const uint64_t limit = ledger_limit(ledger, LEDGER_WRITE_CACHE, UINT64_MAX);
     table->used = max_u64(limit, min_u64(table->used, table->max / 2));
     table->is_draining = ledger->draining_for != 0 && table->used > limit;
     if (table->is_draining && memory->flush_drain != ledger->drain_number) {
@@ -71,7 +71,7 @@ void host_memory_start(struct host *host, const struct node_options *options)
         prng_init(&memory->prng, ~options->seed);
         ledger_open(ledger, limit / 2 * 3, limit, (struct ledger_host){host, sync_accounts, NULL});
         ledger->room = min_nonzero(host->world->options.memory_room, ledger->room);
-        ledger->accounts[LEDGER_TABLE].max = limit / 2;
+        ledger->accounts[LEDGER_WRITE_CACHE].max = limit / 2;
     }
     ledger->accounts[LEDGER_LOG].max = limit != 0 ? options->log_memory_max : 0;
 }

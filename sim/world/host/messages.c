@@ -63,7 +63,7 @@ static void check_part_leaving(struct host *host, node_id to, const struct raft_
 /* A link drops what does not fit a frame, and whoever needs it never catches up. */
 static void check_sizes(struct host *host, struct reader r)
 {
-    const size_t size_max = rovers_message_size_max(host->world);
+    const size_t size_max = causal_clients_message_size_max(host->world);
     (void)read_u64(&r);
     while (reader_left(&r) > 0 && !r.failed) {
         const size_t size = read_u32(&r);
@@ -143,9 +143,9 @@ static bool hears_leader(const struct host *host,
             !is_excused(host, group, raft, message->from));
 }
 
-static void look_before(const struct host *host,
-                        struct raft_parts parts,
-                        struct before before[SIM_GROUPS_MAX])
+static void record_state_before(const struct host *host,
+                                struct raft_parts parts,
+                                struct before before[SIM_GROUPS_MAX])
 {
     bool is_known[SIM_GROUPS_MAX] = {false};
     struct raft_part part;
@@ -204,7 +204,7 @@ static void check_arrived(struct host *host,
 {
     const char *error = NULL;
     const bool listens =
-        node_takes_part(host->node->groups) && node_health(host->node->ctx, &error) == Q_OK;
+        node_is_active(host->node->groups) && node_health(host->node->ctx, &error) == Q_OK;
     struct raft_part part;
     while (next_part(&parts, &part)) {
         struct raft_message message;
@@ -239,7 +239,7 @@ static void receive_raft(struct host *host,
                          struct raft_parts parts)
 {
     struct before before[SIM_GROUPS_MAX] = {0};
-    look_before(host, parts, before);
+    record_state_before(host, parts, before);
     node_receive(host->node, frame->from, frame->cluster_id, frame->body);
     struct raft_part part;
     struct raft_parts again = parts;

@@ -39,7 +39,7 @@ struct engine_iterator {
     bool has_missed;
 };
 
-static struct cold_engine *of(struct engine *engine)
+static struct cold_engine *cold_engine_of(struct engine *engine)
 {
     return (struct cold_engine *)(void *)engine;
 }
@@ -60,13 +60,14 @@ static bool misses(struct cold_engine *cold, struct bytes key, bool is_scan)
 
 static int cold_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
-    return misses(of(engine), key, false) ? Q_EAGAIN
-                                          : engine_get(of(engine)->wrapped.inner, key, out_value);
+    return misses(cold_engine_of(engine), key, false)
+               ? Q_EAGAIN
+               : engine_get(cold_engine_of(engine)->wrapped.inner, key, out_value);
 }
 
 static int cold_get_persisted(struct engine *engine, struct bytes key, struct engine_value *out)
 {
-    struct engine *inner = of(engine)->wrapped.inner;
+    struct engine *inner = cold_engine_of(engine)->wrapped.inner;
     return inner->ops->get_persisted(inner, key, out);
 }
 
@@ -74,13 +75,13 @@ static int cold_write(struct engine *engine,
                       const struct engine_operation *operations,
                       size_t count)
 {
-    struct engine *inner = of(engine)->wrapped.inner;
+    struct engine *inner = cold_engine_of(engine)->wrapped.inner;
     return inner->ops->write(inner, operations, count);
 }
 
 static int cold_flush(struct engine *engine, bool wait)
 {
-    struct engine *inner = of(engine)->wrapped.inner;
+    struct engine *inner = cold_engine_of(engine)->wrapped.inner;
     return inner->ops->flush(inner, wait);
 }
 
@@ -95,9 +96,9 @@ static struct engine_iterator *cold_iterator_new(struct engine *engine,
                                                  struct bytes from,
                                                  struct bytes to)
 {
-    struct engine *inner = of(engine)->wrapped.inner;
+    struct engine *inner = cold_engine_of(engine)->wrapped.inner;
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
-    iterator->cold = of(engine);
+    iterator->cold = cold_engine_of(engine);
     iterator->ops = inner->ops;
     iterator->inner = inner->ops->iterator_new(inner, snapshot, from, to);
     return iterator;
@@ -205,7 +206,7 @@ static void cancel(void *context, struct fetch *fetch)
     }
 }
 
-static void start(void *context, struct fetch *fetch)
+static void start_fetch(void *context, struct fetch *fetch)
 {
     struct cold_engine *cold = context;
     const struct host *host = cold->host;
@@ -249,7 +250,7 @@ void cold_engine_attach(struct host *host)
     ops->iterator_error = cold_iterator_error;
     ops->iterator_free = cold_iterator_free;
     ops->close = NULL; /* The machine's engine outlives the process. */
-    cold->fetcher = (struct fetcher){cold, is_slow, begin_try, end_try, start, cancel};
+    cold->fetcher = (struct fetcher){cold, is_slow, begin_try, end_try, start_fetch, cancel};
     cold->host = host;
     list_init(&cold->fetches);
     host->env.engine = &cold->wrapped.base;

@@ -48,7 +48,7 @@ void disk_names_put(struct names *names, const char *path, struct inode *inode)
     name->inode = inode;
 }
 
-static void names_apply(struct names *names, const struct change *change)
+static void names_apply(struct names *names, const struct disk_change *change)
 {
     const struct name *name = NULL;
     switch (change->kind) {
@@ -104,7 +104,7 @@ void disk_collect(struct disk *disk)
     }
 }
 
-static void change_names(struct disk *disk, const struct change *change)
+static void change_names(struct disk *disk, const struct disk_change *change)
 {
     if (disk->change_count == disk->change_capacity) {
         disk->change_capacity = disk->change_capacity == 0 ? 8 : disk->change_capacity * 2;
@@ -168,7 +168,7 @@ static int files_open(void *context, const char *path, bool create, struct file 
     }
     struct inode *inode = name == NULL ? disk_inode_new(disk) : name->inode;
     if (name == NULL) {
-        struct change change = {.kind = CHANGE_CREATE, .inode = inode};
+        struct disk_change change = {.kind = CHANGE_CREATE, .inode = inode};
         set_path(change.path, path);
         change_names(disk, &change);
     }
@@ -293,7 +293,7 @@ static int files_rename(void *context, const char *from, const char *to)
     if (disk_names_find(&disk->seen, from) == NULL) {
         return Q_ENOTFOUND;
     }
-    struct change change = {.kind = CHANGE_RENAME};
+    struct disk_change change = {.kind = CHANGE_RENAME};
     set_path(change.path, from);
     set_path(change.to, to);
     change_names(disk, &change);
@@ -310,7 +310,7 @@ static int files_remove(void *context, const char *path)
     if (disk_names_find(&disk->seen, path) == NULL) {
         return Q_ENOTFOUND;
     }
-    struct change change = {.kind = CHANGE_REMOVE};
+    struct disk_change change = {.kind = CHANGE_REMOVE};
     set_path(change.path, path);
     change_names(disk, &change);
     disk_collect(disk);
@@ -329,7 +329,7 @@ static int files_make_directory(void *context, const char *path)
     if (disk->faults.full) {
         return fail(disk, Q_ENOSPC);
     }
-    struct change change = {.kind = CHANGE_CREATE, .inode = disk_inode_new(disk)};
+    struct disk_change change = {.kind = CHANGE_CREATE, .inode = disk_inode_new(disk)};
     change.inode->is_directory = true;
     set_path(change.path, path);
     change_names(disk, &change);

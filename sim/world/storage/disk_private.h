@@ -32,7 +32,7 @@ struct names {
 enum change_kind { CHANGE_CREATE, CHANGE_REMOVE, CHANGE_RENAME };
 
 /* A directory operation that its sync_directory has not made durable yet. */
-struct change {
+struct disk_change {
     enum change_kind kind;
     char path[PATH_SIZE_MAX];
     char to[PATH_SIZE_MAX]; /* RENAME. */
@@ -59,7 +59,7 @@ struct disk {
     struct inode *inodes;
     struct names seen;
     struct names durable;
-    struct change *changes;
+    struct disk_change *changes;
     size_t change_count;
     size_t change_capacity;
 };

@@ -59,15 +59,16 @@ static bool finish_job(void *context, enum flusher_need need, int *out_result)
     return true;
 }
 
-static void open_table(struct sim_engine *sim)
+static void open_write_cache(struct sim_engine *sim)
 {
-    const struct table_options options = {.memory_max = sim->table_memory,
-                                          .gap_rows_min = 2,
-                                          .flusher = {sim, start_job, finish_job}};
-    sim->wrapped.inner = sim->table_memory > 0 ? table_new(sim->memory, &options) : sim->memory;
+    const struct write_cache_options options = {.memory_max = sim->table_memory,
+                                                .gap_rows_min = 2,
+                                                .flusher = {sim, start_job, finish_job}};
+    sim->wrapped.inner =
+        sim->table_memory > 0 ? write_cache_new(sim->memory, &options) : sim->memory;
 }
 
-static void close_table(struct sim_engine *sim)
+static void close_write_cache(struct sim_engine *sim)
 {
     fetched_rows_deinit(&sim->fetched);
     if (sim->wrapped.inner != sim->memory) {
@@ -162,7 +163,7 @@ struct engine *sim_engine_new(uint64_t seed,
     struct wrapped_engine *wrapped = &sim->wrapped;
     sim->memory = memory_engine_new();
     sim->table_memory = table_memory;
-    open_table(sim);
+    open_write_cache(sim);
     wrapped_engine_init(wrapped, wrapped->inner);
     sim->flush_ppm = flush_ppm;
     sim->flush_polls_max = flush_polls_max;
@@ -182,7 +183,7 @@ void sim_engine_free(struct engine *engine)
         return;
     }
     struct sim_engine *sim = of(engine);
-    close_table(sim);
+    close_write_cache(sim);
     sim->memory->ops->close(sim->memory);
     heap_free(sim);
 }
@@ -224,7 +225,8 @@ void sim_engine_fetch(struct engine *engine, struct bytes key)
     struct sim_engine *sim = of(engine);
     struct engine_value value;
     if (sim->table_memory > 0 && engine_get(sim->memory, key, &value) == Q_OK) {
-        const struct table_offer row = {table_below_version(sim->wrapped.inner), key, value.bytes};
+        const struct write_cache_offer row = {write_cache_below_version(sim->wrapped.inner), key,
+                                              value.bytes};
         (void)fetched_rows_add(&sim->fetched, row); /* The read finds a dropped row below. */
         engine_value_release(sim->memory, &value);
     }
@@ -242,7 +244,7 @@ void sim_engine_rot(struct engine *engine, uint64_t which, uint64_t of_count)
     of(engine)->rotten_of = of_count;
 }
 
-void sim_engine_spoil(struct engine *engine, struct bytes key, struct bytes value)
+void sim_engine_corrupt(struct engine *engine, struct bytes key, struct bytes value)
 {
     struct sim_engine *sim = of(engine);
     const struct engine_operation spoil = {
@@ -259,10 +261,10 @@ void sim_engine_power_off(struct engine *engine)
 void sim_engine_power_on(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
-    close_table(sim);
+    close_write_cache(sim);
     const uint64_t unflushed = memory_engine_unflushed(sim->memory);
     memory_engine_crash(sim->memory, (size_t)prng_below(&sim->prng, unflushed + 1));
-    open_table(sim);
+    open_write_cache(sim);
     sim->is_off = false;
     digest_of(sim->wrapped.inner, &sim->digest);
 }
@@ -270,10 +272,10 @@ void sim_engine_power_on(struct engine *engine)
 void sim_engine_wipe(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
-    close_table(sim);
+    close_write_cache(sim);
     sim->memory->ops->close(sim->memory);
     sim->memory = memory_engine_new();
-    open_table(sim);
+    open_write_cache(sim);
     sim->rotten_of = 0;
     sim->digest = (struct digest){0};
 }

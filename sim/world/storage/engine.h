@@ -28,7 +28,7 @@ void sim_engine_deliver_fetched(struct engine *engine);
  * parts: all is well. */
 void sim_engine_rot(struct engine *engine, uint64_t which, uint64_t of_count);
 /* Changes a value and nothing shows it: it reads as well as any other. */
-void sim_engine_spoil(struct engine *engine, struct bytes key, struct bytes value);
+void sim_engine_corrupt(struct engine *engine, struct bytes key, struct bytes value);
 void sim_engine_power_off(struct engine *engine);
 /* After the process has let go of its snapshots and iterators. */
 void sim_engine_power_on(struct engine *engine);

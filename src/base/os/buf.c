@@ -41,7 +41,7 @@ void buf_limit_kept(size_t capacity_max)
 }
 
 /* Leaves the contents at the start of the memory. */
-static void grow(struct buf *buf, size_t capacity)
+static void grow_capacity(struct buf *buf, size_t capacity)
 {
     const size_t used = buf_size(buf);
     if (used > kept_max && used >= MOVE_SIZE_MIN) {
@@ -76,7 +76,7 @@ Q_NOINLINE static void slide_or_grow(struct buf *buf, size_t size)
         while (capacity < used + size) {
             capacity *= 2;
         }
-        grow(buf, capacity);
+        grow_capacity(buf, capacity);
     }
     buf->start = 0;
     buf->end = used;

@@ -37,7 +37,7 @@ struct fiber {
     bool is_suspended;
 };
 
-static void arrive(struct side *here, struct side *from)
+static void finish_switch(struct side *here, struct side *from)
 {
 #ifdef __SANITIZE_ADDRESS__
     __sanitizer_finish_switch_fiber(here->sanitizer_state, &from->stack, &from->stack_size);
@@ -65,20 +65,20 @@ static void switch_sides(struct side *from, struct side *to)
 #endif
         (void)setcontext(&to->registers); /* It does not return. */
     }
-    arrive(from, to);
+    finish_switch(from, to);
 }
 
 /* makecontext passes only ints, so the fiber's address comes in halves. */
-static void enter(unsigned high, unsigned low)
+static void run_fiber(unsigned high, unsigned low)
 {
     struct fiber *fiber = (struct fiber *)(uintptr_t)((uint64_t)high << 32 | low);
-    arrive(&fiber->own, &fiber->caller);
+    finish_switch(&fiber->own, &fiber->caller);
     fiber->function(fiber->context);
     fiber->own.has_ended = true;
     switch_sides(&fiber->own, &fiber->caller);
 }
 
-static void capture(ucontext_t *registers)
+static void capture_registers(ucontext_t *registers)
 {
     const int err = getcontext(registers);
     Q_CHECK(err == 0);
@@ -97,10 +97,11 @@ struct fiber *fiber_new(void (*function)(void *context), void *context)
     fiber->own.sanitizer_state = __tsan_create_fiber(0);
 #endif
     ucontext_t *registers = &fiber->own.registers;
-    capture(registers);
+    capture_registers(registers);
     registers->uc_stack = (stack_t){.ss_sp = fiber->pages + GUARD_SIZE, .ss_size = STACK_SIZE};
     const uint64_t address = (uintptr_t)fiber;
-    makecontext(registers, (void (*)(void))enter, 2, (unsigned)(address >> 32), (unsigned)address);
+    makecontext(registers, (void (*)(void))run_fiber, 2, (unsigned)(address >> 32),
+                (unsigned)address);
     return fiber;
 }
 

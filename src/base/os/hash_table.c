@@ -15,7 +15,7 @@ static size_t least_buckets(const struct hash_table *table)
     return table->buckets_min > 0 ? table->buckets_min : BUCKETS_FIRST;
 }
 
-static struct hash_entry *reversed(struct hash_entry *chain)
+static struct hash_entry *reverse_chain(struct hash_entry *chain)
 {
     struct hash_entry *result = NULL;
     while (chain != NULL) {
@@ -34,7 +34,7 @@ Q_NOINLINE static void resize(struct hash_table *table, size_t bucket_count)
     table->bucket_count = bucket_count;
     for (size_t i = 0; i < old.bucket_count; i++) {
         /* Reversed twice, so that entries with equal hashes keep their order. */
-        struct hash_entry *rest = reversed(old.buckets[i]);
+        struct hash_entry *rest = reverse_chain(old.buckets[i]);
         while (rest != NULL) {
             struct hash_entry *entry = rest;
             rest = entry->next;

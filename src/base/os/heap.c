@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void *checked(void *memory, size_t size)
+static void *check_allocation(void *memory, size_t size)
 {
     if (memory == NULL) {
         (void)fprintf(stderr, "quorate: out of memory (%zu bytes wanted); stopping\n", size);
@@ -17,17 +17,17 @@ static void *checked(void *memory, size_t size)
 
 void *heap_alloc(size_t size)
 {
-    return checked(calloc(1, size > 0 ? size : 1), size);
+    return check_allocation(calloc(1, size > 0 ? size : 1), size);
 }
 
 void *heap_alloc_raw(size_t size)
 {
-    return checked(malloc(size > 0 ? size : 1), size);
+    return check_allocation(malloc(size > 0 ? size : 1), size);
 }
 
 void *heap_realloc(void *memory, size_t size)
 {
-    return checked(realloc(memory, size > 0 ? size : 1), size);
+    return check_allocation(realloc(memory, size > 0 ? size : 1), size);
 }
 
 void heap_free(void *memory)

@@ -64,7 +64,7 @@ static void sort_or_push(struct sorting *sorting, struct range range)
 }
 
 /* Distributes the items by the highest digit in which their prefixes differ. */
-static void split(struct sorting *sorting, uint8_t *items, size_t count)
+static void split_by_digit(struct sorting *sorting, uint8_t *items, size_t count)
 {
     const size_t size = sorting->size;
     uint64_t differing = 0;
@@ -113,7 +113,7 @@ void radix_sort(void *items,
         const size_t rest = buf_size(&sorting.unsorted) - sizeof range;
         memcpy(&range, buf_bytes(&sorting.unsorted).data + rest, sizeof range);
         buf_chop_to(&sorting.unsorted, rest);
-        split(&sorting, range.items, range.count);
+        split_by_digit(&sorting, range.items, range.count);
     }
     buf_deinit(&sorting.unsorted);
     heap_free(sorting.scratch);

@@ -15,17 +15,17 @@ static struct timer *timer_at(const struct timer_heap *heap, size_t place)
     return heap->timers[place - 1];
 }
 
-static void put(struct timer_heap *heap, size_t place, struct timer *timer)
+static void place_timer(struct timer_heap *heap, size_t place, struct timer *timer)
 {
     heap->timers[place - 1] = timer;
     timer->place = place;
 }
 
 /* Puts the timer into the free place, or as far above or below it as the order demands. */
-static void sift(struct timer_heap *heap, size_t place, struct timer *timer)
+static void sift_timer(struct timer_heap *heap, size_t place, struct timer *timer)
 {
     while (place > 1 && is_before(timer, timer_at(heap, place / 2))) {
-        put(heap, place, timer_at(heap, place / 2));
+        place_timer(heap, place, timer_at(heap, place / 2));
         place /= 2;
     }
     while (2 * place <= heap->count) {
@@ -36,10 +36,10 @@ static void sift(struct timer_heap *heap, size_t place, struct timer *timer)
         if (!is_before(timer_at(heap, child), timer)) {
             break;
         }
-        put(heap, place, timer_at(heap, child));
+        place_timer(heap, place, timer_at(heap, child));
         place = child;
     }
-    put(heap, place, timer);
+    place_timer(heap, place, timer);
 }
 
 /* Returns a free place at the end. */
@@ -64,7 +64,7 @@ void timer_heap_set(struct timer_heap *heap, struct timer *timer, uint64_t due_m
         timer_heap_clear(heap, timer);
     } else if (!timer_is_set(timer) || timer->due_ms != due_ms) {
         timer->due_ms = due_ms;
-        sift(heap, timer_is_set(timer) ? timer->place : add_place(heap), timer);
+        sift_timer(heap, timer_is_set(timer) ? timer->place : add_place(heap), timer);
     }
 }
 
@@ -78,7 +78,7 @@ void timer_heap_clear(struct timer_heap *heap, struct timer *timer)
     timer->place = 0;
     struct timer *last = timer_at(heap, heap->count--);
     if (last != timer) {
-        sift(heap, place, last);
+        sift_timer(heap, place, last);
     }
 }
 

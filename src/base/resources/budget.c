@@ -14,16 +14,16 @@ void budget_init(struct budget *budget, size_t limit)
     list_init(&budget->holders);
 }
 
-static size_t taken(const struct budget_holder *holder)
+static size_t charged_size(const struct budget_holder *holder)
 {
     return holder->size > BUDGET_FREE ? holder->size - BUDGET_FREE : 0;
 }
 
 void budget_hold(struct budget *budget, struct budget_holder *holder, size_t size, bool moved)
 {
-    const size_t before = taken(holder);
+    const size_t before = charged_size(holder);
     holder->size = size;
-    const size_t now = taken(holder);
+    const size_t now = charged_size(holder);
     Q_CHECK(budget->used >= before);
     budget->used = budget->used - before + now;
     if (budget->ledger != NULL && (budget->large == NULL || budget->large == holder)) {
@@ -65,7 +65,7 @@ static size_t list_candidates(const struct budget *budget,
 
 /* A client that reads also looks stalled after a short pause, its own or the node's. It has then
  * moved later than those that never read, so only the older half of the stalled are compared. */
-static struct budget_holder *choose(const struct budget *budget, bool only_stalled)
+static struct budget_holder *choose_victim(const struct budget *budget, bool only_stalled)
 {
     struct budget_holder *candidates[BUDGET_CHOICE];
     const size_t count = list_candidates(budget, only_stalled, candidates);
@@ -81,40 +81,40 @@ size_t budget_stalled_size(const struct budget *budget)
     struct budget_holder *candidates[BUDGET_CHOICE];
     size_t size = 0;
     for (size_t i = list_candidates(budget, true, candidates); i > 0; i--) {
-        size += taken(candidates[i - 1]);
+        size += charged_size(candidates[i - 1]);
     }
     return size;
 }
 
 /* The use that counts toward the limit. */
-static size_t counted(const struct budget *budget)
+static size_t counted_size(const struct budget *budget)
 {
-    return budget->used - (budget->large != NULL ? taken(budget->large) : 0);
+    return budget->used - (budget->large != NULL ? charged_size(budget->large) : 0);
 }
 
 /* Stalled holders go first, unless closing them all would not bring the use down to `target`. */
-static void dismiss(struct budget *budget, size_t target, bool only_stalled)
+static void dismiss_holders(struct budget *budget, size_t target, bool only_stalled)
 {
     const bool prefers_stalled =
-        only_stalled || counted(budget) <= target + budget_stalled_size(budget);
-    struct budget_holder *holder = prefers_stalled ? choose(budget, true) : NULL;
-    holder = holder != NULL || only_stalled ? holder : choose(budget, false);
+        only_stalled || counted_size(budget) <= target + budget_stalled_size(budget);
+    struct budget_holder *holder = prefers_stalled ? choose_victim(budget, true) : NULL;
+    holder = holder != NULL || only_stalled ? holder : choose_victim(budget, false);
     if (holder != NULL) {
         budget->given_up++;
         holder->give_up(holder);
-        Q_CHECK(budget->used == 0 || choose(budget, false) != holder);
+        Q_CHECK(budget->used == 0 || choose_victim(budget, false) != holder);
     }
 }
 
 void budget_make_room(struct budget *budget)
 {
-    dismiss(budget, budget->limit - budget->limit / RESERVE, budget->large != NULL);
+    dismiss_holders(budget, budget->limit - budget->limit / RESERVE, budget->large != NULL);
 }
 
 void budget_enforce(struct budget *budget)
 {
-    while (counted(budget) > budget->limit && budget->holder_count > 1) {
-        dismiss(budget, budget->limit, false);
+    while (counted_size(budget) > budget->limit && budget->holder_count > 1) {
+        dismiss_holders(budget, budget->limit, false);
     }
 }
 

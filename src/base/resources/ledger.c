@@ -34,7 +34,7 @@ static size_t index_of(const struct memory_ledger *ledger, ledger_claim_id id)
     return i;
 }
 
-static struct ledger_claim *find(struct memory_ledger *ledger, ledger_claim_id id)
+static struct ledger_claim *find_claim(struct memory_ledger *ledger, ledger_claim_id id)
 {
     const size_t i = index_of(ledger, id);
     return i < ledger->claim_count ? &ledger->claims[i] : NULL;
@@ -99,14 +99,14 @@ static uint64_t with_rounding(uint64_t of_commands)
     return of_commands + of_commands / ROUNDING_PART;
 }
 
-static bool fits(const struct memory_ledger *ledger, uint64_t bytes)
+static bool fits_capacity(const struct memory_ledger *ledger, uint64_t bytes)
 {
     return used_from(ledger, 0) + bytes <= ledger->capacity;
 }
 
 /* `allocated` are the resident bytes of a command without a grant. Those with one may not have used
  * it yet, so beside them the result is only a lower bound. */
-static void measure(struct memory_ledger *ledger, uint64_t allocated)
+static void measure_resident(struct memory_ledger *ledger, uint64_t allocated)
 {
     struct ledger_account *other = &ledger->accounts[LEDGER_OTHER];
     if (ledger->host.resident != NULL) {
@@ -130,12 +130,13 @@ static uint64_t floor_of(const struct memory_ledger *ledger, size_t id)
  * the account `first` on. */
 static void set_limits(struct memory_ledger *ledger, uint64_t for_commands, size_t first)
 {
-    uint64_t left = minus_u64(ledger->capacity - ledger->capacity / SLACK_PART,
-                              used_from(ledger, LEDGER_TABLE + 1) + with_rounding(for_commands));
-    for (size_t i = 0; i <= LEDGER_TABLE; i++) {
+    uint64_t left =
+        minus_u64(ledger->capacity - ledger->capacity / SLACK_PART,
+                  used_from(ledger, LEDGER_WRITE_CACHE + 1) + with_rounding(for_commands));
+    for (size_t i = 0; i <= LEDGER_WRITE_CACHE; i++) {
         left = minus_u64(left, floor_of(ledger, i));
     }
-    for (size_t i = 0; i <= LEDGER_TABLE; i++) {
+    for (size_t i = 0; i <= LEDGER_WRITE_CACHE; i++) {
         struct ledger_account *account = &ledger->accounts[i];
         account->limit =
             i < first ? account->limit : min_u64(account->max, floor_of(ledger, i) + left);
@@ -170,7 +171,7 @@ static bool is_compaction_over(const struct memory_ledger *ledger)
 }
 
 /* `beside` is kept free for other commands. */
-static void rebalance(struct memory_ledger *ledger, uint64_t beside)
+static void rebalance_accounts(struct memory_ledger *ledger, uint64_t beside)
 {
     const struct ledger_claim *waiter = first_waiting(ledger);
     const uint64_t held = max_u64(granted_bytes(ledger), ledger->taken);
@@ -206,7 +207,7 @@ static bool may_grant(const struct memory_ledger *ledger,
 {
     const bool is_behind = ledger->compaction_due_ms != 0 || others > 0;
     const uint64_t compaction = is_behind ? ledger->compaction_wanted : 0;
-    return fits(ledger, with_rounding(others + claim->bytes) + compaction) ||
+    return fits_capacity(ledger, with_rounding(others + claim->bytes) + compaction) ||
            is_drained(ledger, claim);
 }
 
@@ -272,10 +273,10 @@ void ledger_tick(struct memory_ledger *ledger, uint64_t now_ms)
     follow_waiter(ledger, waiter, now_ms);
     if (waiter != NULL || ledger->taken > 0 || now_ms >= ledger->measure_at_ms) {
         ledger->measure_at_ms = now_ms + MEASURE_EVERY_MS;
-        measure(ledger, 0);
+        measure_resident(ledger, 0);
     }
     ledger->taken = 0;
-    rebalance(ledger, ledger->room);
+    rebalance_accounts(ledger, ledger->room);
     if (waiter != NULL) {
         (void)try_grant(ledger, waiter); /* Its owner polls. */
     }
@@ -325,14 +326,14 @@ bool ledger_reserve(struct memory_ledger *ledger,
     if (ledger_is_waiting(ledger, id)) {
         return false;
     }
-    struct ledger_claim *claim = find(ledger, id);
+    struct ledger_claim *claim = find_claim(ledger, id);
     claim = claim != NULL ? claim : &ledger->claims[ledger->claim_count++];
     *claim = (struct ledger_claim){.id = id, .bytes = bytes};
     if (claim == first_waiting(ledger)) {
         ledger->draining_for = 0;
         ledger->host.sync(ledger->host.context);
-        measure(ledger, allocated);
-        rebalance(ledger, 0);
+        measure_resident(ledger, allocated);
+        rebalance_accounts(ledger, 0);
         if (try_grant(ledger, claim)) {
             return true;
         }
@@ -344,7 +345,7 @@ bool ledger_reserve(struct memory_ledger *ledger,
 
 bool ledger_is_waiting(struct memory_ledger *ledger, ledger_claim_id id)
 {
-    struct ledger_claim *claim = find(ledger, id);
+    struct ledger_claim *claim = find_claim(ledger, id);
     if (claim == NULL) {
         return ledger->claim_count == LEDGER_CLAIMS_MAX;
     }
@@ -354,7 +355,7 @@ bool ledger_is_waiting(struct memory_ledger *ledger, ledger_claim_id id)
 
 bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id)
 {
-    struct ledger_claim *claim = find(ledger, id);
+    struct ledger_claim *claim = find_claim(ledger, id);
     if (claim == NULL || !claim->is_granted) {
         return false;
     }
@@ -364,7 +365,7 @@ bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id)
 
 bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id)
 {
-    struct ledger_claim *claim = find(ledger, id);
+    struct ledger_claim *claim = find_claim(ledger, id);
     if (claim == NULL || !claim->is_granted || ledger->compaction_wanted == 0) {
         return false;
     }
@@ -375,7 +376,7 @@ bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id)
 
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id)
 {
-    struct ledger_claim *claim = find(ledger, id);
+    struct ledger_claim *claim = find_claim(ledger, id);
     if (claim == NULL) {
         return;
     }
@@ -390,7 +391,7 @@ void ledger_take(struct memory_ledger *ledger, uint64_t bytes)
 {
     if (bytes > ledger_room(ledger, 0) && bytes > ledger->taken) {
         ledger->taken = bytes;
-        rebalance(ledger, 0);
+        rebalance_accounts(ledger, 0);
     }
 }
 

@@ -27,7 +27,7 @@ enum ledger_account_id {
     LEDGER_COMPACTION,
     LEDGER_BULK, /* Snapshots, transfers, reshards and backups. */
     LEDGER_LOG,
-    LEDGER_TABLE,
+    LEDGER_WRITE_CACHE,
     /* These keep their own fixed limits. */
     LEDGER_BLOCK_CACHE,
     LEDGER_REQUESTS, /* In flight, and on their way to the log's disk. */

@@ -19,7 +19,7 @@ static size_t count_of(struct bytes text, uint8_t wanted)
     return count;
 }
 
-static struct bytes trim(struct bytes text)
+static struct bytes trim_blanks(struct bytes text)
 {
     while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t')) {
         text = bytes_of(text.data + 1, text.size - 1);
@@ -30,7 +30,7 @@ static struct bytes trim(struct bytes text)
     return text;
 }
 
-static struct parts split(struct bytes text)
+static struct parts split_host_port(struct bytes text)
 {
     struct parts parts = {.host = text};
     for (size_t i = text.size; i > 0 && text.data[i - 1] != ']' && !parts.has_port; i--) {
@@ -48,7 +48,9 @@ static struct parts split(struct bytes text)
     return parts;
 }
 
-static const char *assemble(const struct parts *parts, uint16_t default_port, struct address *out)
+static const char *assemble_address(const struct parts *parts,
+                                    uint16_t default_port,
+                                    struct address *out)
 {
     int64_t port = default_port;
     if (!parts->has_brackets && count_of(parts->host, ':') > 0) {
@@ -101,8 +103,8 @@ static const char *check_host(const struct parts *parts)
 
 bool address_parse(const char *text, struct address *out_address)
 {
-    const struct parts parts = split(bytes_of_text(text));
-    return assemble(&parts, 0, out_address) == NULL;
+    const struct parts parts = split_host_port(bytes_of_text(text));
+    return assemble_address(&parts, 0, out_address) == NULL;
 }
 
 const char *address_read(struct bytes text, uint16_t default_port, struct address *out_address)
@@ -110,9 +112,9 @@ const char *address_read(struct bytes text, uint16_t default_port, struct addres
     if (count_of(text, '/') > 0) {
         return "it takes no scheme and no path";
     }
-    const struct parts parts = split(trim(text));
+    const struct parts parts = split_host_port(trim_blanks(text));
     const char *problem = check_host(&parts);
-    return problem != NULL ? problem : assemble(&parts, default_port, out_address);
+    return problem != NULL ? problem : assemble_address(&parts, default_port, out_address);
 }
 
 bool address_list_take(const char **rest, struct bytes *out_entry)
@@ -125,7 +127,7 @@ bool address_list_take(const char **rest, struct bytes *out_entry)
     while (at[size] != '\0' && at[size] != ',') {
         size++;
     }
-    *out_entry = trim(bytes_of(at, size));
+    *out_entry = trim_blanks(bytes_of(at, size));
     *rest = at[size] == ',' ? at + size + 1 : NULL;
     return true;
 }

@@ -1,6 +1,6 @@
 #include "base/text/glob.h"
 
-static uint8_t fold(uint8_t c, enum glob_case how)
+static uint8_t fold_case(uint8_t c, enum glob_case how)
 {
     const bool folds = how == GLOB_IGNORE_CASE && c >= 'A' && c <= 'Z';
     return folds ? (uint8_t)(c - 'A' + 'a') : c;
@@ -16,11 +16,11 @@ static bool class_matches(struct bytes pattern, size_t *at, uint8_t c, enum glob
     while (i < pattern.size && pattern.data[i] != ']') {
         const bool is_escaped = pattern.data[i] == '\\' && i + 1 < pattern.size;
         i += is_escaped ? 1 : 0;
-        uint8_t low = fold(pattern.data[i], how);
+        uint8_t low = fold_case(pattern.data[i], how);
         uint8_t high = low;
         if ((!is_escaped || how == GLOB_ESCAPED_RANGES) && i + 2 < pattern.size &&
             pattern.data[i + 1] == '-' && pattern.data[i + 2] != ']') {
-            high = fold(pattern.data[i + 2], how);
+            high = fold_case(pattern.data[i + 2], how);
             i += 2;
         }
         if (low > high) {
@@ -38,14 +38,14 @@ static bool class_matches(struct bytes pattern, size_t *at, uint8_t c, enum glob
 /* Matches one byte of text against the element at pattern[*at] and moves past the element. */
 static bool element_matches(struct bytes pattern, size_t *at, uint8_t text, enum glob_case how)
 {
-    const uint8_t c = fold(text, how);
+    const uint8_t c = fold_case(text, how);
     switch (pattern.data[*at]) {
     case '?': (*at)++; return true;
     case '[': return class_matches(pattern, at, c, how);
     case '\\': *at += *at + 1 < pattern.size ? 1 : 0; break;
     default: break;
     }
-    return fold(pattern.data[(*at)++], how) == c;
+    return fold_case(pattern.data[(*at)++], how) == c;
 }
 
 bool glob_matches(struct bytes pattern, struct bytes text, enum glob_case how)

@@ -14,7 +14,7 @@ static bool at_digit(const struct reader *r)
 }
 
 /* Takes the next character if it is one of `set`. */
-static bool take(struct reader *r, const char *set)
+static bool take_char(struct reader *r, const char *set)
 {
     for (; *set != '\0' && !r->failed && reader_left(r) > 0; set++) {
         if (*r->at == (uint8_t)*set) {
@@ -33,7 +33,7 @@ static int64_t read_field(struct reader *r, size_t width, const char *separators
         r->failed = !at_digit(r);
         value = value * 10 + read_u8(r) - '0';
     }
-    if (separators != NULL && !take(r, separators)) {
+    if (separators != NULL && !take_char(r, separators)) {
         r->failed = true;
     }
     return value;
@@ -41,7 +41,7 @@ static int64_t read_field(struct reader *r, size_t width, const char *separators
 
 static int64_t read_fraction_ms(struct reader *r)
 {
-    if (!take(r, ".,")) {
+    if (!take_char(r, ".,")) {
         return 0;
     }
     int64_t ms = 100 * read_field(r, 1, NULL);
@@ -79,7 +79,7 @@ static const char *read_zone(struct reader *r, int64_t *out_minutes)
     if (reader_is_done(r)) {
         return "the time has no zone: add Z for UTC, or an offset such as +01:00";
     }
-    (void)take(r, " ");
+    (void)take_char(r, " ");
     *out_minutes = 0;
     if (take_last_word(r, "z") || take_last_word(r, "utc") || take_last_word(r, "gmt")) {
         return NULL;
@@ -88,11 +88,11 @@ static const char *read_zone(struct reader *r, int64_t *out_minutes)
         return "only UTC and GMT are known by name, because other names are ambiguous: give the "
                "hour from 00 to 23, and an offset such as +01:00";
     }
-    const int64_t sign = take(r, "+") ? 1 : take(r, "-") ? -1 : 0;
+    const int64_t sign = take_char(r, "+") ? 1 : take_char(r, "-") ? -1 : 0;
     const int64_t hours = read_field(r, 2, NULL);
-    const int64_t minutes = take(r, ":") || at_digit(r) ? read_field(r, 2, NULL) : 0;
+    const int64_t minutes = take_char(r, ":") || at_digit(r) ? read_field(r, 2, NULL) : 0;
     *out_minutes = sign * (hours * 60 + minutes);
-    if (*out_minutes == 0 && take(r, " ")) {
+    if (*out_minutes == 0 && take_char(r, " ")) {
         r->failed = !take_last_word(r, "utc"); /* Go prints "+0000 UTC". */
     }
     return reader_is_done(r) && sign != 0 && hours <= 23 && minutes <= 59 ? NULL : FORMS;
@@ -139,7 +139,7 @@ static const char *read_time_on(
 {
     const int64_t hour = read_field(&r, 2, ":");
     const int64_t minute = read_field(&r, 2, NULL);
-    const bool has_seconds = take(&r, ":");
+    const bool has_seconds = take_char(&r, ":");
     const int64_t second = has_seconds ? read_field(&r, 2, NULL) : 0;
     const int64_t fraction_ms = has_seconds ? read_fraction_ms(&r) : 0;
     int64_t zone = 0;
@@ -184,14 +184,14 @@ static int64_t take_name(struct reader *r, const char *names)
 static const char *read_date_output(struct reader r, uint64_t *out_ms)
 {
     const int64_t month = take_name(&r, "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec ");
-    (void)take(&r, " ");
+    (void)take_char(&r, " ");
     int64_t day = read_field(&r, 1, NULL);
     day = at_digit(&r) ? 10 * day + read_field(&r, 1, NULL) : day;
-    if (month == 0 || !take(&r, " ") || reader_left(&r) < YEAR_SIZE) {
+    if (month == 0 || !take_char(&r, " ") || reader_left(&r) < YEAR_SIZE) {
         return FORMS;
     }
     const struct reader time = reader_of(read_bytes(&r, reader_left(&r) - YEAR_SIZE));
-    r.failed = !take(&r, " ");
+    r.failed = !take_char(&r, " ");
     const int64_t year = read_field(&r, 4, NULL);
     return r.failed ? FORMS : read_time_on(time, year, month, day, out_ms);
 }
@@ -202,7 +202,7 @@ const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
     if (take_name(&r, "Mon Tue Wed Thu Fri Sat Sun ") > 0) {
         return read_date_output(r, out_ms);
     }
-    const bool has_prefix = take(&r, "@"); /* As date(1) takes it. */
+    const bool has_prefix = take_char(&r, "@"); /* As date(1) takes it. */
     const bool is_date = reader_left(&r) > 4 && r.at[4] == '-';
     return has_prefix || (at_digit(&r) && !is_date) ? read_unix_time(r, out_ms)
                                                     : read_date_and_time(r, out_ms);

@@ -9,7 +9,7 @@ static const struct quote {
 } quotes[] = {
     {"\"", "\""}, {"'", "'"}, {"\xe2\x80\x9c", "\xe2\x80\x9d"}, {"\xe2\x80\x98", "\xe2\x80\x99"}};
 
-static struct bytes after(struct bytes text, size_t size)
+static struct bytes skip_bytes(struct bytes text, size_t size)
 {
     return bytes_of(text.data + size, text.size - size);
 }
@@ -33,10 +33,10 @@ static const struct quote *find_quote(struct bytes text)
 /* The value ends at the first closing quote that only a comment follows. There are no escapes. */
 static bool take_quoted(struct bytes text, const struct quote *quote, struct bytes *out_value)
 {
-    const struct bytes inside = after(text, strlen(quote->open));
+    const struct bytes inside = skip_bytes(text, strlen(quote->open));
     for (size_t at = 0; at < inside.size; at++) {
-        if (bytes_starts_with(after(inside, at), quote->close) &&
-            is_empty_or_comment(after(inside, at + strlen(quote->close)))) {
+        if (bytes_starts_with(skip_bytes(inside, at), quote->close) &&
+            is_empty_or_comment(skip_bytes(inside, at + strlen(quote->close)))) {
             *out_value = bytes_of(inside.data, at);
             return true;
         }
@@ -85,11 +85,11 @@ struct setting_line setting_line_parse(struct bytes line)
         return result;
     }
     size_t size = 0;
-    while (!ends_name(after(line, size))) {
+    while (!ends_name(skip_bytes(line, size))) {
         size++;
     }
     result.name = bytes_of(line.data, size);
-    const struct bytes rest = text_trim_start(after(line, size));
+    const struct bytes rest = text_trim_start(skip_bytes(line, size));
     if (size == 0 || is_empty_or_comment(rest)) {
         result.kind = SETTING_LINE_MALFORMED;
         return result;
@@ -98,10 +98,10 @@ struct setting_line setting_line_parse(struct bytes line)
         result.kind = SETTING_LINE_NO_EQUALS;
         return result;
     }
-    const struct bytes text = text_trim_start(after(rest, 1));
+    const struct bytes text = text_trim_start(skip_bytes(rest, 1));
     const struct quote *quote = find_quote(text);
-    result.literal = literal_of(after(rest, 1));
-    result.value = setting_strip_comment(after(rest, 1));
+    result.literal = literal_of(skip_bytes(rest, 1));
+    result.value = setting_strip_comment(skip_bytes(rest, 1));
     result.kind = quote == NULL || take_quoted(text, quote, &result.value) ? SETTING_LINE_VALUE
                                                                            : SETTING_LINE_BAD_QUOTE;
     return result;
@@ -111,11 +111,11 @@ struct bytes setting_strip_comment(struct bytes text)
 {
     const size_t start = text.size - text_trim_start(text).size;
     for (size_t at = 0; at < text.size; at++) {
-        const size_t blank = text_blank_size(after(text, at));
-        const struct bytes rest = after(text, at + blank);
+        const size_t blank = text_blank_size(skip_bytes(text, at));
+        const struct bytes rest = skip_bytes(text, at + blank);
         /* A value may begin with #, as in `token = #x7`. */
         const bool is_value =
-            at + blank == start && rest.size > 1 && text_blank_size(after(rest, 1)) == 0;
+            at + blank == start && rest.size > 1 && text_blank_size(skip_bytes(rest, 1)) == 0;
         if (blank > 0 &&
             (bytes_starts_with(rest, ";") || (bytes_starts_with(rest, "#") && !is_value))) {
             return text_trim(bytes_of(text.data, at));

@@ -12,7 +12,7 @@ static const struct {
 };
 
 /* text.size when there is none. */
-static size_t find(struct bytes text, uint8_t wanted)
+static size_t find_char(struct bytes text, uint8_t wanted)
 {
     size_t at = 0;
     while (at < text.size && text.data[at] != wanted) {
@@ -21,7 +21,7 @@ static size_t find(struct bytes text, uint8_t wanted)
     return at;
 }
 
-static struct bytes after(struct bytes text, size_t count)
+static struct bytes skip_bytes(struct bytes text, size_t count)
 {
     return count < text.size ? bytes_of(text.data + count, text.size - count) : bytes_of_text("");
 }
@@ -36,7 +36,7 @@ static int hex_at(struct bytes text, size_t at)
     return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
 }
 
-static const char *decode(struct bytes text, char *out, size_t size)
+static const char *percent_decode(struct bytes text, char *out, size_t size)
 {
     size_t used = 0;
     for (size_t i = 0; i < text.size; i++) {
@@ -64,15 +64,15 @@ static const char *decode(struct bytes text, char *out, size_t size)
 
 static const char *take_scheme(struct bytes *rest, struct url *url)
 {
-    const size_t colon = find(*rest, ':');
-    if (!bytes_starts_with(after(*rest, colon), "://")) {
+    const size_t colon = find_char(*rest, ':');
+    if (!bytes_starts_with(skip_bytes(*rest, colon), "://")) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof SCHEMES / sizeof SCHEMES[0]; i++) {
         if (bytes_equal_word(bytes_of(rest->data, colon), SCHEMES[i].name)) {
             url->protocol = SCHEMES[i].protocol;
             url->is_tls = SCHEMES[i].is_tls;
-            *rest = after(*rest, colon + 3);
+            *rest = skip_bytes(*rest, colon + 3);
             return NULL;
         }
     }
@@ -90,21 +90,22 @@ static const char *take_login(struct bytes *rest, struct url *url)
         return NULL;
     }
     const struct bytes login = bytes_of(rest->data, end - 1);
-    const size_t colon = find(login, ':');
-    *rest = after(*rest, end);
+    const size_t colon = find_char(login, ':');
+    *rest = skip_bytes(*rest, end);
     url->has_password = colon < login.size;
-    const char *problem = decode(bytes_of(login.data, colon), url->user, sizeof url->user);
-    return problem != NULL ? problem
-                           : decode(after(login, colon + 1), url->password, sizeof url->password);
+    const char *problem = percent_decode(bytes_of(login.data, colon), url->user, sizeof url->user);
+    return problem != NULL
+               ? problem
+               : percent_decode(skip_bytes(login, colon + 1), url->password, sizeof url->password);
 }
 
 static const char *take_address(struct bytes *rest, struct url *url)
 {
-    if (find(*rest, '?') < rest->size || find(*rest, '#') < rest->size) {
+    if (find_char(*rest, '?') < rest->size || find_char(*rest, '#') < rest->size) {
         return "it takes no query and no fragment";
     }
-    const struct bytes text = bytes_of(rest->data, find(*rest, '/'));
-    *rest = after(*rest, text.size);
+    const struct bytes text = bytes_of(rest->data, find_char(*rest, '/'));
+    *rest = skip_bytes(*rest, text.size);
     if (text.size == 0) {
         return "the host is missing";
     }
@@ -126,16 +127,16 @@ static const char *take_address(struct bytes *rest, struct url *url)
 static const char *take_database(struct bytes path, struct url *url)
 {
     if (url->protocol == URL_HTTP && bytes_starts_with(path, "/v1/")) {
-        path = after(path, 3);
+        path = skip_bytes(path, 3);
     }
-    struct bytes name = after(path, 1);
+    struct bytes name = skip_bytes(path, 1);
     if (name.size > 0 && name.data[name.size - 1] == '/') {
         name.size--;
     }
-    if (find(name, '/') < name.size) {
+    if (find_char(name, '/') < name.size) {
         return "its path is more than the name or number of a keyspace";
     }
-    return decode(name, url->database, sizeof url->database);
+    return percent_decode(name, url->database, sizeof url->database);
 }
 
 const char *url_read(struct bytes text, struct url *out_url)

@@ -90,7 +90,7 @@ enum cli_exit inspect_key(const struct inspect_request *request)
 /* ---- conflicts ---- */
 
 /* Stored bytes as a C string for one cell of a row; it borrows from `memory`. */
-static const char *make_cell(struct buf *memory, struct bytes text)
+static const char *format_field(struct buf *memory, struct bytes text)
 {
     terminal_append(memory, text, TERMINAL_ITEM);
     buf_append(memory, bytes_of("", 1));
@@ -105,7 +105,7 @@ static struct bytes bytes_of_member(const json_t *object, const char *name)
 }
 
 /* Nodes of 0.1.0 do not encode the key, and send no key_size. */
-static const char *make_key_cell(struct buf *memory, const json_t *conflict)
+static const char *format_key_field(struct buf *memory, const json_t *conflict)
 {
     const struct bytes sent = bytes_of_member(conflict, "key");
     struct buf decoded = {0};
@@ -113,7 +113,7 @@ static const char *make_key_cell(struct buf *memory, const json_t *conflict)
     size_t size = 0;
     const bool is_decoded =
         json_object_get(conflict, "key_size") != NULL && http_path_decode(sent, key, &size);
-    const char *cell = make_cell(memory, is_decoded ? bytes_of(key, size) : sent);
+    const char *cell = format_field(memory, is_decoded ? bytes_of(key, size) : sent);
     buf_deinit(&decoded);
     return cell;
 }
@@ -131,10 +131,11 @@ static void print_conflict(const json_t *conflict, const struct cluster_client *
     const char *form = client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n"
                                                    : "%-24s %-12s %-20s %-8s %-7s %s\n";
     (void)fprintf(client->out, form, time_of(cluster_number(loser, "written_ms"), written),
-                  cluster_field(conflict, "keyspace", keyspace), make_key_cell(&key, conflict),
+                  cluster_field(conflict, "keyspace", keyspace), format_key_field(&key, conflict),
                   cluster_field(loser, "node", lost),
                   cluster_field(json_object_get(conflict, "won"), "node", won),
-                  was_deletion ? "(deleted)" : make_cell(&value, bytes_of_member(loser, "value")));
+                  was_deletion ? "(deleted)"
+                               : format_field(&value, bytes_of_member(loser, "value")));
     buf_deinit(&key);
     buf_deinit(&value);
 }

@@ -17,8 +17,8 @@
 #define WORDS_MAX  256
 #define SCAN_COUNT 1000
 
-struct request {
-    const struct verb *verb;
+struct key_request {
+    const struct key_command *verb;
     struct bytes words[WORDS_MAX];
     size_t count;
     bool has_id;   /* Leaderless keyspaces refuse one. */
@@ -27,9 +27,9 @@ struct request {
     struct cluster_session session;
 };
 
-__attribute__((format(printf, 2, 3))) static void complain(const struct verb *verb,
-                                                           const char *format,
-                                                           ...)
+__attribute__((format(printf, 2, 3))) static void print_error(const struct key_command *verb,
+                                                              const char *format,
+                                                              ...)
 {
     char text[1024];
     va_list arguments;
@@ -41,39 +41,40 @@ __attribute__((format(printf, 2, 3))) static void complain(const struct verb *ve
     (void)fputc('\n', verb->errors);
 }
 
-static void add_bytes(struct request *request, struct bytes word)
+static void add_bytes(struct key_request *request, struct bytes word)
 {
     Q_CHECK(request->count < WORDS_MAX);
     request->words[request->count++] = word;
 }
 
-static void add(struct request *request, const char *word)
+static void add_word(struct key_request *request, const char *word)
 {
     add_bytes(request, bytes_of_text(word));
 }
 
 /* ---- asking ---- */
 
-static const struct resp_reply_item *answer_to(const struct request *request)
+static const struct resp_reply_item *answer_to(const struct key_request *request)
 {
     Q_CHECK(request->session.connection != NULL);
     return &request->session.connection->items[0];
 }
 
 /* CLI_OK; else the answer is an error, which is said. */
-static enum cli_exit judge(const struct request *request)
+static enum cli_exit check_answer(const struct key_request *request)
 {
     const struct resp_reply_item *answer = answer_to(request);
     if (answer->type != RESP_TYPE_ERROR) {
         return CLI_OK;
     }
-    complain(request->verb, "%.*s%s", (int)answer->bytes.size, (const char *)answer->bytes.data,
-             resp_connection_failed(request->session.connection, "NOAUTH") ? CREDENTIALS_HINT : "");
+    print_error(request->verb, "%.*s%s", (int)answer->bytes.size, (const char *)answer->bytes.data,
+                resp_connection_failed(request->session.connection, "NOAUTH") ? CREDENTIALS_HINT
+                                                                              : "");
     return CLI_ERROR;
 }
 
 /* Sends the words with their options, and takes the reply. */
-static int exchange(struct request *request, bool has_option_prefix)
+static int send_request(struct key_request *request, bool has_option_prefix)
 {
     struct bytes options[4];
     size_t count = 0;
@@ -100,7 +101,7 @@ enum outcome {
     OUTCOME_UNREACHABLE
 };
 
-static enum outcome try_once(struct request *request, uint64_t until_ms)
+static enum outcome try_once(struct key_request *request, uint64_t until_ms)
 {
     struct cluster_session *session = &request->session;
     const uint64_t now_ms = clock_monotonic_ms();
@@ -109,15 +110,15 @@ static enum outcome try_once(struct request *request, uint64_t until_ms)
         return OUTCOME_UNREACHABLE;
     }
     bool has_option_prefix = true;
-    int result = exchange(request, has_option_prefix);
+    int result = send_request(request, has_option_prefix);
     if (result == Q_OK &&
         resp_connection_failed(session->connection, "ERR unknown command 'Q.WITH'")) {
         has_option_prefix = false; /* A node of 0.1.0. */
-        result = exchange(request, has_option_prefix);
+        result = send_request(request, has_option_prefix);
     }
     if (result == Q_OK && resp_connection_failed(session->connection, "ERR REQID needs")) {
         request->has_id = false; /* A leaderless keyspace; nothing was done. */
-        result = exchange(request, has_option_prefix);
+        result = send_request(request, has_option_prefix);
     }
     if (result != Q_OK) {
         (void)snprintf(session->error, sizeof session->error, "%s has not answered",
@@ -131,7 +132,7 @@ static enum outcome try_once(struct request *request, uint64_t until_ms)
                                                                   : OUTCOME_ANSWERED;
 }
 
-static void make_id(struct request *request)
+static void make_id(struct key_request *request)
 {
     request->has_id = request->is_write;
     if (request->is_write) { /* Nobody else has this one in the same microsecond. */
@@ -142,7 +143,7 @@ static void make_id(struct request *request)
 }
 
 /* CLI_OK: the answer is there, and is no error. Else a sentence was printed. */
-static enum cli_exit ask(struct request *request)
+static enum cli_exit run_request(struct key_request *request)
 {
     struct cluster_session *session = &request->session;
     session->locator = request->verb->locator;
@@ -159,7 +160,7 @@ static enum cli_exit ask(struct request *request)
             break; /* It was refused before its id was looked at. */
         }
         if (outcome == OUTCOME_ANSWERED) {
-            return judge(request);
+            return check_answer(request);
         }
         is_in_doubt = is_in_doubt || (outcome == OUTCOME_LOST && request->is_write);
         const bool is_harmless = !is_in_doubt || request->has_id;
@@ -167,12 +168,12 @@ static enum cli_exit ask(struct request *request)
                      (outcome != OUTCOME_UNREACHABLE || is_in_doubt) && retry_again(&retry);
     }
     if (request->session.connection != NULL) {
-        (void)judge(request);
+        (void)check_answer(request);
     } else {
-        complain(request->verb, "%s", session->error);
+        print_error(request->verb, "%s", session->error);
     }
     if (is_in_doubt) {
-        complain(request->verb, "it may have been done or not: look before you repeat it");
+        print_error(request->verb, "it may have been done or not: look before you repeat it");
     }
     return is_in_doubt ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
 }
@@ -180,17 +181,19 @@ static enum cli_exit ask(struct request *request)
 /* ---- one key ---- */
 
 /* NULL when it is no UTF-8, after saying so. */
-static json_t *json_text(const struct verb *verb, struct bytes bytes)
+static json_t *json_text(const struct key_command *verb, struct bytes bytes)
 {
     json_t *text = json_stringn((const char *)bytes.data, bytes.size);
     if (text == NULL) {
-        complain(verb,
-                 "the data is not UTF-8 text, which JSON needs: `-o plain` prints it as it is");
+        print_error(verb,
+                    "the data is not UTF-8 text, which JSON needs: `-o plain` prints it as it is");
     }
     return text;
 }
 
-static enum cli_exit print_value(const struct verb *verb, struct bytes key, struct bytes value)
+static enum cli_exit print_value(const struct key_command *verb,
+                                 struct bytes key,
+                                 struct bytes value)
 {
     if (verb->output == CLI_JSON) {
         json_t *text = json_text(verb, value);
@@ -211,14 +214,14 @@ static enum cli_exit print_value(const struct verb *verb, struct bytes key, stru
     return CLI_OK;
 }
 
-enum cli_exit verb_get(const struct verb *verb, struct bytes key)
+enum cli_exit key_command_get(const struct key_command *verb, struct bytes key)
 {
-    struct request request = {.verb = verb};
-    add(&request, "GET");
+    struct key_request request = {.verb = verb};
+    add_word(&request, "GET");
     add_bytes(&request, key);
-    enum cli_exit code = ask(&request);
+    enum cli_exit code = run_request(&request);
     if (code == CLI_OK && answer_to(&request)->type == RESP_TYPE_NIL) {
-        complain(verb, "there is no key '%.*s'", (int)key.size, (const char *)key.data);
+        print_error(verb, "there is no key '%.*s'", (int)key.size, (const char *)key.data);
         code = CLI_KEY_NOT_FOUND;
     } else if (code == CLI_OK) {
         code = print_value(verb, key, answer_to(&request)->bytes);
@@ -227,35 +230,35 @@ enum cli_exit verb_get(const struct verb *verb, struct bytes key)
     return code;
 }
 
-enum cli_exit verb_put(const struct verb *verb,
-                       struct bytes key,
-                       struct bytes value,
-                       const struct verb_terms *terms)
+enum cli_exit key_command_put(const struct key_command *verb,
+                              struct bytes key,
+                              struct bytes value,
+                              const struct key_command_terms *terms)
 {
     char expires_ms[24];
-    struct request request = {.verb = verb, .is_write = true};
-    add(&request, "SET");
+    struct key_request request = {.verb = verb, .is_write = true};
+    add_word(&request, "SET");
     add_bytes(&request, key);
     add_bytes(&request, value);
     if (terms->only_new) {
-        add(&request, "NX");
+        add_word(&request, "NX");
     }
     if (terms->only_there) { /* Both are refused. */
-        add(&request, "XX");
+        add_word(&request, "XX");
     }
     if (terms->expected != NULL) {
-        add(&request, "IFEQ");
-        add(&request, terms->expected);
+        add_word(&request, "IFEQ");
+        add_word(&request, terms->expected);
     }
     if (terms->expires_ms > 0) {
         (void)snprintf(expires_ms, sizeof expires_ms, "%llu",
                        (unsigned long long)terms->expires_ms);
-        add(&request, "PX");
-        add(&request, expires_ms);
+        add_word(&request, "PX");
+        add_word(&request, expires_ms);
     }
-    enum cli_exit code = ask(&request);
+    enum cli_exit code = run_request(&request);
     if (code == CLI_OK && answer_to(&request)->type == RESP_TYPE_NIL) {
-        complain(verb, "nothing was written: the condition does not hold");
+        print_error(verb, "nothing was written: the condition does not hold");
         code = CLI_CONDITION_FAILED;
     }
     cluster_session_close(&request.session);
@@ -263,10 +266,10 @@ enum cli_exit verb_put(const struct verb *verb,
 }
 
 /* Has a write answered by a number, which is printed. */
-static enum cli_exit ask_number(struct request *request, int64_t *out_number)
+static enum cli_exit ask_number(struct key_request *request, int64_t *out_number)
 {
-    const enum cli_exit code = ask(request);
-    const struct verb *verb = request->verb;
+    const enum cli_exit code = run_request(request);
+    const struct key_command *verb = request->verb;
     if (code == CLI_OK) {
         *out_number = answer_to(request)->number;
         (void)fprintf(verb->out, "%lld\n", (long long)*out_number);
@@ -275,23 +278,27 @@ static enum cli_exit ask_number(struct request *request, int64_t *out_number)
     return code;
 }
 
-enum cli_exit verb_append(const struct verb *verb, struct bytes key, struct bytes value)
+enum cli_exit key_command_append(const struct key_command *verb,
+                                 struct bytes key,
+                                 struct bytes value)
 {
     int64_t size = 0;
-    struct request request = {.verb = verb, .is_write = true};
-    add(&request, "APPEND");
+    struct key_request request = {.verb = verb, .is_write = true};
+    add_word(&request, "APPEND");
     add_bytes(&request, key);
     add_bytes(&request, value);
     return ask_number(&request, &size);
 }
 
-enum cli_exit verb_delete(const struct verb *verb, const char *const *keys, size_t count)
+enum cli_exit key_command_delete(const struct key_command *verb,
+                                 const char *const *keys,
+                                 size_t count)
 {
     int64_t deleted = 0;
-    struct request request = {.verb = verb, .is_write = true};
-    add(&request, "DEL");
+    struct key_request request = {.verb = verb, .is_write = true};
+    add_word(&request, "DEL");
     for (size_t i = 0; i < count; i++) {
-        add(&request, keys[i]);
+        add_word(&request, keys[i]);
     }
     const enum cli_exit code = ask_number(&request, &deleted);
     return code == CLI_OK && deleted == 0 ? CLI_KEY_NOT_FOUND : code;
@@ -299,9 +306,9 @@ enum cli_exit verb_delete(const struct verb *verb, const char *const *keys, size
 
 /* ---- all keys ---- */
 
-static enum cli_exit print_keys(const struct request *request, json_t *all)
+static enum cli_exit print_keys(const struct key_request *request, json_t *all)
 {
-    const struct verb *verb = request->verb;
+    const struct key_command *verb = request->verb;
     const struct resp_connection *connection = request->session.connection;
     for (size_t i = 3; i < connection->item_count; i++) {
         const struct bytes key = connection->items[i].bytes;
@@ -319,26 +326,26 @@ static enum cli_exit print_keys(const struct request *request, json_t *all)
     return CLI_OK;
 }
 
-enum cli_exit verb_scan(const struct verb *verb, struct bytes prefix)
+enum cli_exit key_command_scan(const struct key_command *verb, struct bytes prefix)
 {
     struct buf pattern = {0};
     char cursor[32] = "0";
     char count[24];
     json_t *all = json_array();
-    struct request request = {.verb = verb, .session.learns_members = true};
+    struct key_request request = {.verb = verb, .session.learns_members = true};
     enum cli_exit code = CLI_OK;
     buf_added(&pattern, glob_quote(prefix, buf_reserve(&pattern, 2 * prefix.size + 1)));
     buf_append_text(&pattern, "*");
     (void)snprintf(count, sizeof count, "%d", SCAN_COUNT);
     do {
         request.count = 0;
-        add(&request, "SCAN");
-        add(&request, cursor);
-        add(&request, "MATCH");
+        add_word(&request, "SCAN");
+        add_word(&request, cursor);
+        add_word(&request, "MATCH");
         add_bytes(&request, buf_bytes(&pattern));
-        add(&request, "COUNT");
-        add(&request, count);
-        code = ask(&request);
+        add_word(&request, "COUNT");
+        add_word(&request, count);
+        code = run_request(&request);
         if (code == CLI_OK) {
             const struct bytes next = request.session.connection->items[1].bytes;
             (void)snprintf(cursor, sizeof cursor, "%.*s", (int)next.size, (const char *)next.data);

@@ -15,7 +15,7 @@
 
 struct locator;
 
-struct verb {
+struct key_command {
     const char *command;     /* "get": begins every message. */
     const char *level;       /* Empty: the keyspace's. */
     const char *keyspace;    /* Its name or number. */
@@ -27,7 +27,7 @@ struct verb {
 };
 
 /* What `put` may ask for besides. */
-struct verb_terms {
+struct key_command_terms {
     bool only_new;        /* There must be no such key, */
     bool only_there;      /* ... or there must, */
     const char *expected; /* ... with this value; NULL: whatever it is. */
@@ -35,16 +35,20 @@ struct verb_terms {
 };
 
 /* The value and a newline; with CLI_PLAIN nothing but its bytes. CLI_KEY_NOT_FOUND. */
-enum cli_exit verb_get(const struct verb *verb, struct bytes key);
+enum cli_exit key_command_get(const struct key_command *verb, struct bytes key);
 /* CLI_CONDITION_FAILED: the terms were not met. */
-enum cli_exit verb_put(const struct verb *verb,
-                       struct bytes key,
-                       struct bytes value,
-                       const struct verb_terms *terms);
-enum cli_exit verb_append(const struct verb *verb, struct bytes key, struct bytes value);
+enum cli_exit key_command_put(const struct key_command *verb,
+                              struct bytes key,
+                              struct bytes value,
+                              const struct key_command_terms *terms);
+enum cli_exit key_command_append(const struct key_command *verb,
+                                 struct bytes key,
+                                 struct bytes value);
 /* CLI_KEY_NOT_FOUND when there was none of them. */
-enum cli_exit verb_delete(const struct verb *verb, const char *const *keys, size_t count);
+enum cli_exit key_command_delete(const struct key_command *verb,
+                                 const char *const *keys,
+                                 size_t count);
 /* All keys that begin with `prefix`, one a line; what is written meanwhile may be left out. */
-enum cli_exit verb_scan(const struct verb *verb, struct bytes prefix);
+enum cli_exit key_command_scan(const struct key_command *verb, struct bytes prefix);
 
 #endif

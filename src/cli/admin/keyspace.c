@@ -41,7 +41,7 @@ static int column_width(const json_t *keyspaces, size_t column)
     return width;
 }
 
-static const char *cell_text(const json_t *keyspace, size_t column, char scratch[SIZE_TEXT_SIZE])
+static const char *column_text(const json_t *keyspace, size_t column, char scratch[SIZE_TEXT_SIZE])
 {
     const json_t *value = json_object_get(keyspace, columns[column].field);
     return column + 1 == COLUMN_COUNT && json_is_integer(value)
@@ -59,7 +59,7 @@ static void print_row(const struct cluster_client *client,
     for (size_t i = 0; i < count && (is_table || keyspace != NULL); i++) {
         char scratch[24];
         (void)fprintf(client->out, "%-*s%s", is_table ? column_width(keyspaces, i) : 0,
-                      keyspace != NULL ? cell_text(keyspace, i, scratch) : columns[i].title,
+                      keyspace != NULL ? column_text(keyspace, i, scratch) : columns[i].title,
                       i + 1 == count ? "\n"
                       : is_table     ? " "
                                      : "\t");
@@ -67,12 +67,12 @@ static void print_row(const struct cluster_client *client,
 }
 
 /* The row has the old number of shards until the reshard ends. */
-static void tell_of_reshard(const struct cluster_client *client, const json_t *keyspace)
+static void print_reshard(const struct cluster_client *client, const json_t *keyspace)
 {
     const json_t *reshard = json_object_get(keyspace, "reshard");
     char scratch[24];
     if (client->output == CLI_TABLE && json_is_object(reshard)) {
-        cluster_complain(
+        cluster_error(
             client, "%s is being resharded to %lld %s; quorate status shows how far it is",
             cluster_field(keyspace, "name", scratch), (long long)cluster_number(reshard, "shards"),
             plural((uint64_t)cluster_number(reshard, "shards"), "shard", "shards"));
@@ -113,7 +113,9 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
 }
 
 /* The keyspace as it is by now. */
-static enum cli_exit show(const struct cluster_client *client, uint64_t id, uint64_t version)
+static enum cli_exit show_keyspace(const struct cluster_client *client,
+                                   uint64_t id,
+                                   uint64_t version)
 {
     json_t *cluster = cluster_fetch_version(client, version);
     if (cluster == NULL) {
@@ -131,7 +133,7 @@ static enum cli_exit show(const struct cluster_client *client, uint64_t id, uint
         }
         print_row(client, keyspaces, NULL);
         print_row(client, keyspaces, keyspace);
-        tell_of_reshard(client, keyspace);
+        print_reshard(client, keyspace);
     }
     json_decref(cluster);
     return CLI_OK;
@@ -144,7 +146,7 @@ enum cli_exit keyspace_create(const struct keyspace_request *request)
     (void)json_object_set_new(request->body, "name", json_string(request->name));
     const enum cli_exit result = cluster_change(&request->client, "POST", "/v1/cluster/keyspaces",
                                                 request->body, &id, &version);
-    return result == CLI_OK ? show(&request->client, id, version) : result;
+    return result == CLI_OK ? show_keyspace(&request->client, id, version) : result;
 }
 
 /* False, said so: what is no name would be another path. */
@@ -154,7 +156,7 @@ static bool make_path(const struct keyspace_request *request, const char *query,
                                   "._-";
     const size_t size = strlen(request->name);
     if (size == 0 || size > 63 || strspn(request->name, allowed) != size) {
-        cluster_complain(
+        cluster_error(
             &request->client,
             "'%.100s' is not a valid keyspace name: 1 to 63 letters, digits, '.', '_' or '-'",
             request->name);
@@ -175,7 +177,7 @@ enum cli_exit keyspace_alter(const struct keyspace_request *request)
     uint64_t version = 0;
     const enum cli_exit result =
         cluster_change(&request->client, "PATCH", path, request->body, &id, &version);
-    return result == CLI_OK ? show(&request->client, id, version) : result;
+    return result == CLI_OK ? show_keyspace(&request->client, id, version) : result;
 }
 
 /* A forced drop also works without a majority of the keyspace, and then nobody can count. */
@@ -194,8 +196,8 @@ static void announce_drop(const struct keyspace_request *request)
                        plural((uint64_t)json_integer_value(count), "key", "keys"));
     }
     if (status != 404 && status != 401 && status != Q_EUNAVAILABLE) {
-        cluster_complain(&client, "dropping keyspace %s at %s with %s", request->name, client.http,
-                         amount);
+        cluster_error(&client, "dropping keyspace %s at %s with %s", request->name, client.http,
+                      amount);
     }
     json_decref(answer);
 }

@@ -105,10 +105,10 @@ static bool wait_until_led(const struct leader_request *request, const json_t *s
         json_decref(view);
     } while (!is_led && waits_on(until_ms));
     if (!is_led) {
-        cluster_complain(&request->client,
-                         "node %lld does not lead shard %lld yet. It will once it is up, has "
-                         "caught up and has room on its disk, and no replica of the shard moves",
-                         (long long)request->node, (long long)request->shard);
+        cluster_error(&request->client,
+                      "node %lld does not lead shard %lld yet. It will once it is up, has "
+                      "caught up and has room on its disk, and no replica of the shard moves",
+                      (long long)request->node, (long long)request->shard);
     }
     return is_led;
 }
@@ -198,21 +198,21 @@ static bool wait_until_evicted(const struct leader_request *request, struct lead
     } while ((!is_known || out_count->movable > 0) && waits_on(until_ms));
     json_decref(status);
     if (!is_known) {
-        cluster_complain(client, "no node says what node %lld leads", (long long)request->node);
+        cluster_error(client, "no node says what node %lld leads", (long long)request->node);
     } else if (out_count->movable > 0) {
-        cluster_complain(client,
-                         "node %lld still leads %zu %s, the first is %lld. Each moves once "
-                         "another replica is up, has caught up, has room and is not evicted",
-                         (long long)request->node, out_count->movable,
-                         plural(out_count->movable, "shard", "shards"),
-                         (long long)out_count->first_movable);
+        cluster_error(client,
+                      "node %lld still leads %zu %s, the first is %lld. Each moves once "
+                      "another replica is up, has caught up, has room and is not evicted",
+                      (long long)request->node, out_count->movable,
+                      plural(out_count->movable, "shard", "shards"),
+                      (long long)out_count->first_movable);
     } else if (out_count->single > 0) {
-        cluster_complain(client,
-                         "warning: node %lld has the only replica of %zu %s down "
-                         "while it is. `quorate member drain` moves %s",
-                         (long long)request->node, out_count->single,
-                         plural(out_count->single, "shard, which is", "shards, which are"),
-                         plural(out_count->single, "it", "them"));
+        cluster_error(client,
+                      "warning: node %lld has the only replica of %zu %s down "
+                      "while it is. `quorate member drain` moves %s",
+                      (long long)request->node, out_count->single,
+                      plural(out_count->single, "shard, which is", "shards, which are"),
+                      plural(out_count->single, "it", "them"));
     }
     return is_known && out_count->movable == 0;
 }

@@ -31,10 +31,10 @@ static void print_yes(const struct cluster_client *client, int64_t node, const j
                   (long long)node);
     const json_t *unverified = json_object_get(answer, "unverified");
     for (size_t i = 0; i < json_array_size(unverified); i++) {
-        cluster_complain(client,
-                         "node %lld runs an older release, which does not report whether its "
-                         "replicas are current",
-                         (long long)json_integer_value(json_array_get(unverified, i)));
+        cluster_error(client,
+                      "node %lld runs an older release, which does not report whether its "
+                      "replicas are current",
+                      (long long)json_integer_value(json_array_get(unverified, i)));
     }
 }
 
@@ -66,13 +66,13 @@ static enum cli_exit report(const struct cluster_client *client,
     if (has_code(answer, "node_needed") || has_code(answer, "no_spare_replica")) {
         print_no(client, node, answer);
     } else if (has_code(answer, "not_found")) {
-        cluster_complain(client, "the node at %s runs a release before 0.4.0: ask an upgraded one",
-                         client->http);
+        cluster_error(client, "the node at %s runs a release before 0.4.0: ask an upgraded one",
+                      client->http);
     } else if (status < 0) {
         char scratch[24];
-        cluster_complain(client, "%s", cluster_field(answer, "message", scratch));
+        cluster_error(client, "%s", cluster_field(answer, "message", scratch));
     } else {
-        (void)cluster_complain_of(client, status, answer); /* Its exit codes are for changes. */
+        (void)cluster_error_of(client, status, answer); /* Its exit codes are for changes. */
     }
     return CLI_ERROR;
 }
@@ -100,7 +100,7 @@ enum cli_exit may_stop_run(const struct cluster_client *client, int64_t node, ui
         if (clock_monotonic_ms() >= progress_at_ms) {
             char scratch[24];
             progress_at_ms = clock_monotonic_ms() + PROGRESS_EVERY_MS;
-            cluster_complain(client, "waiting: %s", cluster_field(answer, "message", scratch));
+            cluster_error(client, "waiting: %s", cluster_field(answer, "message", scratch));
         }
         json_decref(answer);
         (void)poll(NULL, 0, POLL_MS);

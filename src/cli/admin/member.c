@@ -52,7 +52,7 @@ static void print_plain(const json_t *nodes, FILE *out)
 }
 
 /* A node knows who leads a shard when it has a replica of it or has sent something there. */
-static void tell_unknown_leaders(const struct cluster_client *client, const json_t *cluster)
+static void print_unknown_leaders(const struct cluster_client *client, const json_t *cluster)
 {
     const json_t *shards = json_object_get(cluster, "shards");
     size_t unknown = 0;
@@ -60,10 +60,10 @@ static void tell_unknown_leaders(const struct cluster_client *client, const json
         unknown += json_is_null(json_object_get(json_array_get(shards, i), "leader")) ? 1 : 0;
     }
     if (unknown > 0) {
-        cluster_complain(client,
-                         "this node does not know who leads %zu of the shards, and counts only "
-                         "those that it knows; --url names another node",
-                         unknown);
+        cluster_error(client,
+                      "this node does not know who leads %zu of the shards, and counts only "
+                      "those that it knows; --url names another node",
+                      unknown);
     }
 }
 
@@ -101,7 +101,7 @@ enum cli_exit member_list(const struct cluster_client *client)
     case CLI_TABLE:
         print_table(nodes, client->out);
         print_zones(nodes, client->out);
-        tell_unknown_leaders(client, cluster);
+        print_unknown_leaders(client, cluster);
         break;
     case CLI_PLAIN: print_plain(nodes, client->out); break;
     case CLI_JSON: cluster_print_json(nodes, client->out); break;
@@ -131,10 +131,10 @@ static bool check_quorum(const struct member_request *request,
         return true;
     }
     if (request->is_forced) {
-        cluster_complain(client, "forced although: %s", objection);
+        cluster_error(client, "forced although: %s", objection);
         return true;
     }
-    cluster_complain(client, "not done: %s; --force does it all the same", objection);
+    cluster_error(client, "not done: %s; --force does it all the same", objection);
     quorum_deinit(out_quorum);
     return false;
 }
@@ -144,16 +144,16 @@ static bool check_node(const struct member_request *request, const json_t *clust
 {
     const struct cluster_client *client = &request->client;
     if (cluster_node(cluster, request->node) == NULL) {
-        cluster_complain(client, "there is no node %lld: see quorate member list",
-                         (long long)request->node);
+        cluster_error(client, "there is no node %lld: see quorate member list",
+                      (long long)request->node);
         return false;
     }
     if (leaves && request->waits && cluster_number(cluster, "self") == request->node &&
         !locator_fail_over(client->locator)) {
-        cluster_complain(client,
-                         "%s is node %lld itself, which is to leave and would not see the end of "
-                         "it: ask another one by --http or --url, or say --no-wait",
-                         client->http, (long long)request->node);
+        cluster_error(client,
+                      "%s is node %lld itself, which is to leave and would not see the end of "
+                      "it: ask another one by --http or --url, or say --no-wait",
+                      client->http, (long long)request->node);
         return false;
     }
     return true;
@@ -181,10 +181,10 @@ static bool check_no_other_replacement(const struct member_request *request, con
         return true;
     }
     const long long number = cluster_number(other, "number");
-    cluster_complain(&request->client,
-                     "node %lld is being replaced by node %lld already, at %s. To supersede that "
-                     "node, run quorate member replace %lld %s",
-                     (long long)request->node, number, address, number, request->address);
+    cluster_error(&request->client,
+                  "node %lld is being replaced by node %lld already, at %s. To supersede that "
+                  "node, run quorate member replace %lld %s",
+                  (long long)request->node, number, address, number, request->address);
     return false;
 }
 
@@ -238,10 +238,10 @@ static bool warn_of_dead_replacement(const struct cluster_client *client,
         return false;
     }
     const long long number = cluster_number(replacement, "number");
-    cluster_complain(client,
-                     "the replacement, node %lld, does not answer: start it again, or supersede it "
-                     "with quorate member replace %lld HOST:PORT",
-                     number, number);
+    cluster_error(client,
+                  "the replacement, node %lld, does not answer: start it again, or supersede it "
+                  "with quorate member replace %lld HOST:PORT",
+                  number, number);
     return true;
 }
 
@@ -282,10 +282,10 @@ static bool wait_for(const struct member_request *request,
             return true;
         }
         if (took_ms >= request->wait_ms) {
-            cluster_complain(client,
-                             "not finished after %.1f s; the change continues, and quorate member "
-                             "list shows its progress",
-                             (double)took_ms / 1000);
+            cluster_error(client,
+                          "not finished after %.1f s; the change continues, and quorate member "
+                          "list shows its progress",
+                          (double)took_ms / 1000);
             return false;
         }
         (void)poll(NULL, 0, request->poll_ms);
@@ -327,9 +327,9 @@ static void print_result(const struct member_request *request,
 }
 
 /* Asks for the change, prints, and waits. */
-static enum cli_exit carry_out(const struct member_request *request,
-                               const struct step *step,
-                               const struct quorum *quorum)
+static enum cli_exit apply_step(const struct member_request *request,
+                                const struct step *step,
+                                const struct quorum *quorum)
 {
     char path[PATH_SIZE];
     json_t *body = NULL;
@@ -375,7 +375,7 @@ static bool all_alive(const json_t *cluster)
 
 /* The first look makes the node ask those that were silent: what they answer is worth a second one.
  */
-static json_t *look_twice(const struct cluster_client *client)
+static json_t *fetch_fresh_status(const struct cluster_client *client)
 {
     json_t *cluster = cluster_fetch(client, client->errors);
     if (cluster == NULL || all_alive(cluster)) {
@@ -403,7 +403,7 @@ static bool is_member_already(const struct member_request *request, const json_t
 
 static enum cli_exit change_members(const struct member_request *request, const struct step *step)
 {
-    json_t *cluster = look_twice(&request->client);
+    json_t *cluster = fetch_fresh_status(&request->client);
     if (cluster == NULL) {
         return CLI_ERROR;
     }
@@ -412,12 +412,12 @@ static enum cli_exit change_members(const struct member_request *request, const 
     enum cli_exit result = CLI_ERROR;
     const bool is_repeat = !names_node && is_member_already(request, cluster);
     if (is_repeat) {
-        cluster_complain(&request->client, "%s is a member already", request->address);
+        cluster_error(&request->client, "%s is a member already", request->address);
     }
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
         (step->change != QUORUM_REPLACED || check_no_other_replacement(request, cluster)) &&
         (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
-        result = carry_out(request, step, &quorum);
+        result = apply_step(request, step, &quorum);
     }
     quorum_deinit(&quorum);
     json_decref(cluster);
@@ -451,5 +451,5 @@ enum cli_exit member_drain(const struct member_request *request)
     /* Nothing leaves: there is no quorum to be lost by it. */
     const struct step resume = {"resume", "is normal again", QUORUM_LEAVES, WAIT_NOTHING};
     const struct quorum none = {0};
-    return carry_out(request, &resume, &none);
+    return apply_step(request, &resume, &none);
 }

@@ -178,10 +178,10 @@ static enum voter_kind kind_of(const json_t *cluster, int64_t voter, int64_t lea
 }
 
 /* Group 0 grows or shrinks with the cluster, and live nodes take the seats of the others. */
-static void forecast_root(const json_t *cluster,
-                          enum quorum_change change,
-                          int64_t node,
-                          struct quorum_row *row)
+static void forecast_map_group(const json_t *cluster,
+                               enum quorum_change change,
+                               int64_t node,
+                               struct quorum_row *row)
 {
     static const enum voter_kind REPLACED[] = {DEAD_LEAVING, LIVE_LEAVING, DEAD_STAYING};
     const json_t *members = json_object_get(json_object_get(cluster, "map_group"), "replicas");
@@ -274,7 +274,7 @@ void quorum_forecast(const json_t *cluster,
     *out_quorum = (struct quorum){0};
     out_quorum->rows = heap_alloc((json_array_size(shards) + 1) * sizeof *out_quorum->rows);
     struct quorum_row first = begin_row(cluster, root);
-    forecast_root(cluster, change, node, &first);
+    forecast_map_group(cluster, change, node, &first);
     if (change == QUORUM_JOINS || first.voters_after != first.voters ||
         seat_of(cluster, json_object_get(root, "replicas"), change, node) != 0) {
         out_quorum->rows[out_quorum->count++] = first;

@@ -135,17 +135,17 @@ static bool wait_until(struct reconciler *reconciler, enum condition condition)
         if (json_array_size(nodes_of(reconciler)) > 0) {
             answered_at_ms = now_ms;
         } else if (unreachable_ms > 0 && now_ms - answered_at_ms >= unreachable_ms) {
-            cluster_complain(client, "no member has answered within --unreachable-s: start the "
-                                     "cluster's nodes, or check --url and the login");
+            cluster_error(client, "no member has answered within --unreachable-s: start the "
+                                  "cluster's nodes, or check --url and the login");
             return false;
         }
         if (now_ms >= reconciler->end_ms) {
-            cluster_complain(client, "not finished within --wait-s: %s", reconciler->reason);
+            cluster_error(client, "not finished within --wait-s: %s", reconciler->reason);
             return false;
         }
         if (strcmp(printed, reconciler->reason) != 0) {
             memcpy(printed, reconciler->reason, sizeof printed);
-            cluster_complain(client, "waiting: %s", printed);
+            cluster_error(client, "waiting: %s", printed);
         }
         (void)poll(NULL, 0, POLL_MS);
     }

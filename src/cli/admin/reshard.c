@@ -77,7 +77,7 @@ static void print_done(const struct reshard_request *request, int64_t shards, ui
 }
 
 /* Until the map says that it is over. */
-static enum cli_exit follow(const struct reshard_request *request, uint64_t version)
+static enum cli_exit await_reshard(const struct reshard_request *request, uint64_t version)
 {
     const struct cluster_client *client = &request->client;
     const uint64_t since_ms = clock_monotonic_ms();
@@ -90,7 +90,7 @@ static enum cli_exit follow(const struct reshard_request *request, uint64_t vers
         const uint64_t now_ms = clock_monotonic_ms();
         if (cluster != NULL && keyspace == NULL) {
             end_progress(client);
-            cluster_complain(client, "the keyspace was dropped meanwhile");
+            cluster_error(client, "the keyspace was dropped meanwhile");
             json_decref(cluster);
             return CLI_ERROR;
         }
@@ -105,10 +105,10 @@ static enum cli_exit follow(const struct reshard_request *request, uint64_t vers
             heard_ms = now_ms;
         } else if (now_ms > heard_ms + PATIENCE_MS) {
             end_progress(client);
-            cluster_complain(client,
-                             "the node at %s does not answer any more; the reshard goes on "
-                             "without it: `quorate keyspace list --http` of another node",
-                             client->http);
+            cluster_error(client,
+                          "the node at %s does not answer any more; the reshard goes on "
+                          "without it: `quorate keyspace list --http` of another node",
+                          client->http);
             return CLI_ERROR;
         }
         json_decref(cluster);
@@ -134,8 +134,8 @@ static json_t *wanted_prefixes(const struct reshard_request *request, const json
             at++;
         }
         if (json_array_remove(rules, at) != 0) {
-            cluster_complain(&request->client,
-                             "--drop-prefix names no rule of this keyspace: see quorate status");
+            cluster_error(&request->client,
+                          "--drop-prefix names no rule of this keyspace: see quorate status");
             json_decref(rules);
             return NULL;
         }
@@ -150,14 +150,14 @@ static int64_t wanted_shards(const struct reshard_request *request, const json_t
     const int64_t present = cluster_number(keyspace, "shards");
     const size_t splits = json_array_size(request->splits);
     if (request->is_cancelled && (changes_prefixes(request) || request->is_dry)) {
-        cluster_complain(&request->client, "--cancel takes no prefixes and no --dry-run");
+        cluster_error(&request->client, "--cancel takes no prefixes and no --dry-run");
         return 0;
     }
     if (request->is_cancelled) {
         return present;
     }
     if (request->shards == 0 && splits == 0 && !changes_prefixes(request)) {
-        cluster_complain(
+        cluster_error(
             &request->client,
             "give the new number of shards with --shards N, or split a range with --split KEY");
         return 0;
@@ -190,9 +190,9 @@ static bool may_have_prefixes(const json_t *keyspace)
 }
 
 /* The result of a dry run; otherwise a warning, if there is a reason for one. */
-static enum cli_exit tell_forecast(const struct reshard_request *request,
-                                   const json_t *keyspace,
-                                   json_t *body)
+static enum cli_exit print_forecast(const struct reshard_request *request,
+                                    const json_t *keyspace,
+                                    json_t *body)
 {
     const struct cluster_client *client = &request->client;
     char path[256];
@@ -204,9 +204,9 @@ static enum cli_exit tell_forecast(const struct reshard_request *request,
     if (request->is_dry && is_known) {
         reshard_forecast_print(forecast, client->output, client->out);
     } else if (request->is_dry && error != NULL) {
-        cluster_complain(client, "no forecast; node %lld: %s",
-                         (long long)cluster_number(error, "node"),
-                         cluster_field(error, "error", scratch));
+        cluster_error(client, "no forecast; node %lld: %s",
+                      (long long)cluster_number(error, "node"),
+                      cluster_field(error, "error", scratch));
     } else if (is_known && (cluster_number(forecast, "crossing") > 0 || error != NULL)) {
         reshard_forecast_print(forecast, CLI_TABLE, client->errors);
     }
@@ -223,14 +223,14 @@ enum cli_exit reshard_run(const struct reshard_request *request)
     }
     const json_t *keyspace = find_keyspace(cluster, request->keyspace);
     if (keyspace == NULL) {
-        cluster_complain(client, "there is no keyspace '%.100s': see quorate keyspace list",
-                         request->keyspace);
+        cluster_error(client, "there is no keyspace '%.100s': see quorate keyspace list",
+                      request->keyspace);
         json_decref(cluster);
         return CLI_ERROR;
     }
     json_t *body = make_body(request, keyspace);
     const enum cli_exit told =
-        body != NULL && request->has_forecast ? tell_forecast(request, keyspace, body) : CLI_USAGE;
+        body != NULL && request->has_forecast ? print_forecast(request, keyspace, body) : CLI_USAGE;
     json_decref(cluster);
     if (body == NULL || request->is_dry) {
         json_decref(body);
@@ -244,5 +244,5 @@ enum cli_exit reshard_run(const struct reshard_request *request)
     if (result != CLI_OK || request->is_detached) {
         return result;
     }
-    return follow(request, version);
+    return await_reshard(request, version);
 }

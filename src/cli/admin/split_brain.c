@@ -66,8 +66,8 @@ enum cli_exit split_brain_status(const struct cluster_client *client)
     }
     json_t *id = json_object_get(status, "cluster_id");
     if (!json_is_string(id)) {
-        cluster_complain(client, "the node at %s %s", client->http,
-                         id == NULL ? "runs a release before 0.3.0" : "has no cluster yet");
+        cluster_error(client, "the node at %s %s", client->http,
+                      id == NULL ? "runs a release before 0.3.0" : "has no cluster yet");
         json_decref(status);
         return CLI_ERROR;
     }
@@ -90,7 +90,7 @@ enum cli_exit split_brain_keep(const struct cluster_client *client, const char *
     (void)json_object_set_new(body, "cluster_id", json_string(cluster_id));
     json_t *answer = NULL;
     const int status = cluster_ask(client, "POST", "/v1/cluster/split-brain/keep", body, &answer);
-    const enum cli_exit code = status == 200 ? CLI_OK : cluster_complain_of(client, status, answer);
+    const enum cli_exit code = status == 200 ? CLI_OK : cluster_error_of(client, status, answer);
     if (code == CLI_OK && client->output == CLI_JSON) {
         cluster_print_json(answer, client->out);
     } else if (code == CLI_OK && client->output == CLI_TABLE) {

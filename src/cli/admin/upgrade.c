@@ -75,8 +75,8 @@ static json_t *fetch(const struct cluster_client *client)
     const bool has_versions = json_object_get(cluster, "cluster_version") != NULL;
     json_decref(cluster);
     if (!has_versions) {
-        cluster_complain(client, "the node at %s still runs release 0.1.0: ask an upgraded one",
-                         client->http);
+        cluster_error(client, "the node at %s still runs release 0.1.0: ask an upgraded one",
+                      client->http);
         return NULL;
     }
     return cluster_get(client, UPGRADE_PATH, "nodes");
@@ -141,8 +141,8 @@ enum cli_exit upgrade_finalize(const struct cluster_client *client)
     } else if (client->output == CLI_TABLE) {
         (void)fprintf(client->out, "the cluster is finalized at version %llu\n",
                       (unsigned long long)cluster_version);
-        cluster_complain(client, "upgrade the program of every backup job now: an older one fails "
-                                 "at the first key that its release cannot hold");
+        cluster_error(client, "upgrade the program of every backup job now: an older one fails "
+                              "at the first key that its release cannot hold");
         script_numbers_print_notice(json_object_get(cluster, "keyspaces"), client->errors);
     }
     json_decref(cluster);

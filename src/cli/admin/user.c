@@ -101,9 +101,9 @@ static const char *add_passwords(const struct cluster_client *client, json_t *ru
     const char *mistake = none;
     while ((mistake == NULL || mistake == none) && text_reader_secret(&reader, &password)) {
         mistake = add_password(rules, buf_bytes(&password));
-        const char *doubt = text_secret_doubt(buf_bytes(&password));
+        const char *doubt = text_secret_warning(buf_bytes(&password));
         if (doubt != NULL) {
-            cluster_complain(client, "warning: line %zu: %s", reader.line_number, doubt);
+            cluster_error(client, "warning: line %zu: %s", reader.line_number, doubt);
         }
     }
     buf_deinit(&password);
@@ -116,17 +116,16 @@ static void explain_limits(const struct cluster_client *client, const json_t *us
     char unused[24];
     const char *name = cluster_field(user, "name", unused);
     if (!cluster_truth(user, "enabled")) {
-        cluster_complain(client, "note: %s cannot log in: it is off; the rule `on` enables it",
-                         name);
+        cluster_error(client, "note: %s cannot log in: it is off; the rule `on` enables it", name);
     } else if (!cluster_truth(user, "nopass") && cluster_number(user, "passwords") == 0) {
-        cluster_complain(client, "note: %s cannot log in: it has no password; see --password-stdin",
-                         name);
+        cluster_error(client, "note: %s cannot log in: it has no password; see --password-stdin",
+                      name);
     }
     if (strchr(cluster_field(user, "commands", unused), '+') == NULL &&
         json_array_size(json_object_get(user, "selectors")) == 0) {
-        cluster_complain(client, "note: %s has no commands; grant some, as with `~* +@read`", name);
+        cluster_error(client, "note: %s has no commands; grant some, as with `~* +@read`", name);
     } else if (has_no_keyspace(user)) {
-        cluster_complain(client, "note: %s has no keyspace; grant one with `keyspace=NAME`", name);
+        cluster_error(client, "note: %s has no keyspace; grant one with `keyspace=NAME`", name);
     }
 }
 
@@ -150,7 +149,7 @@ static enum cli_exit change(const struct cluster_client *client, const char *nam
     (void)snprintf(path, sizeof path, USERS_PATH "/%s", name);
     json_t *answer = NULL;
     const int status = cluster_ask(client, deletes ? "DELETE" : "PATCH", path, body, &answer);
-    const enum cli_exit code = status == 200 ? CLI_OK : cluster_complain_of(client, status, answer);
+    const enum cli_exit code = status == 200 ? CLI_OK : cluster_error_of(client, status, answer);
     const int64_t version = cluster_number(answer, "version");
     const json_t *user = json_object_get(answer, "user"); /* 0.1.0 does not tell. */
     if (code == CLI_OK && client->output == CLI_JSON) {
@@ -202,7 +201,7 @@ enum cli_exit user_set(const struct cluster_client *client,
     }
     json_t *body = json_object();
     if (json_object_set_new(body, "rules", rules) != 0 || mistake != NULL) {
-        cluster_complain(client, "%s", mistake != NULL ? mistake : "out of memory");
+        cluster_error(client, "%s", mistake != NULL ? mistake : "out of memory");
         json_decref(body);
         return CLI_USAGE;
     }
@@ -222,7 +221,7 @@ bool user_default_is_open(const struct cluster_client *client)
     credentials_suspend(false);
     json_decref(answer);
     if (status != 200 && status != 401 && status != 403) { /* 403: admitted, but without INFO. */
-        cluster_complain(client, "no node says whether it needs a login, so it counts as open");
+        cluster_error(client, "no node says whether it needs a login, so it counts as open");
     }
     return status != 401;
 }

@@ -140,7 +140,7 @@ void backup_print(const struct cluster_client *client, const struct backup_resul
 static void forget_shards(struct backup *backup)
 {
     for (size_t i = 0; i < backup->shard_count; i++) {
-        cut_close(&backup->cuts, &backup->shards[i].cut);
+        remote_snapshot_close(&backup->snapshots, &backup->shards[i].snapshot);
         json_decref(backup->shards[i].data);
     }
     heap_free(backup->shards);
@@ -154,8 +154,8 @@ static void forget_shards(struct backup *backup)
 static bool is_written(const struct backup *backup, int result)
 {
     if (result != Q_OK) {
-        cluster_complain(&backup->request->client, "writing the backup failed: %s",
-                         object_store_error(backup->store));
+        cluster_error(&backup->request->client, "writing the backup failed: %s",
+                      object_store_error(backup->store));
     }
     return result == Q_OK;
 }
@@ -166,14 +166,14 @@ static bool begin_again(struct backup *backup)
     backup->done_count = 0;
     backup->reused = 0;
     (void)poll(NULL, 0, MAP_PAUSE_MS);
-    (void)cut_client_refresh(&backup->cuts);
+    (void)snapshot_client_refresh(&backup->snapshots);
     return is_written(backup, backup_folder_clear(backup->store));
 }
 
 static bool copy_shards(struct backup *backup)
 {
     for (int tries = 0; tries < TRIES_MAX; tries++) {
-        int result = backup_cut_all(backup);
+        int result = backup_snapshot_all(backup);
         const struct backup_request *request = backup->request;
         if (result == Q_OK && request->on_cut != NULL &&
             !request->on_cut(request->context, backup)) {
@@ -190,9 +190,9 @@ static bool copy_shards(struct backup *backup)
             return false;
         }
     }
-    cluster_complain(&backup->request->client,
-                     "keyspaces and shards change all the time, or a shard has no leader: see "
-                     "`quorate doctor`");
+    cluster_error(&backup->request->client,
+                  "keyspaces and shards change all the time, or a shard has no leader: see "
+                  "`quorate doctor`");
     return false;
 }
 
@@ -204,7 +204,7 @@ void backup_warn_of_imports(const struct cluster_client *client, const json_t *m
         const json_t *keyspace = json_array_get(keyspaces, i);
         const char *state = cluster_field(json_object_get(keyspace, "import"), "state", unused);
         if (strcmp(state, "unfinished") == 0) {
-            cluster_complain(
+            cluster_error(
                 client,
                 "warning: keyspace %s holds an unfinished import, and may lack keys of its source",
                 cluster_field(keyspace, "name", unused));
@@ -274,10 +274,10 @@ static bool copy_all(struct backup *backup)
 static bool open_old(struct backup *backup)
 {
     const char *since = backup->request->since;
-    if (since == NULL || backup_old_open(&backup->old, since, &backup->request->storage)) {
+    if (since == NULL || previous_backup_open(&backup->old, since, &backup->request->storage)) {
         return true;
     }
-    cluster_complain(&backup->request->client, "--since: %s", backup->old.error);
+    cluster_error(&backup->request->client, "--since: %s", backup->old.error);
     return false;
 }
 
@@ -293,7 +293,7 @@ static bool connect_to_ready_node(struct backup *backup)
     json_decref(cluster);
     cluster_learn_members(client);
     (void)locator_find(client->locator, error); /* Else the next request says why. */
-    return cut_client_init(&backup->cuts, client);
+    return snapshot_client_init(&backup->snapshots, client);
 }
 
 bool backup_take(const struct backup_request *request, struct backup_result *out_result)
@@ -304,8 +304,8 @@ bool backup_take(const struct backup_request *request, struct backup_result *out
     if (open_old(&backup) && connect_to_ready_node(&backup) &&
         backup_target_open(&target, request)) {
         backup.store = target.store;
-        backup.cuts.tick = backup_tick;
-        backup.cuts.context = &backup;
+        backup.snapshots.tick = backup_tick;
+        backup.snapshots.context = &backup;
         progress_begin(&backup.progress, request->client.errors, "backup");
         is_complete = copy_all(&backup);
         progress_end(&backup.progress);
@@ -318,9 +318,9 @@ bool backup_take(const struct backup_request *request, struct backup_result *out
     }
     forget_shards(&backup);
     backup_target_close(&target, is_complete);
-    backup_old_close(&backup.old);
+    previous_backup_close(&backup.old);
     json_decref(backup.users);
-    cut_client_deinit(&backup.cuts);
+    snapshot_client_deinit(&backup.snapshots);
     return is_complete;
 }
 
@@ -331,8 +331,7 @@ void backup_report(const struct backup_request *request)
                                                                "/v1/cluster/backups", NULL, &answer)
                                                  : 200;
     if (status != 200 && status != 404) { /* Releases before 0.3.0 lack the route. */
-        cluster_complain(&request->client,
-                         "warning: no node has noted this backup for its metrics");
+        cluster_error(&request->client, "warning: no node has noted this backup for its metrics");
     }
     json_decref(answer);
 }

@@ -61,19 +61,19 @@ struct backup_shard {
     int64_t index;
     bool is_target; /* Stands for the keys that the shard has received in a reshard. */
     bool has_rows;
-    struct cut cut;
+    struct remote_snapshot snapshot;
     json_t *data;        /* Owned: what the manifest says of it; NULL = not there yet. */
     size_t shared_count; /* So many of its files, from the first, are those of the old backup. */
 };
 
 struct backup {
     const struct backup_request *request;
-    struct cut_client cuts;
+    struct snapshot_client snapshots;
     json_t *map; /* Owned: what is copied follows it. */
     struct backup_shard *shards;
     size_t shard_count;
     size_t done_count; /* Of them. */
-    struct backup_old old;
+    struct previous_backup old;
     json_t *users;              /* Owned; NULL = the backup has none. */
     unsigned format;            /* Of the manifest. */
     struct object_store *store; /* Borrowed: where the files are written. */
@@ -95,9 +95,9 @@ bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace);
  * again; or another error after a message. */
 
 /* Lists the shards, and cuts them one soon after the other. */
-int backup_cut_all(struct backup *backup);
+int backup_snapshot_all(struct backup *backup);
 /* Replaces a cut that was lost. */
-int backup_cut_again(struct backup *backup, struct backup_shard *shard);
+int backup_snapshot_again(struct backup *backup, struct backup_shard *shard);
 /* Copies one shard, whatever becomes of the node that holds its cut, a bounded number of times. */
 int backup_copy_shard(struct backup *backup, struct backup_shard *shard);
 
@@ -108,7 +108,7 @@ int backup_copy_changes(struct backup *backup, struct backup_shard *shard);
 /* Renews the cuts and reports progress; `context` is the backup. False: it is cancelled. */
 bool backup_tick(void *context);
 uint32_t backup_file_number(const struct backup *backup, const struct backup_shard *shard);
-/* As cut_read_table, with a format that admits all records of the cut. */
+/* As remote_snapshot_read_table, with a format that admits all records of the cut. */
 int backup_read_table(struct backup *backup,
                       const struct backup_shard *shard,
                       struct shard_table *out_table);

@@ -9,17 +9,21 @@
 
 struct comparison {
     struct backup *backup;
-    const struct cut *cut;
+    const struct remote_snapshot *snapshot;
     uint64_t old_keys;
     struct shard_diff diff;
 };
 
-static int read_page(void *context, const struct cut_run *run, uint64_t page, struct buf *out)
+static int read_page(void *context,
+                     const struct remote_snapshot_run *run,
+                     uint64_t page,
+                     struct buf *out)
 {
     struct comparison *comparison = context;
     struct backup *backup = comparison->backup;
     const size_t size = buf_size(out);
-    const int err = cut_read_page(&backup->cuts, comparison->cut, run, page, out);
+    const int err =
+        remote_snapshot_read_page(&backup->snapshots, comparison->snapshot, run, page, out);
     backup->fetched += buf_size(out) - size;
     backup->shard_progress = (double)comparison->diff.keys / (double)(comparison->old_keys + 1);
     return err == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : err;
@@ -49,7 +53,8 @@ static int rewrite(struct backup *backup,
     struct shard_writer writer = {0};
     int err = backup_read_table(backup, shard, &table);
     err = err == Q_OK ? shard_writer_open(&writer, backup->store, delta->number, &table) : err;
-    err = err == Q_OK ? backup_old_merge(&backup->old, old, backup->store, delta, &writer) : err;
+    err =
+        err == Q_OK ? previous_backup_merge(&backup->old, old, backup->store, delta, &writer) : err;
     err = err == Q_OK ? backup_finish_file(backup, shard, &writer) : err;
     shard_writer_deinit(&writer);
     shard_table_deinit(&table);
@@ -68,10 +73,11 @@ static int store_result(struct backup *backup,
     const size_t shared_count = chain.count;
     if (cluster_number(backup->map, "cluster_version") >= 5) {
         /* A delta may hold newer records than the shard file before it. */
-        backup_need_format(backup, cut_seen_format(&backup->cuts, &shard->cut));
+        backup_need_format(backup,
+                           remote_snapshot_seen_format(&backup->snapshots, &shard->snapshot));
     }
     if (diff->keys == chain.keys && diff->digest == chain.digest) {
-        backup_need_format(backup, backup_old_format(&backup->old, old));
+        backup_need_format(backup, previous_backup_format(&backup->old, old));
         backup_set_data(shard, &chain, shared_count);
         return Q_OK;
     }
@@ -92,9 +98,9 @@ static int store_result(struct backup *backup,
 
 int backup_copy_changes(struct backup *backup, struct backup_shard *shard)
 {
-    const json_t *old = backup_old_find_shard(&backup->old, shard->keyspace, shard->index);
+    const json_t *old = previous_backup_find_shard(&backup->old, shard->keyspace, shard->index);
     /* Until version 4, a node may lack the routes, and the release before must read the backup. */
-    if (old == NULL || cut_needs_share(shard->keyspace) ||
+    if (old == NULL || remote_snapshot_needs_share(shard->keyspace) ||
         cluster_number(backup->map, "cluster_version") < 4) {
         return Q_ESTALE;
     }
@@ -102,7 +108,7 @@ int backup_copy_changes(struct backup *backup, struct backup_shard *shard)
     struct delta_writer delta;
     manifest_get_chain(old, &chain);
     struct comparison comparison = {.backup = backup,
-                                    .cut = &shard->cut,
+                                    .snapshot = &shard->snapshot,
                                     .old_keys = chain.keys,
                                     .diff = {.read_page = read_page,
                                              .context = &comparison,
@@ -112,7 +118,7 @@ int backup_copy_changes(struct backup *backup, struct backup_shard *shard)
     const struct data_file file = {.number = backup_file_number(backup, shard),
                                    .layer = (unsigned)chain.count};
     int err = delta_writer_open(&delta, backup->store, file);
-    err = err == Q_OK ? backup_old_read(&backup->old, old, add_old, diff) : err;
+    err = err == Q_OK ? previous_backup_read(&backup->old, old, add_old, diff) : err;
     err = err == Q_OK ? shard_diff_finish(diff) : err;
     shard_diff_deinit(diff);
     err = err == Q_OK ? store_result(backup, shard, old, diff) : err;

@@ -10,9 +10,9 @@
 
 #define TICK_SIZE ((size_t)256 * 1024)
 
-bool backup_old_open(struct backup_old *old,
-                     const char *location,
-                     const struct object_store_options *options)
+bool previous_backup_open(struct previous_backup *old,
+                          const char *location,
+                          const struct object_store_options *options)
 {
     uint64_t id = 0;
     old->slots = heap_alloc(SHARD_SLOTS_MAX * sizeof *old->slots);
@@ -23,19 +23,19 @@ bool backup_old_open(struct backup_old *old,
     return old->manifest != NULL;
 }
 
-static void close_stream(struct backup_old *old)
+static void close_stream(struct previous_backup *old)
 {
     shard_stream_close(&old->stream);
     old->stream_data = NULL;
 }
 
-void backup_old_close(struct backup_old *old)
+void previous_backup_close(struct previous_backup *old)
 {
     close_stream(old);
     heap_free(old->slots);
     json_decref(old->manifest);
     object_store_close(old->store);
-    *old = (struct backup_old){0};
+    *old = (struct previous_backup){0};
 }
 
 /* ---- whole shards ---- */
@@ -46,7 +46,7 @@ static bool have_same(const json_t *a, const json_t *b, const char *member)
 }
 
 /* The entries of the keyspace of the same name and placement; NULL if there are no records. */
-static const json_t *find_entries(const struct backup_old *old, const json_t *keyspace)
+static const json_t *find_entries(const struct previous_backup *old, const json_t *keyspace)
 {
     const json_t *keyspaces = json_object_get(old->manifest, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
@@ -59,9 +59,9 @@ static const json_t *find_entries(const struct backup_old *old, const json_t *ke
     return NULL;
 }
 
-const json_t *backup_old_find_shard(const struct backup_old *old,
-                                    const json_t *keyspace,
-                                    int64_t index)
+const json_t *previous_backup_find_shard(const struct previous_backup *old,
+                                         const json_t *keyspace,
+                                         int64_t index)
 {
     const json_t *entries = find_entries(old, keyspace);
     const json_t *found = NULL;
@@ -78,7 +78,7 @@ const json_t *backup_old_find_shard(const struct backup_old *old,
 }
 
 struct reading {
-    struct backup_old *old;
+    struct previous_backup *old;
     record_visit_fn visit;
     void *context;
     size_t size; /* Since the last tick. */
@@ -97,10 +97,10 @@ static int visit_and_tick(void *context, const struct record *record)
     return reading->err;
 }
 
-int backup_old_read(struct backup_old *old,
-                    const json_t *data,
-                    record_visit_fn visit,
-                    void *context)
+int previous_backup_read(struct previous_backup *old,
+                         const json_t *data,
+                         record_visit_fn visit,
+                         void *context)
 {
     struct reading reading = {.old = old, .visit = visit, .context = context};
     close_stream(old); /* For its memory. */
@@ -110,7 +110,9 @@ int backup_old_read(struct backup_old *old,
 }
 
 /* Of a shard without deltas. The caller owns the table also after a failure. */
-static bool read_table(const struct backup_old *old, const json_t *data, struct shard_table *table)
+static bool read_table(const struct previous_backup *old,
+                       const json_t *data,
+                       struct shard_table *table)
 {
     struct shard_chain chain;
     struct data_reader reader;
@@ -121,7 +123,7 @@ static bool read_table(const struct backup_old *old, const json_t *data, struct 
     return is_read;
 }
 
-unsigned backup_old_format(const struct backup_old *old, const json_t *data)
+unsigned previous_backup_format(const struct previous_backup *old, const json_t *data)
 {
     struct shard_table table = {0};
     const unsigned format = read_table(old, data, &table) ? table.format : MANIFEST_FORMAT_CHAINS;
@@ -156,7 +158,7 @@ static int index_record(void *context, const struct record *record)
 }
 
 /* Notes where the slots of a shard are. Deltas have no table, so their records are read. */
-static void index_shard(struct backup_old *old, const json_t *data)
+static void index_shard(struct previous_backup *old, const json_t *data)
 {
     struct indexing indexing = {.slots = old->slots, .data = data};
     struct shard_table table = {0};
@@ -168,12 +170,15 @@ static void index_shard(struct backup_old *old, const json_t *data)
             indexing.offset += slot->size;
         }
     } else {
-        (void)backup_old_read(old, data, index_record, &indexing); /* Missing slots are fetched. */
+        (void)previous_backup_read(old, data, index_record,
+                                   &indexing); /* Missing slots are fetched. */
     }
     shard_table_deinit(&table);
 }
 
-void backup_old_turn_to(struct backup_old *old, const json_t *keyspace, int64_t index)
+void previous_backup_select_shard(struct previous_backup *old,
+                                  const json_t *keyspace,
+                                  int64_t index)
 {
     const char *name = json_string_value(json_object_get(keyspace, "name"));
     const char *placement = json_string_value(json_object_get(keyspace, "placement"));
@@ -193,7 +198,8 @@ void backup_old_turn_to(struct backup_old *old, const json_t *keyspace, int64_t 
     }
 }
 
-const struct old_slot *backup_old_find(const struct backup_old *old, const struct shard_slot *slot)
+const struct old_slot *previous_backup_find(const struct previous_backup *old,
+                                            const struct shard_slot *slot)
 {
     const struct old_slot *found = old->manifest != NULL ? &old->slots[slot->slot] : NULL;
     const bool is_same = found != NULL && found->sums.keys == slot->keys &&
@@ -201,9 +207,11 @@ const struct old_slot *backup_old_find(const struct backup_old *old, const struc
     return is_same ? found : NULL;
 }
 
-const json_t *backup_old_find_same(const struct backup_old *old, const struct shard_table *table)
+const json_t *previous_backup_find_same(const struct previous_backup *old,
+                                        const struct shard_table *table)
 {
-    const struct old_slot *first = table->count > 0 ? backup_old_find(old, &table->slots[0]) : NULL;
+    const struct old_slot *first =
+        table->count > 0 ? previous_backup_find(old, &table->slots[0]) : NULL;
     if (first == NULL) {
         return NULL;
     }
@@ -214,7 +222,7 @@ const json_t *backup_old_find_same(const struct backup_old *old, const struct sh
 
 /* ---- copying ---- */
 
-static int open_stream(struct backup_old *old, const json_t *data)
+static int open_stream(struct previous_backup *old, const json_t *data)
 {
     struct shard_chain chain;
     manifest_get_chain(data, &chain);
@@ -223,14 +231,14 @@ static int open_stream(struct backup_old *old, const json_t *data)
     return shard_stream_open(&old->stream, old->store, &chain);
 }
 
-static int fail_stream(struct backup_old *old, int err)
+static int fail_stream(struct previous_backup *old, int err)
 {
     shard_stream_explain(&old->stream, err, old->error, sizeof old->error);
     close_stream(old);
     return Q_ECORRUPT;
 }
 
-static int copy_until(struct backup_old *old, uint64_t end, struct shard_writer *writer)
+static int copy_until(struct previous_backup *old, uint64_t end, struct shard_writer *writer)
 {
     int err = Q_OK;
     while (err == Q_OK && old->stream.offset < end) {
@@ -244,9 +252,9 @@ static int copy_until(struct backup_old *old, uint64_t end, struct shard_writer 
     return err == Q_ECORRUPT ? fail_stream(old, err) : err;
 }
 
-int backup_old_copy(struct backup_old *old,
-                    const struct old_slot *slot,
-                    struct shard_writer *writer)
+int previous_backup_copy(struct previous_backup *old,
+                         const struct old_slot *slot,
+                         struct shard_writer *writer)
 {
     const bool lies_ahead = old->stream_data == slot->data && old->stream.offset <= slot->offset;
     int err = lies_ahead ? Q_OK : open_stream(old, slot->data);
@@ -255,11 +263,11 @@ int backup_old_copy(struct backup_old *old,
                        : fail_stream(old, err);
 }
 
-int backup_old_merge(struct backup_old *old,
-                     const json_t *data,
-                     const struct object_store *store,
-                     const struct data_file *delta,
-                     struct shard_writer *writer)
+int previous_backup_merge(struct previous_backup *old,
+                          const json_t *data,
+                          const struct object_store *store,
+                          const struct data_file *delta,
+                          struct shard_writer *writer)
 {
     int err = open_stream(old, data);
     err = err == Q_OK ? shard_stream_add(&old->stream, store, delta) : err;

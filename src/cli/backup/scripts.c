@@ -26,10 +26,10 @@ bool backup_scripts_add_page(const struct cluster_client *client,
         json_t *script = json_array_get(listed, i);
         *size += json_string_length(script);
         if (json_array_size(scripts) == SCRIPT_COUNT_MAX || *size > SCRIPT_BASE64_MAX) {
-            cluster_complain(client,
-                             "warning: the backup has room for only %zu of the stored scripts; "
-                             "after a restore, EVALSHA of the others replies NOSCRIPT",
-                             json_array_size(scripts));
+            cluster_error(client,
+                          "warning: the backup has room for only %zu of the stored scripts; "
+                          "after a restore, EVALSHA of the others replies NOSCRIPT",
+                          json_array_size(scripts));
             return false;
         }
         (void)json_array_append(scripts, script);
@@ -48,8 +48,8 @@ bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest)
         const char *cursor = json_string_value(json_object_get(page, "cursor"));
         has_more = status == 200 && cursor != NULL;
         if (status != 200 && status != 404) { /* Releases before 0.3.0 lack the route. */
-            (void)cluster_complain_of(client, status, page);
-            cluster_complain(client, "the functions and scripts could not be read");
+            (void)cluster_error_of(client, status, page);
+            cluster_error(client, "the functions and scripts could not be read");
         } else if (!backup_scripts_add_page(client, page, manifest, &size)) {
             has_more = false;
         }
@@ -103,10 +103,10 @@ bool backup_scripts_restore(const struct cluster_client *client,
         is_done = cluster_session_write(session, &batch, NULL, NULL) == Q_OK;
     }
     if (!is_done) {
-        cluster_complain(client,
-                         "the functions could not be restored: %s. Repeat the command when that is "
-                         "put right",
-                         session->error);
+        cluster_error(client,
+                      "the functions could not be restored: %s. Repeat the command when that is "
+                      "put right",
+                      session->error);
     }
     for (size_t i = 0; is_done && decode(json_array_get(scripts, i), &decoded); i++) {
         const struct bytes words[] = {bytes_of_text("SCRIPT"), bytes_of_text("LOAD"),
@@ -114,8 +114,7 @@ bool backup_scripts_restore(const struct cluster_client *client,
         resp_batch_add(&batch, words, 3);
     }
     if (is_done && cluster_session_write(session, &batch, NULL, NULL) != Q_OK) {
-        cluster_complain(client, "warning: not all stored scripts were restored: %s",
-                         session->error);
+        cluster_error(client, "warning: not all stored scripts were restored: %s", session->error);
     }
     resp_batch_deinit(&batch);
     buf_deinit(&decoded);

@@ -43,7 +43,7 @@ static void join(const struct series *series, const char *name, char out[PATH_MA
 static bool succeeds(const struct series *series, int err)
 {
     if (err != Q_OK) {
-        cluster_complain(series->client, "%s", object_store_error(series->store));
+        cluster_error(series->client, "%s", object_store_error(series->store));
     }
     return err == Q_OK;
 }
@@ -89,7 +89,7 @@ static bool open_series(struct series *series,
                         ? backup_folder_open(location, storage, error, sizeof error)
                         : object_store_open(location, storage, error, sizeof error);
     if (series->store == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
     }
     return series->store != NULL;
 }
@@ -121,12 +121,12 @@ static void close_series(struct series *series)
 /* ---- adding ---- */
 
 /* Locks the series, and removes what interrupted runs have left. */
-static bool claim(const struct series *series, const char *location)
+static bool lock_series(const struct series *series, const char *location)
 {
     const int found = object_store_stat(series->store, MANIFEST_NAME, NULL);
     if (found == Q_OK) {
-        cluster_complain(series->client, "%s is a backup; --keep needs a directory for several",
-                         location);
+        cluster_error(series->client, "%s is a backup; --keep needs a directory for several",
+                      location);
         return false;
     }
     if (!succeeds(series, found == Q_ENOTFOUND ? object_store_lock(series->store) : found)) {
@@ -176,20 +176,20 @@ static bool delete_backup(const struct series *series, const char *name)
     join(series, name, path);
     (void)snprintf(doomed, sizeof doomed, "%.4080s" PARTIAL, path);
     if (rename(path, doomed) != 0 || !backup_remove(doomed)) {
-        cluster_complain(series->client, "%s could not be deleted: %s", path, strerror(errno));
+        cluster_error(series->client, "%s could not be deleted: %s", path, strerror(errno));
         return false;
     }
     return true;
 }
 
-static bool collect(const struct series *series)
+static bool collect_garbage(const struct series *series)
 {
     char error[OBJECT_ERROR_SIZE];
     if (object_store_is_directory(series->store) ||
         backup_folders_collect(series->store, SERIES_PATTERN, error, sizeof error) == Q_OK) {
         return true;
     }
-    cluster_complain(series->client, "the files of deleted backups are kept, because %s", error);
+    cluster_error(series->client, "the files of deleted backups are kept, because %s", error);
     return false;
 }
 
@@ -215,7 +215,7 @@ static bool take_verified(const struct series *series,
     if (!is_taken || summarize(series, name, true, summary) == Q_OK) {
         return is_taken;
     }
-    cluster_complain(series->client, "%s", summary->error);
+    cluster_error(series->client, "%s", summary->error);
     (void)delete_backup(series, name);
     return false;
 }
@@ -229,15 +229,15 @@ static bool link_latest(const struct series *series, const char *name)
     const char *directory = object_store_location(series->store);
     const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
-        cluster_complain(series->client, "%s cannot be opened: %s", directory, strerror(errno));
+        cluster_error(series->client, "%s cannot be opened: %s", directory, strerror(errno));
         return false;
     }
     (void)unlinkat(fd, SERIES_LATEST PARTIAL, 0);
     if (symlinkat(name, fd, SERIES_LATEST PARTIAL) != 0 ||
         renameat(fd, SERIES_LATEST PARTIAL, fd, SERIES_LATEST) != 0) {
         /* Some network file systems have no links. */
-        cluster_complain(series->client, "warning: %s/" SERIES_LATEST " cannot be made: %s",
-                         directory, strerror(errno));
+        cluster_error(series->client, "warning: %s/" SERIES_LATEST " cannot be made: %s", directory,
+                      strerror(errno));
         (void)unlinkat(fd, SERIES_LATEST, 0);
     }
     const bool is_durable = fsync(fd) == 0;
@@ -273,10 +273,10 @@ static bool leaves_latest(const struct series *series,
     const bool is_foreign = cluster != NULL && strcmp(cluster, added->cluster) != 0;
     json_decref(manifest);
     if (is_foreign) {
-        cluster_complain(series->client,
-                         "warning: " SERIES_LATEST " stays at a backup of another cluster, because "
-                         "this one %s",
-                         added->is_half_restored ? "is being restored" : "has no keys");
+        cluster_error(series->client,
+                      "warning: " SERIES_LATEST " stays at a backup of another cluster, because "
+                      "this one %s",
+                      added->is_half_restored ? "is being restored" : "has no keys");
     }
     return is_foreign;
 }
@@ -296,15 +296,15 @@ static bool prune(const struct series *series, const char *cluster, size_t keep)
         struct summary summary;
         join(series, name, path);
         if (summarize(series, name, false, &summary) != Q_OK) {
-            cluster_complain(client, "warning: %s; it is not deleted", summary.error);
+            cluster_error(client, "warning: %s; it is not deleted", summary.error);
         } else if (strcmp(summary.cluster, cluster) != 0) {
-            cluster_complain(client, "note: %s is of another cluster, and is not deleted", path);
+            cluster_error(client, "note: %s is of another cluster, and is not deleted", path);
         } else if (++kept > keep && !is_needed) {
-            cluster_complain(client, "deleting %s, which is not among the newest %zu", path, keep);
+            cluster_error(client, "deleting %s, which is not among the newest %zu", path, keep);
             is_done = delete_backup(series, name) && is_done;
         }
     }
-    return collect(series) && is_done;
+    return collect_garbage(series) && is_done;
 }
 
 static bool add_to(const struct series *series, const struct backup_request *request, size_t keep)
@@ -316,8 +316,8 @@ static bool add_to(const struct series *series, const struct backup_request *req
         json_string_value(json_array_get(series->names, json_array_size(series->names) - 1));
     /* A forgotten key must not put a plain backup among encrypted ones. */
     if (since != NULL && summarize(series, since, false, &summary) == Q_EINVAL) {
-        cluster_complain(series->client, "%s. All backups of a series have the same key, or none",
-                         summary.error);
+        cluster_error(series->client, "%s. All backups of a series have the same key, or none",
+                      summary.error);
         return false;
     }
     if (!choose_name(series, name)) {
@@ -325,7 +325,7 @@ static bool add_to(const struct series *series, const struct backup_request *req
     }
     bool is_taken = take_verified(series, *request, name, since, &result, &summary);
     if (!is_taken && since != NULL && summarize(series, since, true, &summary) != Q_OK) {
-        cluster_complain(series->client, "%s; taking a full backup instead", summary.error);
+        cluster_error(series->client, "%s; taking a full backup instead", summary.error);
         is_taken = take_verified(series, *request, name, NULL, &result, &summary);
     }
     if (!is_taken ||
@@ -342,7 +342,7 @@ enum cli_exit backup_series_add(const struct backup_request *request, size_t kee
     struct series series;
     const bool is_done =
         open_series(&series, &request->client, request->directory, &request->storage) &&
-        claim(&series, request->directory) && list_backups(&series) &&
+        lock_series(&series, request->directory) && list_backups(&series) &&
         add_to(&series, request, keep);
     close_series(&series);
     return is_done ? CLI_OK : CLI_ERROR;
@@ -359,7 +359,7 @@ static bool verify_one(const struct series *series,
     struct summary summary;
     const bool is_sound = summarize(series, name, true, &summary) == Q_OK;
     if (!is_sound) {
-        cluster_complain(client, "%s", summary.error);
+        cluster_error(client, "%s", summary.error);
     }
     if (client->output == CLI_JSON) {
         (void)json_array_append_new(reports, json_pack("{so* sb sI sI}", "directory",
@@ -386,7 +386,7 @@ static bool verify_latest(const struct series *series, const struct object_store
     char error[OBJECT_ERROR_SIZE];
     json_t *manifest = load_latest(series, storage, error);
     if (manifest == NULL) {
-        cluster_complain(series->client, "%s", error);
+        cluster_error(series->client, "%s", error);
         return false;
     }
     json_decref(manifest);

@@ -18,20 +18,20 @@
 
 /* A node that does not answer, or not for one of its cuts, is not asked for the others either: they
  * are made anew when their turn comes. */
-static void forget_cuts(struct backup *backup, const char *address)
+static void forget_snapshots(struct backup *backup, const char *address)
 {
-    char lost[sizeof backup->shards->cut.address];
+    char lost[sizeof backup->shards->snapshot.address];
     (void)snprintf(lost, sizeof lost, "%s", address);
     for (size_t i = 0; i < backup->shard_count; i++) {
-        struct cut *cut = &backup->shards[i].cut;
-        if (strcmp(cut->address, lost) == 0) {
-            cut->address[0] = '\0';
+        struct remote_snapshot *snapshot = &backup->shards[i].snapshot;
+        if (strcmp(snapshot->address, lost) == 0) {
+            snapshot->address[0] = '\0';
         }
     }
 }
 
 /* Cuts that are not read yet would be dropped. */
-static void keep_cuts(struct backup *backup)
+static void renew_snapshots(struct backup *backup)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     if (now_ms < backup->renew_at_ms) {
@@ -40,9 +40,9 @@ static void keep_cuts(struct backup *backup)
     backup->renew_at_ms = now_ms + RENEW_MS;
     for (size_t i = 0; i < backup->shard_count; i++) {
         const struct backup_shard *shard = &backup->shards[i];
-        if (shard->data == NULL && shard->cut.address[0] != '\0' &&
-            !cut_renew(&backup->cuts, &shard->cut)) {
-            forget_cuts(backup, shard->cut.address);
+        if (shard->data == NULL && shard->snapshot.address[0] != '\0' &&
+            !remote_snapshot_renew(&backup->snapshots, &shard->snapshot)) {
+            forget_snapshots(backup, shard->snapshot.address);
         }
     }
 }
@@ -52,23 +52,23 @@ bool backup_tick(void *context)
     struct backup *backup = context;
     const struct backup_request *request = backup->request;
     const double part = backup->shard_progress < 1 ? backup->shard_progress : 1;
-    keep_cuts(backup);
-    progress_tell(&backup->progress,
-                  ((double)backup->done_count + part) / (double)backup->shard_count,
-                  backup->fetched + backup->reused);
+    renew_snapshots(backup);
+    progress_update(&backup->progress,
+                    ((double)backup->done_count + part) / (double)backup->shard_count,
+                    backup->fetched + backup->reused);
     backup->is_cancelled |= request->on_progress != NULL && !request->on_progress(request->context);
     return !backup->is_cancelled;
 }
 
 /* Fetches the slots [at, end) of the table. */
 static int fetch(struct backup *backup,
-                 const struct cut *cut,
+                 const struct remote_snapshot *snapshot,
                  struct shard_writer *writer,
                  size_t at,
                  size_t end)
 {
     const struct shard_slot *slots = writer->scan.table->slots;
-    const struct cut_run run = {
+    const struct remote_snapshot_run run = {
         .content = "records", .from = slots[at].slot, .to = slots[end - 1].slot + 1u};
     uint64_t left = 0;
     for (size_t i = at; i < end; i++) {
@@ -80,7 +80,7 @@ static int fetch(struct backup *backup,
     int result = Q_OK;
     for (uint64_t number = 0; result == Q_OK && (left > 0 || end_left > 0); number++) {
         buf_clear(&page);
-        result = cut_read_page(&backup->cuts, cut, &run, number, &page);
+        result = remote_snapshot_read_page(&backup->snapshots, snapshot, &run, number, &page);
         const struct bytes bytes = buf_bytes(&page);
         const size_t size = bytes.size < left ? bytes.size : (size_t)left;
         if (result == Q_OK && bytes.size - size > end_left) {
@@ -106,7 +106,7 @@ static size_t find_end(const struct backup *backup, const struct shard_table *ta
     size_t end = at + 1;
     uint64_t gap = 0;
     for (size_t i = end; i < table->count && gap <= GAP_MAX; i++) {
-        if (backup_old_find(&backup->old, &table->slots[i]) == NULL) {
+        if (previous_backup_find(&backup->old, &table->slots[i]) == NULL) {
             end = i + 1;
             gap = 0;
         } else {
@@ -116,20 +116,22 @@ static size_t find_end(const struct backup *backup, const struct shard_table *ta
     return end;
 }
 
-static int write_records(struct backup *backup, const struct cut *cut, struct shard_writer *writer)
+static int write_records(struct backup *backup,
+                         const struct remote_snapshot *snapshot,
+                         struct shard_writer *writer)
 {
     const struct shard_table *table = writer->scan.table;
     int result = Q_OK;
     size_t at = 0;
     while (at < table->count && result == Q_OK) {
-        const struct old_slot *old = backup_old_find(&backup->old, &table->slots[at]);
+        const struct old_slot *old = previous_backup_find(&backup->old, &table->slots[at]);
         if (old != NULL) {
-            result = backup_old_copy(&backup->old, old, writer);
+            result = previous_backup_copy(&backup->old, old, writer);
             backup->reused += old->sums.size;
             at++;
         } else {
             const size_t end = find_end(backup, table, at);
-            result = fetch(backup, cut, writer, at, end);
+            result = fetch(backup, snapshot, writer, at, end);
             at = end;
         }
     }
@@ -140,13 +142,13 @@ void backup_set_data(struct backup_shard *shard,
                      const struct shard_chain *chain,
                      size_t shared_count)
 {
-    const struct cut *cut = &shard->cut;
+    const struct remote_snapshot *snapshot = &shard->snapshot;
     json_t *data = json_object();
     (void)json_object_set_new(data, "shard", json_integer(shard->id));
     (void)json_object_set_new(data, "index", json_integer(shard->index));
-    (void)json_object_set_new(data, "log_index", json_integer((json_int_t)cut->index));
-    (void)json_object_set_new(data, "term", json_integer((json_int_t)cut->term));
-    (void)json_object_set_new(data, "time_ms", json_integer((json_int_t)cut->time_ms));
+    (void)json_object_set_new(data, "log_index", json_integer((json_int_t)snapshot->index));
+    (void)json_object_set_new(data, "term", json_integer((json_int_t)snapshot->term));
+    (void)json_object_set_new(data, "time_ms", json_integer((json_int_t)snapshot->time_ms));
     manifest_set_chain(data, chain);
     shard->data = data;
     shard->shared_count = shared_count;
@@ -165,17 +167,19 @@ uint32_t backup_file_number(const struct backup *backup, const struct backup_sha
 /* The newest that the release of the cluster's version reads; the two have the same numbers. */
 static unsigned format_limit(const struct backup *backup)
 {
-    const int64_t version = cluster_number(backup->cuts.cluster, "cluster_version");
+    const int64_t version = cluster_number(backup->snapshots.cluster, "cluster_version");
     return version > 1 ? (unsigned)version : RECORD_FORMAT_1;
 }
 
 /* Once the node has read all keys of the cut. */
-static void settle_format(struct backup *backup, const struct cut *cut, struct shard_table *table)
+static void choose_format(struct backup *backup,
+                          const struct remote_snapshot *snapshot,
+                          struct shard_table *table)
 {
     if (table->keys == 0 || table->format > RECORD_FORMAT_1) {
         return;
     }
-    const unsigned seen = cut_seen_format(&backup->cuts, cut);
+    const unsigned seen = remote_snapshot_seen_format(&backup->snapshots, snapshot);
     const unsigned format = seen > 0 ? seen : format_limit(backup);
     table->format =
         format >= RECORD_FORMAT_5 ? RECORD_FORMAT_5 : (unsigned)min_u64(format, RECORD_FORMAT_3);
@@ -185,9 +189,10 @@ int backup_read_table(struct backup *backup,
                       const struct backup_shard *shard,
                       struct shard_table *out_table)
 {
-    const int result = cut_read_table(&backup->cuts, &shard->cut, 0, out_table);
+    const int result =
+        remote_snapshot_read_table(&backup->snapshots, &shard->snapshot, 0, out_table);
     if (result == Q_OK) {
-        settle_format(backup, &shard->cut, out_table);
+        choose_format(backup, &shard->snapshot, out_table);
     }
     return result;
 }
@@ -212,10 +217,10 @@ static bool share_old(struct backup *backup,
                       struct backup_shard *shard,
                       const struct shard_table *table)
 {
-    const json_t *old = backup_old_find_same(&backup->old, table);
-    const unsigned format = old != NULL ? backup_old_format(&backup->old, old) : 0;
+    const json_t *old = previous_backup_find_same(&backup->old, table);
+    const unsigned format = old != NULL ? previous_backup_format(&backup->old, old) : 0;
     if (old == NULL || format > format_limit(backup) ||
-        backup_old_read(&backup->old, old, NULL, NULL) != Q_OK) {
+        previous_backup_read(&backup->old, old, NULL, NULL) != Q_OK) {
         return false;
     }
     struct shard_chain chain;
@@ -233,12 +238,12 @@ static int copy_slots(struct backup *backup, struct backup_shard *shard)
     if (result != Q_OK) {
         return result;
     }
-    backup_old_turn_to(&backup->old, shard->keyspace, shard->index);
+    previous_backup_select_shard(&backup->old, shard->keyspace, shard->index);
     if (!share_old(backup, shard, &table)) {
         struct shard_writer writer;
         result =
             shard_writer_open(&writer, backup->store, backup_file_number(backup, shard), &table);
-        result = result == Q_OK ? write_records(backup, &shard->cut, &writer) : result;
+        result = result == Q_OK ? write_records(backup, &shard->snapshot, &writer) : result;
         result = result == Q_OK ? backup_finish_file(backup, shard, &writer) : result;
         shard_writer_deinit(&writer);
     }
@@ -252,7 +257,7 @@ static int fill_spool(struct backup *backup,
                       struct shard_spool *spool,
                       struct shard_table *table)
 {
-    const struct cut_run run = {.content = "records", .to = SHARD_SLOTS_MAX};
+    const struct remote_snapshot_run run = {.content = "records", .to = SHARD_SLOTS_MAX};
     const char *placement = json_string_value(json_object_get(shard->keyspace, "placement"));
     const int64_t slot_sharers =
         strcmp(placement, "slots") == 0 ? cluster_number(shard->keyspace, "shards") : 1;
@@ -260,7 +265,8 @@ static int fill_spool(struct backup *backup,
     int result = Q_EAGAIN;
     for (uint64_t number = 0; result == Q_EAGAIN; number++) {
         buf_clear(&page);
-        result = cut_read_page(&backup->cuts, &shard->cut, &run, number, &page);
+        result =
+            remote_snapshot_read_page(&backup->snapshots, &shard->snapshot, &run, number, &page);
         result = result == Q_OK ? shard_spool_add(spool, buf_bytes(&page), table) : result;
         backup->fetched += buf_size(&page) - (result == Q_OK ? RECORD_END_SIZE : 0);
         backup->shard_progress = (double)table->count * (double)slot_sharers / SHARD_SLOTS_MAX;
@@ -289,11 +295,11 @@ static int drain_spool(struct backup *backup,
 static int copy_through_spool(struct backup *backup, struct backup_shard *shard)
 {
     struct shard_spool *spool = shard_spool_new(backup->store);
-    struct shard_table table = {.format = shard->cut.format};
+    struct shard_table table = {.format = shard->snapshot.format};
     int result = spool != NULL ? fill_spool(backup, shard, spool, &table) : Q_ESTALE;
     if (result == Q_OK) {
         struct shard_writer writer;
-        settle_format(backup, &shard->cut, &table);
+        choose_format(backup, &shard->snapshot, &table);
         result =
             shard_writer_open(&writer, backup->store, backup_file_number(backup, shard), &table);
         result = result == Q_OK ? drain_spool(backup, spool, &writer) : result;
@@ -307,14 +313,15 @@ static int copy_through_spool(struct backup *backup, struct backup_shard *shard)
 
 static int copy_rows(struct backup *backup, struct backup_shard *shard)
 {
-    const struct cut_run run = {.content = "rows"};
+    const struct remote_snapshot_run run = {.content = "rows"};
     struct data_writer writer;
     struct buf page = {0};
     bool is_last = false;
     int result = rows_file_open(&writer, backup->store, backup_file_number(backup, shard));
     for (uint64_t number = 0; result == Q_OK && !is_last; number++) {
         buf_clear(&page);
-        result = cut_read_page(&backup->cuts, &shard->cut, &run, number, &page);
+        result =
+            remote_snapshot_read_page(&backup->snapshots, &shard->snapshot, &run, number, &page);
         backup->fetched += buf_size(&page);
         result = result == Q_OK ? rows_file_add(&writer, buf_bytes(&page)) : result;
         result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
@@ -337,7 +344,7 @@ static int try_copy(struct backup *backup, struct backup_shard *shard)
     if (shard->has_rows) {
         return copy_rows(backup, shard);
     }
-    shard->cut.format = cut_record_format(backup->map, shard->keyspace);
+    shard->snapshot.format = remote_snapshot_record_format(backup->map, shard->keyspace);
     const int result = backup->old.manifest != NULL ? backup_copy_changes(backup, shard)
                                                     : copy_through_spool(backup, shard);
     return result == Q_ESTALE ? copy_slots(backup, shard) : result;
@@ -349,37 +356,35 @@ int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
     int result = Q_EGONE;
     for (int tries = 0; tries < TRIES_MAX && result == Q_EGONE; tries++) {
         if (tries > 0) {
-            cluster_complain(
-                client, "the cut of shard %" PRId64 " is lost with its node: it is copied anew",
-                shard->id);
-            const int opened = backup_cut_again(backup, shard);
+            cluster_error(client,
+                          "the cut of shard %" PRId64 " is lost with its node: it is copied anew",
+                          shard->id);
+            const int opened = backup_snapshot_again(backup, shard);
             if (opened != Q_OK) {
                 return opened;
             }
         }
         result = try_copy(backup, shard);
     }
-    const struct cut last = shard->cut;
-    cut_close(&backup->cuts, &shard->cut);
+    const struct remote_snapshot last = shard->snapshot;
+    remote_snapshot_close(&backup->snapshots, &shard->snapshot);
     if (backup->is_cancelled) {
         return Q_EUNAVAILABLE;
     }
     if (result == Q_EGONE) {
-        cluster_complain(client, "shard %" PRId64 " was lost %d times: the cluster is too restless",
-                         shard->id, TRIES_MAX);
+        cluster_error(client, "shard %" PRId64 " was lost %d times: the cluster is too restless",
+                      shard->id, TRIES_MAX);
     } else if (result == Q_EIO) {
-        cluster_complain(client, "writing the backup failed: %s",
-                         object_store_error(backup->store));
+        cluster_error(client, "writing the backup failed: %s", object_store_error(backup->store));
     } else if (result == Q_ECORRUPT) {
-        cluster_complain(client,
-                         "the backup %s is damaged or cannot be read; do without --since: %s",
-                         backup->request->since, backup->old.error);
+        cluster_error(client, "the backup %s is damaged or cannot be read; do without --since: %s",
+                      backup->request->since, backup->old.error);
     } else if (result != Q_OK) {
-        cluster_complain(client,
-                         "%s did not send what it had announced for shard %" PRId64
-                         ": if it runs a newer release than " QUORATE_VERSION
-                         ", use that release's quorate backup",
-                         last.address, shard->id);
+        cluster_error(client,
+                      "%s did not send what it had announced for shard %" PRId64
+                      ": if it runs a newer release than " QUORATE_VERSION
+                      ", use that release's quorate backup",
+                      last.address, shard->id);
     }
     return result;
 }

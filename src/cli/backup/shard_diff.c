@@ -34,7 +34,7 @@ struct pass {
     size_t answered; /* ... and those before this are dealt with. */
     /* The current request. */
     struct place_range *ranges;
-    struct cut_run run;
+    struct remote_snapshot_run run;
     uint64_t page;
     struct buf bytes;
     /* The cut's totals up to the end of the window, as the node gives them. */
@@ -68,9 +68,10 @@ static bool begin_request(struct pass *pass, enum span_state state, size_t group
         pass->ranges[count - 1].to = span->to;
         spans++;
     }
-    pass->run = (struct cut_run){.content = state == SPAN_SUSPECT ? "digests" : "records",
-                                 .ranges = pass->ranges,
-                                 .range_count = count};
+    pass->run =
+        (struct remote_snapshot_run){.content = state == SPAN_SUSPECT ? "digests" : "records",
+                                     .ranges = pass->ranges,
+                                     .range_count = count};
     pass->page = 0;
     buf_clear(&pass->bytes);
     return count > 0;
@@ -83,7 +84,7 @@ static int read_page(struct pass *pass)
 
 /* ---- comparing ---- */
 
-static void judge_group(struct pass *pass, struct place_range range, uint32_t digest)
+static void check_group(struct pass *pass, struct place_range range, uint32_t digest)
 {
     while (pass->spans[pass->answered].to <= range.from) {
         pass->answered++;
@@ -112,7 +113,7 @@ static int compare_groups(struct pass *pass, bool is_first_round)
     }
     struct reader r = reader_of(buf_bytes(&pass->bytes));
     for (size_t i = 0; i < pass->run.range_count; i++) {
-        judge_group(pass, pass->ranges[i], read_u32(&r));
+        check_group(pass, pass->ranges[i], read_u32(&r));
     }
     const bool is_end = reader_left(&r) == RECORD_END_SIZE && read_u8(&r) == RECORD_END;
     if (is_first_round) {

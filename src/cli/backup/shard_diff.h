@@ -17,8 +17,11 @@
 
 /* The caller sets the first members, and the rest to zero. */
 struct shard_diff {
-    /* As cut_read_page. */
-    int (*read_page)(void *context, const struct cut_run *run, uint64_t page, struct buf *out);
+    /* As remote_snapshot_read_page. */
+    int (*read_page)(void *context,
+                     const struct remote_snapshot_run *run,
+                     uint64_t page,
+                     struct buf *out);
     void *context;
     struct delta_writer *delta;
     size_t window;

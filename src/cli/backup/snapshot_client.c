@@ -19,89 +19,91 @@
 #define PATH_SIZE 200
 
 /* Each node knows where the others are reached, as soon as it has heard of them. */
-static void note_addresses(struct cut_client *cuts)
+static void note_addresses(struct snapshot_client *snapshots)
 {
-    json_t *status = cluster_fetch_members(&cuts->client, NULL);
+    json_t *status = cluster_fetch_members(&snapshots->client, NULL);
     const json_t *nodes = json_object_get(status, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const char *problem = member_address_problem(node);
         char scratch[24];
         const char *number = cluster_field(node, "number", scratch);
-        const char *known = json_string_value(json_object_get(cuts->addresses, number));
-        if (known != NULL && cluster_number(node, "number") == cuts->home) {
+        const char *known = json_string_value(json_object_get(snapshots->addresses, number));
+        if (known != NULL && cluster_number(node, "number") == snapshots->home) {
             continue;
         }
         if (member_address(node) != NULL) {
-            (void)json_object_set_new(cuts->addresses, number, json_string(member_address(node)));
+            (void)json_object_set_new(snapshots->addresses, number,
+                                      json_string(member_address(node)));
         } else if (problem != NULL && known == NULL) {
-            (void)json_object_set_new(cuts->addresses, number, json_pack("{ss}", "why", problem));
+            (void)json_object_set_new(snapshots->addresses, number,
+                                      json_pack("{ss}", "why", problem));
         }
     }
     json_decref(status);
 }
 
-bool cut_client_init(struct cut_client *cuts, const struct cluster_client *client)
+bool snapshot_client_init(struct snapshot_client *snapshots, const struct cluster_client *client)
 {
-    *cuts = (struct cut_client){.client = *client,
-                                .cluster = cluster_fetch(client, client->errors),
-                                .addresses = json_object(),
-                                .checked = json_object(),
-                                .pool = http_pool_new(),
-                                .pause_timeout_ms = client->timeout_ms};
-    if (cuts->cluster == NULL) {
+    *snapshots = (struct snapshot_client){.client = *client,
+                                          .cluster = cluster_fetch(client, client->errors),
+                                          .addresses = json_object(),
+                                          .checked = json_object(),
+                                          .pool = http_pool_new(),
+                                          .pause_timeout_ms = client->timeout_ms};
+    if (snapshots->cluster == NULL) {
         return false;
     }
-    cuts->client.timeout_ms = client->timeout_ms < ANSWER_MS ? client->timeout_ms : ANSWER_MS;
-    cuts->home = cluster_number(cuts->cluster, "self");
-    note_addresses(cuts);
+    snapshots->client.timeout_ms = client->timeout_ms < ANSWER_MS ? client->timeout_ms : ANSWER_MS;
+    snapshots->home = cluster_number(snapshots->cluster, "self");
+    note_addresses(snapshots);
     return true;
 }
 
-void cut_client_deinit(struct cut_client *cuts)
+void snapshot_client_deinit(struct snapshot_client *snapshots)
 {
-    json_decref(cuts->cluster);
-    json_decref(cuts->addresses);
-    json_decref(cuts->checked);
-    http_pool_free(cuts->pool);
-    *cuts = (struct cut_client){0};
+    json_decref(snapshots->cluster);
+    json_decref(snapshots->addresses);
+    json_decref(snapshots->checked);
+    http_pool_free(snapshots->pool);
+    *snapshots = (struct snapshot_client){0};
 }
 
-const char *cut_client_address(const struct cut_client *cuts, int64_t number)
+const char *snapshot_client_address(const struct snapshot_client *snapshots, int64_t number)
 {
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRId64, number);
-    return json_string_value(json_object_get(cuts->addresses, text));
+    return json_string_value(json_object_get(snapshots->addresses, text));
 }
 
 /* An advertised address may lead elsewhere from here, a loopback address for example. */
-static bool is_of_cluster(const struct cut_client *cuts, const char *address)
+static bool is_of_cluster(const struct snapshot_client *snapshots, const char *address)
 {
-    const json_t *checked = json_object_get(cuts->checked, address);
+    const json_t *checked = json_object_get(snapshots->checked, address);
     if (json_is_true(checked)) {
         return true;
     }
-    const struct cluster_client node = cluster_client_at(&cuts->client, address);
+    const struct cluster_client node = cluster_client_at(&snapshots->client, address);
     json_t *answer = NULL;
     const int status = cluster_ask(&node, "GET", "/v1/cluster", NULL, &answer);
     const bool is_same = status == 200 && json_is_string(json_object_get(answer, "cluster"));
     json_decref(answer);
     if (status == STATUS_OTHER_CLUSTER && checked == NULL) {
-        cluster_complain(&node, "%s leads to another cluster, and is not used", address);
+        cluster_error(&node, "%s leads to another cluster, and is not used", address);
     }
     if (is_same || status == STATUS_OTHER_CLUSTER) {
-        (void)json_object_set_new(cuts->checked, address, json_boolean(is_same));
+        (void)json_object_set_new(snapshots->checked, address, json_boolean(is_same));
     }
     return is_same;
 }
 
-bool cut_client_refresh(struct cut_client *cuts)
+bool snapshot_client_refresh(struct snapshot_client *snapshots)
 {
-    json_t *cluster = cluster_fetch(&cuts->client, NULL);
+    json_t *cluster = cluster_fetch(&snapshots->client, NULL);
     if (cluster != NULL) {
-        json_decref(cuts->cluster);
-        cuts->cluster = cluster;
-        note_addresses(cuts);
+        json_decref(snapshots->cluster);
+        snapshots->cluster = cluster;
+        note_addresses(snapshots);
     }
     return cluster != NULL;
 }
@@ -109,15 +111,18 @@ bool cut_client_refresh(struct cut_client *cuts)
 /* ---- one request ---- */
 
 /* The HTTP status; 0 when there was no answer. The caller owns `out_body`. */
-static int ask(const struct cut_client *cuts, struct http_call call, struct buf *out_body)
+static int call_node(const struct snapshot_client *snapshots,
+                     struct http_call call,
+                     struct buf *out_body)
 {
-    call.timeout_ms = cuts->client.timeout_ms;
-    call.pool = strcmp(call.method, "GET") == 0 ? cuts->pool : NULL;
-    call.cluster_id = json_string_value(json_object_get(cuts->cluster, "cluster"));
+    call.timeout_ms = snapshots->client.timeout_ms;
+    call.pool = strcmp(call.method, "GET") == 0 ? snapshots->pool : NULL;
+    call.cluster_id = json_string_value(json_object_get(snapshots->cluster, "cluster"));
     struct http_answer answer;
     char error[400];
     if (http_call(&call, &answer, error, sizeof error) != Q_OK) {
-        (void)json_object_del(cuts->checked, call.address); /* Another node may come up there. */
+        (void)json_object_del(snapshots->checked,
+                              call.address); /* Another node may come up there. */
         return 0;
     }
     *out_body = answer.body;
@@ -132,7 +137,7 @@ static json_t *parse(const struct buf *body)
 
 /* ---- opening ---- */
 
-unsigned cut_record_format(const json_t *cluster, const json_t *keyspace)
+unsigned remote_snapshot_record_format(const json_t *cluster, const json_t *keyspace)
 {
     char scratch[24];
     const bool is_leaderless =
@@ -142,9 +147,9 @@ unsigned cut_record_format(const json_t *cluster, const json_t *keyspace)
 }
 
 /* NULL if the last map has no such shard. */
-static const json_t *find_shard(const struct cut_client *cuts, int64_t shard)
+static const json_t *find_shard(const struct snapshot_client *snapshots, int64_t shard)
 {
-    const json_t *shards = json_object_get(cuts->cluster, "shards");
+    const json_t *shards = json_object_get(snapshots->cluster, "shards");
     for (size_t i = 0; i < json_array_size(shards); i++) {
         if (cluster_number(json_array_get(shards, i), "id") == shard) {
             return json_array_get(shards, i);
@@ -153,22 +158,22 @@ static const json_t *find_shard(const struct cut_client *cuts, int64_t shard)
     return NULL;
 }
 
-static int64_t leader_of(const struct cut_client *cuts, int64_t shard)
+static int64_t leader_of(const struct snapshot_client *snapshots, int64_t shard)
 {
-    const json_t *found =
-        shard == 0 ? json_object_get(cuts->cluster, "map_group") : find_shard(cuts, shard);
+    const json_t *found = shard == 0 ? json_object_get(snapshots->cluster, "map_group")
+                                     : find_shard(snapshots, shard);
     const int64_t leader = cluster_number(found, "leader");
     const json_t *replicas = json_object_get(found, "replicas");
     for (size_t i = 0; leader <= 0 && i < json_array_size(replicas); i++) {
         const int64_t node = json_integer_value(json_array_get(replicas, i));
-        if (cluster_truth(cluster_node(cuts->cluster, node), "alive")) {
+        if (cluster_truth(cluster_node(snapshots->cluster, node), "alive")) {
             return node;
         }
     }
     return leader > 0 ? leader : json_integer_value(json_array_get(replicas, 0));
 }
 
-bool cut_needs_share(const json_t *keyspace)
+bool remote_snapshot_needs_share(const json_t *keyspace)
 {
     char scratch[24];
     return json_is_object(json_object_get(keyspace, "reshard")) &&
@@ -176,22 +181,25 @@ bool cut_needs_share(const json_t *keyspace)
 }
 
 /* By the last map, asking again is in vain. */
-static bool has_changed(const struct cut_client *cuts, int64_t shard, struct bytes share)
+static bool has_changed(const struct snapshot_client *snapshots, int64_t shard, struct bytes share)
 {
-    const json_t *name = json_object_get(find_shard(cuts, shard), "keyspace");
-    const json_t *keyspaces = json_object_get(cuts->cluster, "keyspaces");
+    const json_t *name = json_object_get(find_shard(snapshots, shard), "keyspace");
+    const json_t *keyspaces = json_object_get(snapshots->cluster, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (json_equal(json_object_get(keyspace, "name"), name)) {
-            return share.size == 0 && cut_needs_share(keyspace);
+            return share.size == 0 && remote_snapshot_needs_share(keyspace);
         }
     }
     return shard != 0;
 }
 
-static void take_cut(struct cut *out_cut, const char *address, int64_t shard, const json_t *json)
+static void take_snapshot(struct remote_snapshot *out_cut,
+                          const char *address,
+                          int64_t shard,
+                          const json_t *json)
 {
-    *out_cut = (struct cut){
+    *out_cut = (struct remote_snapshot){
         .shard = shard,
         .id = (uint64_t)cluster_number(json, "cut"),
         .index = (uint64_t)cluster_number(json, "index"),
@@ -211,24 +219,25 @@ struct refusal {
 };
 
 /* Asks the node at that address. Q_OK, Q_EGONE, or Q_EUNAVAILABLE with *refusal. */
-static int try_open(const struct cut_client *cuts,
+static int try_open(const struct snapshot_client *snapshots,
                     const char *address,
                     int64_t shard,
                     struct bytes share,
-                    struct cut *out_cut,
+                    struct remote_snapshot *out_cut,
                     struct refusal *refusal)
 {
     char path[PATH_SIZE];
     struct buf body = {0};
     int result = Q_EUNAVAILABLE;
     (void)snprintf(path, sizeof path, "/v1/cluster/shards/%" PRId64 "/cut", shard);
-    const int status = ask(cuts, (struct http_call){address, "POST", path, .body = share}, &body);
+    const int status =
+        call_node(snapshots, (struct http_call){address, "POST", path, .body = share}, &body);
     json_t *json = status != 0 ? parse(&body) : NULL;
     const char *error = json_string_value(json_object_get(json, "error"));
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *detail = json_string_value(json_object_get(json, "detail"));
     if (status == 200 && cluster_number(json, "cut") > 0) {
-        take_cut(out_cut, address, shard, json);
+        take_snapshot(out_cut, address, shard, json);
         result = Q_OK;
     } else if (status == 401 || status == 403) {
         result = Q_EINVAL;
@@ -248,97 +257,105 @@ static int try_open(const struct cut_client *cuts,
 }
 
 /* Says so if the node runs, and waiting will not make it reachable from here. */
-static bool is_out_of_reach(const struct cut_client *cuts, int64_t node, int64_t shard)
+static bool is_out_of_reach(const struct snapshot_client *snapshots, int64_t node, int64_t shard)
 {
     char number[24];
     (void)snprintf(number, sizeof number, "%" PRId64, node);
     const char *why =
-        json_string_value(json_object_get(json_object_get(cuts->addresses, number), "why"));
-    if (why == NULL || !cluster_truth(cluster_node(cuts->cluster, node), "alive")) {
+        json_string_value(json_object_get(json_object_get(snapshots->addresses, number), "why"));
+    if (why == NULL || !cluster_truth(cluster_node(snapshots->cluster, node), "alive")) {
         return false;
     }
-    cluster_complain(&cuts->client, "node %" PRId64 " leads shard %" PRId64 ", but %s", node, shard,
-                     why);
+    cluster_error(&snapshots->client, "node %" PRId64 " leads shard %" PRId64 ", but %s", node,
+                  shard, why);
     return true;
 }
 
-int cut_open_share(struct cut_client *cuts, int64_t shard, struct bytes share, struct cut *out_cut)
+int remote_snapshot_open_share(struct snapshot_client *snapshots,
+                               int64_t shard,
+                               struct bytes share,
+                               struct remote_snapshot *out_cut)
 {
-    struct retry retry = retry_begin(cuts->client.locator, OPEN_MS);
+    struct retry retry = retry_begin(snapshots->client.locator, OPEN_MS);
     retry.is_deadline_final = true;
-    int64_t node = leader_of(cuts, shard);
+    int64_t node = leader_of(snapshots, shard);
     int result = Q_EUNAVAILABLE;
     struct refusal refusal = {0};
     while (result == Q_EUNAVAILABLE && clock_monotonic_ms() < retry.until_ms) {
-        const char *address = node > 0 ? cut_client_address(cuts, node) : NULL;
+        const char *address = node > 0 ? snapshot_client_address(snapshots, node) : NULL;
         refusal.next = 0;
-        if (is_out_of_reach(cuts, node, shard)) {
+        if (is_out_of_reach(snapshots, node, shard)) {
             return Q_EUNAVAILABLE;
         }
-        if (address != NULL && is_of_cluster(cuts, address)) {
-            result = try_open(cuts, address, shard, share, out_cut, &refusal);
+        if (address != NULL && is_of_cluster(snapshots, address)) {
+            result = try_open(snapshots, address, shard, share, out_cut, &refusal);
         }
         int64_t next = refusal.next;
         if (result == Q_EUNAVAILABLE && (next == 0 || next == node) && retry_again(&retry)) {
-            (void)cut_client_refresh(cuts);
-            next = leader_of(cuts, shard);
-            result = has_changed(cuts, shard, share) ? Q_EGONE : result;
+            (void)snapshot_client_refresh(snapshots);
+            next = leader_of(snapshots, shard);
+            result = has_changed(snapshots, shard, share) ? Q_EGONE : result;
         }
         node = next != 0 ? next : node;
     }
     if (result == Q_EPROTO) {
-        cluster_complain(&cuts->client,
-                         "the leader of shard %" PRId64 " runs a release that cannot be backed up "
-                         "during a reshard: wait until that is over",
-                         shard);
+        cluster_error(&snapshots->client,
+                      "the leader of shard %" PRId64 " runs a release that cannot be backed up "
+                      "during a reshard: wait until that is over",
+                      shard);
     } else if (result == Q_EINVAL) {
-        cluster_complain(
-            &cuts->client,
+        cluster_error(
+            &snapshots->client,
             "this needs a user with +@backup or @admin, and this keyspace" CREDENTIALS_HINT);
     } else if (result == Q_EUNAVAILABLE && refusal.reason[0] != '\0') {
-        cluster_complain(&cuts->client,
-                         "shard %" PRId64
-                         " was not ready within %d s (%s): `quorate doctor` shows what is wrong",
-                         shard, OPEN_MS / 1000, refusal.reason);
+        cluster_error(&snapshots->client,
+                      "shard %" PRId64
+                      " was not ready within %d s (%s): `quorate doctor` shows what is wrong",
+                      shard, OPEN_MS / 1000, refusal.reason);
     } else if (result != Q_OK && result != Q_EGONE) {
-        const char *address = cut_client_address(cuts, node);
-        cluster_complain(
-            &cuts->client,
-            "no node that leads shard %" PRId64 " has answered within %d s (node %" PRId64
-            " was asked last, at %s): `quorate doctor` shows what is wrong",
-            shard, OPEN_MS / 1000, node, address != NULL ? address : "no known HTTP address");
+        const char *address = snapshot_client_address(snapshots, node);
+        cluster_error(&snapshots->client,
+                      "no node that leads shard %" PRId64 " has answered within %d s (node %" PRId64
+                      " was asked last, at %s): `quorate doctor` shows what is wrong",
+                      shard, OPEN_MS / 1000, node,
+                      address != NULL ? address : "no known HTTP address");
     }
     return result;
 }
 
-int cut_open_rows(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
+int remote_snapshot_open_rows(struct snapshot_client *snapshots,
+                              int64_t shard,
+                              struct remote_snapshot *out_cut)
 {
-    return cut_open_share(cuts, shard, bytes_of_text("{\"rows\":true}"), out_cut);
+    return remote_snapshot_open_share(snapshots, shard, bytes_of_text("{\"rows\":true}"), out_cut);
 }
 
-int cut_open(struct cut_client *cuts, int64_t shard, struct cut *out_cut)
+int remote_snapshot_open(struct snapshot_client *snapshots,
+                         int64_t shard,
+                         struct remote_snapshot *out_cut)
 {
-    const int result = cut_open_share(cuts, shard, bytes_of(NULL, 0), out_cut);
+    const int result = remote_snapshot_open_share(snapshots, shard, bytes_of(NULL, 0), out_cut);
     if (result == Q_EGONE) {
-        cluster_complain(&cuts->client,
-                         "shard %" PRId64 " is not there any more: the keyspace was dropped or its "
-                         "shards have changed; begin again",
-                         shard);
+        cluster_error(&snapshots->client,
+                      "shard %" PRId64 " is not there any more: the keyspace was dropped or its "
+                      "shards have changed; begin again",
+                      shard);
     }
     return result;
 }
 
 /* ---- what is there ---- */
 
-static bool ask_of(const struct cut_client *cuts,
-                   const struct cut *cut,
+static bool ask_of(const struct snapshot_client *snapshots,
+                   const struct remote_snapshot *snapshot,
                    const char *method,
                    json_t **out_json)
 {
     char path[PATH_SIZE];
     struct buf body = {0};
-    (void)snprintf(path, sizeof path, "/v1/cluster/cuts/%" PRIu64, cut->id);
-    const int status = ask(cuts, (struct http_call){cut->address, method, .path = path}, &body);
+    (void)snprintf(path, sizeof path, "/v1/cluster/cuts/%" PRIu64, snapshot->id);
+    const int status =
+        call_node(snapshots, (struct http_call){snapshot->address, method, .path = path}, &body);
     if (out_json != NULL) {
         *out_json = parse(&body);
     }
@@ -346,29 +363,32 @@ static bool ask_of(const struct cut_client *cuts,
     return status == 200;
 }
 
-void cut_close(struct cut_client *cuts, struct cut *cut)
+void remote_snapshot_close(struct snapshot_client *snapshots, struct remote_snapshot *snapshot)
 {
-    if (cut->address[0] != '\0') {
-        (void)ask_of(cuts, cut, "DELETE", NULL); /* Else it is dropped when its time is up. */
-        cut->address[0] = '\0';
+    if (snapshot->address[0] != '\0') {
+        (void)ask_of(snapshots, snapshot, "DELETE",
+                     NULL); /* Else it is dropped when its time is up. */
+        snapshot->address[0] = '\0';
     }
 }
 
-bool cut_renew(const struct cut_client *cuts, const struct cut *cut)
+bool remote_snapshot_renew(const struct snapshot_client *snapshots,
+                           const struct remote_snapshot *snapshot)
 {
-    return cut->address[0] != '\0' && ask_of(cuts, cut, "GET", NULL);
+    return snapshot->address[0] != '\0' && ask_of(snapshots, snapshot, "GET", NULL);
 }
 
-unsigned cut_seen_format(const struct cut_client *cuts, const struct cut *cut)
+unsigned remote_snapshot_seen_format(const struct snapshot_client *snapshots,
+                                     const struct remote_snapshot *snapshot)
 {
     json_t *json = NULL;
-    (void)ask_of(cuts, cut, "GET", &json); /* A lost cut shows at the next page. */
+    (void)ask_of(snapshots, snapshot, "GET", &json); /* A lost cut shows at the next page. */
     const unsigned format = (unsigned)cluster_number(json, "record_format");
     json_decref(json);
     return format;
 }
 
-static void write_ranges(const struct cut_run *run, struct buf *out)
+static void write_ranges(const struct remote_snapshot_run *run, struct buf *out)
 {
     const size_t size_max = run->range_count * PLACE_RANGE_SIZE_MAX;
     struct writer w = writer_of(heap_alloc_raw(size_max), size_max);
@@ -381,11 +401,11 @@ static void write_ranges(const struct cut_run *run, struct buf *out)
     heap_free(w.start);
 }
 
-int cut_read_page(const struct cut_client *cuts,
-                  const struct cut *cut,
-                  const struct cut_run *run,
-                  uint64_t page,
-                  struct buf *out)
+int remote_snapshot_read_page(const struct snapshot_client *snapshots,
+                              const struct remote_snapshot *snapshot,
+                              const struct remote_snapshot_run *run,
+                              uint64_t page,
+                              struct buf *out)
 {
     char path[PATH_SIZE];
     struct buf body = {0};
@@ -396,16 +416,16 @@ int cut_read_page(const struct cut_client *cuts,
                        run->alive_ms);
     }
     (void)snprintf(path, sizeof path, "/v1/cluster/cuts/%" PRIu64 "/%s?page=%" PRIu64 "%s%s",
-                   cut->id, run->content, page, slots,
-                   cut->format == RECORD_FORMAT_2 ? "&record_format=2" : "");
+                   snapshot->id, run->content, page, slots,
+                   snapshot->format == RECORD_FORMAT_2 ? "&record_format=2" : "");
     if (run->range_count > 0 && page == 0) {
         write_ranges(run, &request);
     }
-    const struct http_call call = {.address = cut->address,
+    const struct http_call call = {.address = snapshot->address,
                                    .method = run->range_count > 0 ? "POST" : "GET",
                                    .path = path,
                                    .body = buf_bytes(&request)};
-    const int status = cut->address[0] != '\0' ? ask(cuts, call, &body) : 404;
+    const int status = snapshot->address[0] != '\0' ? call_node(snapshots, call, &body) : 404;
     buf_deinit(&request);
     if (status == 200) {
         buf_append(out, buf_bytes(&body));
@@ -414,20 +434,20 @@ int cut_read_page(const struct cut_client *cuts,
     return status == 200 ? Q_OK : Q_EGONE;
 }
 
-int cut_read_table(const struct cut_client *cuts,
-                   const struct cut *cut,
-                   uint64_t alive_ms,
-                   struct shard_table *out_table)
+int remote_snapshot_read_table(const struct snapshot_client *snapshots,
+                               const struct remote_snapshot *snapshot,
+                               uint64_t alive_ms,
+                               struct shard_table *out_table)
 {
-    const struct cut_run run = {
+    const struct remote_snapshot_run run = {
         .content = "slots", .from = 0, .to = SHARD_SLOTS_MAX, .alive_ms = alive_ms};
-    struct shard_table table = {.format = cut->format};
+    struct shard_table table = {.format = snapshot->format};
     struct buf bytes = {0};
     int result = Q_EAGAIN;
     for (uint64_t page = 0; result == Q_EAGAIN; page++) {
-        result = cut_read_page(cuts, cut, &run, page, &bytes);
+        result = remote_snapshot_read_page(snapshots, snapshot, &run, page, &bytes);
         if (result == Q_OK) {
-            result = cuts->tick == NULL || cuts->tick(cuts->context)
+            result = snapshots->tick == NULL || snapshots->tick(snapshots->context)
                          ? shard_table_take(&table, &bytes)
                          : Q_EUNAVAILABLE;
         }
@@ -444,14 +464,14 @@ int cut_read_table(const struct cut_client *cuts,
 
 /* ---- pauses ---- */
 
-static int ask_about_pause(const struct cut_client *cuts,
+static int ask_about_pause(const struct snapshot_client *snapshots,
                            const char *method,
-                           const struct cut_pause *pause,
+                           const struct remote_snapshot_pause *pause,
                            int64_t *out_number,
                            bool *out_is_busy)
 {
-    struct cluster_client client = cluster_client_at(&cuts->client, pause->address);
-    client.timeout_ms = cuts->pause_timeout_ms;
+    struct cluster_client client = cluster_client_at(&snapshots->client, pause->address);
+    client.timeout_ms = snapshots->pause_timeout_ms;
     json_t *answer = NULL;
     const int status = cluster_ask(&client, method, pause->path, NULL, &answer);
     *out_number = cluster_number(answer, "pause");
@@ -461,10 +481,10 @@ static int ask_about_pause(const struct cut_client *cuts,
     return status;
 }
 
-bool cut_pause_begin(struct cut_client *cuts,
-                     int64_t shard,
-                     unsigned factor,
-                     struct cut_pause *out_pause)
+bool remote_snapshot_pause_begin(struct snapshot_client *snapshots,
+                                 int64_t shard,
+                                 unsigned factor,
+                                 struct remote_snapshot_pause *out_pause)
 {
     const size_t size = (size_t)snprintf(out_pause->path, sizeof out_pause->path,
                                          "/v1/cluster/shards/%" PRId64 "/pauses", shard);
@@ -472,20 +492,21 @@ bool cut_pause_begin(struct cut_client *cuts,
     int status = Q_EUNAVAILABLE;
     int64_t number = 0;
     out_pause->is_busy = false;
-    size_t left = locator_node_count(cuts->client.locator);
+    size_t left = locator_node_count(snapshots->client.locator);
     do {
-        (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", cuts->client.http);
-        if (is_of_cluster(cuts, out_pause->address)) {
-            status = ask_about_pause(cuts, "POST", out_pause, &number, &out_pause->is_busy);
+        (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", snapshots->client.http);
+        if (is_of_cluster(snapshots, out_pause->address)) {
+            status = ask_about_pause(snapshots, "POST", out_pause, &number, &out_pause->is_busy);
         }
-    } while (status < 0 && --left > 0 && locator_fail_over(cuts->client.locator));
+    } while (status < 0 && --left > 0 && locator_fail_over(snapshots->client.locator));
     (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "/%" PRId64, number);
     return status == 200;
 }
 
-bool cut_pause_end(const struct cut_client *cuts, const struct cut_pause *pause)
+bool remote_snapshot_pause_end(const struct snapshot_client *snapshots,
+                               const struct remote_snapshot_pause *pause)
 {
     int64_t number = 0;
     bool is_busy = false;
-    return ask_about_pause(cuts, "DELETE", pause, &number, &is_busy) == 200;
+    return ask_about_pause(snapshots, "DELETE", pause, &number, &is_busy) == 200;
 }

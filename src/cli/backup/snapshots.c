@@ -62,7 +62,7 @@ static void add_shards(struct backup *backup, const json_t *keyspace, bool are_t
 /* By the map as it is now. False after a message. */
 static bool list_shards(struct backup *backup)
 {
-    backup->map = json_incref(backup->cuts.cluster);
+    backup->map = json_incref(backup->snapshots.cluster);
     const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
     const size_t count = json_array_size(json_object_get(backup->map, "shards"));
     backup->shards = heap_alloc((2 * count + 1) * sizeof *backup->shards);
@@ -72,11 +72,11 @@ static bool list_shards(struct backup *backup)
         if (!backup_has_keyspace(backup, keyspace)) {
             continue;
         }
-        if (cut_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
+        if (remote_snapshot_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
             backup->format = RECORD_FORMAT_2;
         }
         add_shards(backup, keyspace, false);
-        if (cut_needs_share(keyspace) && !takes_rows(backup, keyspace)) {
+        if (remote_snapshot_needs_share(keyspace) && !takes_rows(backup, keyspace)) {
             add_shards(backup, keyspace, true);
         }
     }
@@ -85,9 +85,9 @@ static bool list_shards(struct backup *backup)
     }
     if (backup->shard_count == 0) {
         const char *wanted = backup->request->keyspace;
-        cluster_complain(&backup->request->client,
-                         "there is no keyspace%s%.100s to copy: `quorate keyspace list` shows them",
-                         wanted != NULL ? " " : "", wanted != NULL ? wanted : "");
+        cluster_error(&backup->request->client,
+                      "there is no keyspace%s%.100s to copy: `quorate keyspace list` shows them",
+                      wanted != NULL ? " " : "", wanted != NULL ? wanted : "");
     }
     return backup->shard_count > 0;
 }
@@ -111,11 +111,11 @@ static json_t *layout_of(const json_t *map)
 
 static bool layout_is_same(struct backup *backup)
 {
-    if (!cut_client_refresh(&backup->cuts)) {
+    if (!snapshot_client_refresh(&backup->snapshots)) {
         return false;
     }
     json_t *before = layout_of(backup->map);
-    json_t *now = layout_of(backup->cuts.cluster);
+    json_t *now = layout_of(backup->snapshots.cluster);
     const bool is_same = json_equal(before, now);
     json_decref(before);
     json_decref(now);
@@ -127,15 +127,15 @@ static bool layout_is_same(struct backup *backup)
 /* 0 unless the keyspace's cuts need a share. */
 static int64_t reshard_of(const struct backup_shard *shard)
 {
-    return cut_needs_share(shard->keyspace)
+    return remote_snapshot_needs_share(shard->keyspace)
                ? cluster_number(json_object_get(shard->keyspace, "reshard"), "id")
                : 0;
 }
 
 /* A shard that has not heard of the reshard tells the progress of an earlier one. */
-static bool is_cut_in_reshard(const struct backup_shard *shard)
+static bool is_snapshot_in_reshard(const struct backup_shard *shard)
 {
-    return reshard_of(shard) != 0 && shard->cut.reshard == reshard_of(shard);
+    return reshard_of(shard) != 0 && shard->snapshot.reshard == reshard_of(shard);
 }
 
 static void write_share(const struct backup *backup,
@@ -148,9 +148,9 @@ static void write_share(const struct backup *backup,
     }
     for (const struct backup_shard *source = backup->shards; source < shard; source++) {
         if (shard->is_target && source->keyspace == shard->keyspace && !source->is_target &&
-            is_cut_in_reshard(source)) {
+            is_snapshot_in_reshard(source)) {
             (void)json_array_set_new(passed, (size_t)source->index,
-                                     json_integer(source->cut.passed));
+                                     json_integer(source->snapshot.passed));
         }
     }
     buf_append_format(out, "{\"reshard\":%" PRId64, reshard_of(shard));
@@ -165,36 +165,37 @@ static void write_share(const struct backup *backup,
 static int open_once(struct backup *backup, struct backup_shard *shard)
 {
     struct buf share = {0};
-    if (cut_needs_share(shard->keyspace)) {
+    if (remote_snapshot_needs_share(shard->keyspace)) {
         write_share(backup, shard, &share);
     }
     const int result =
-        shard->has_rows ? cut_open_rows(&backup->cuts, shard->id, &shard->cut)
-                        : cut_open_share(&backup->cuts, shard->id, buf_bytes(&share), &shard->cut);
+        shard->has_rows ? remote_snapshot_open_rows(&backup->snapshots, shard->id, &shard->snapshot)
+                        : remote_snapshot_open_share(&backup->snapshots, shard->id,
+                                                     buf_bytes(&share), &shard->snapshot);
     buf_deinit(&share);
     /* A reshard is named by the map version in which it began. */
     const bool is_after_reshard =
-        result == Q_OK && shard->cut.reshard > cluster_number(backup->map, "version");
+        result == Q_OK && shard->snapshot.reshard > cluster_number(backup->map, "version");
     return result == Q_EGONE || is_after_reshard ? Q_ESTALE : result;
 }
 
 /* The target of frozen slots may own them already, and have acknowledged writes that the source
  * lacks. So the source is cut again once it has passed the slots that were frozen at first. */
-static int open_cut(struct backup *backup, struct backup_shard *shard)
+static int open_snapshot(struct backup *backup, struct backup_shard *shard)
 {
     int result = open_once(backup, shard);
-    if (result != Q_OK || shard->is_target || shard->has_rows || !is_cut_in_reshard(shard)) {
+    if (result != Q_OK || shard->is_target || shard->has_rows || !is_snapshot_in_reshard(shard)) {
         return result;
     }
-    const int64_t frozen = shard->cut.frozen;
+    const int64_t frozen = shard->snapshot.frozen;
     const uint64_t until_ms = clock_monotonic_ms() + PIECE_MS;
-    while (result == Q_OK && shard->cut.passed < frozen) {
-        cut_close(&backup->cuts, &shard->cut);
+    while (result == Q_OK && shard->snapshot.passed < frozen) {
+        remote_snapshot_close(&backup->snapshots, &shard->snapshot);
         if (clock_monotonic_ms() >= until_ms) {
-            cluster_complain(&backup->request->client,
-                             "the reshard makes no progress at shard %" PRId64
-                             ": `quorate doctor` shows what is wrong",
-                             shard->id);
+            cluster_error(&backup->request->client,
+                          "the reshard makes no progress at shard %" PRId64
+                          ": `quorate doctor` shows what is wrong",
+                          shard->id);
             return Q_EUNAVAILABLE;
         }
         (void)poll(NULL, 0, PIECE_PAUSE_MS);
@@ -209,13 +210,16 @@ static int open_cut(struct backup *backup, struct backup_shard *shard)
 static bool needs_pause(const struct backup *backup, const json_t *keyspace)
 {
     return cluster_number(backup->map, "cluster_version") >= 3 && !is_leaderless(keyspace) &&
-           (cluster_number(keyspace, "shards") > 1 || cut_needs_share(keyspace));
+           (cluster_number(keyspace, "shards") > 1 || remote_snapshot_needs_share(keyspace));
 }
 
-static bool begin_pause(struct backup *backup, int64_t shard, struct cut_pause *out_pause)
+static bool begin_pause(struct backup *backup,
+                        int64_t shard,
+                        struct remote_snapshot_pause *out_pause)
 {
     const uint64_t until_ms = clock_monotonic_ms() + BUSY_MS;
-    while (!cut_pause_begin(&backup->cuts, shard, 1U << backup->lost_pauses, out_pause)) {
+    while (!remote_snapshot_pause_begin(&backup->snapshots, shard, 1U << backup->lost_pauses,
+                                        out_pause)) {
         if (!out_pause->is_busy || clock_monotonic_ms() >= until_ms || !backup_tick(backup)) {
             return false;
         }
@@ -225,54 +229,55 @@ static bool begin_pause(struct backup *backup, int64_t shard, struct cut_pause *
 }
 
 /* The shards of one keyspace follow each other in the list. */
-static int cut_keyspace(struct backup *backup, size_t *at)
+static int snapshot_keyspace(struct backup *backup, size_t *at)
 {
     const struct backup_shard *first = &backup->shards[*at];
     const bool pauses = needs_pause(backup, first->keyspace);
-    struct cut_pause pause;
+    struct remote_snapshot_pause pause;
     /* Without the pause the cuts are of no use, but their errors name the cause. */
     const bool is_paused = pauses && begin_pause(backup, first->id, &pause);
     if (!is_paused && backup->is_cancelled) {
         return Q_EBUSY;
     }
     if (pauses && pause.is_busy) {
-        cluster_complain(&backup->request->client,
-                         "long scripts or transactions keep keyspace %s busy, so its writes cannot "
-                         "be paused: wait for them, or use SCRIPT KILL",
-                         json_string_value(json_object_get(first->keyspace, "name")));
+        cluster_error(&backup->request->client,
+                      "long scripts or transactions keep keyspace %s busy, so its writes cannot "
+                      "be paused: wait for them, or use SCRIPT KILL",
+                      json_string_value(json_object_get(first->keyspace, "name")));
         return Q_EBUSY;
     }
     int result = Q_OK;
     for (; result == Q_OK && *at < backup->shard_count &&
            backup->shards[*at].keyspace == first->keyspace;
          ++*at) {
-        result = open_cut(backup, &backup->shards[*at]);
+        result = open_snapshot(backup, &backup->shards[*at]);
     }
-    const bool is_one_point = !pauses || (is_paused && cut_pause_end(&backup->cuts, &pause));
+    const bool is_one_point =
+        !pauses || (is_paused && remote_snapshot_pause_end(&backup->snapshots, &pause));
     backup->lost_pauses += is_paused && !is_one_point;
     return result == Q_OK && !is_one_point ? Q_ESTALE : result;
 }
 
-int backup_cut_all(struct backup *backup)
+int backup_snapshot_all(struct backup *backup)
 {
     int result = list_shards(backup) ? Q_OK : Q_ENOTFOUND;
     backup->began_ms = clock_wall_ms();
     for (size_t i = 0; i < backup->shard_count && result == Q_OK;) {
         const struct backup_shard *shard = &backup->shards[i];
-        if (cut_needs_share(shard->keyspace) && reshard_of(shard) == 0) {
-            cluster_complain(&backup->request->client,
-                             "keyspace %s is being resharded, and this node's release cannot back "
-                             "it up meanwhile: wait until that is over",
-                             json_string_value(json_object_get(shard->keyspace, "name")));
+        if (remote_snapshot_needs_share(shard->keyspace) && reshard_of(shard) == 0) {
+            cluster_error(&backup->request->client,
+                          "keyspace %s is being resharded, and this node's release cannot back "
+                          "it up meanwhile: wait until that is over",
+                          json_string_value(json_object_get(shard->keyspace, "name")));
             return Q_EPROTO;
         }
-        result = cut_keyspace(backup, &i);
+        result = snapshot_keyspace(backup, &i);
     }
     backup->cut_ms = clock_wall_ms();
     return result == Q_OK && !layout_is_same(backup) ? Q_ESTALE : result;
 }
 
-int backup_cut_again(struct backup *backup, struct backup_shard *shard)
+int backup_snapshot_again(struct backup *backup, struct backup_shard *shard)
 {
     if (shard->has_rows || needs_pause(backup, shard->keyspace)) {
         return Q_ESTALE; /* A later cut would not fit the others. */
@@ -281,8 +286,8 @@ int backup_cut_again(struct backup *backup, struct backup_shard *shard)
      */
     for (size_t i = 0; i < backup->shard_count && !shard->is_target; i++) {
         if (backup->shards[i].keyspace == shard->keyspace && backup->shards[i].is_target) {
-            cut_close(&backup->cuts, &backup->shards[i].cut);
+            remote_snapshot_close(&backup->snapshots, &backup->shards[i].snapshot);
         }
     }
-    return open_cut(backup, shard);
+    return open_snapshot(backup, shard);
 }

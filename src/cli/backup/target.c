@@ -64,7 +64,7 @@ static bool is_dispensable(int fd, const char *name, int unused)
 }
 
 /* Removes the unfinished files of a run that was killed. */
-static void sweep(const char *directory)
+static void remove_unfinished(const char *directory)
 {
     char error[OBJECT_ERROR_SIZE];
     struct object_store *store = object_store_open(directory, NULL, error, sizeof error);
@@ -81,7 +81,7 @@ static void remove_files(const struct backup_target *target)
         (void)for_each_name(target->existing_fd, remove_own_file, -1);
     }
     (void)for_each_name(target->fd, remove_own_file, -1);
-    sweep(target->partial);
+    remove_unfinished(target->partial);
 }
 
 static bool choose_paths(struct backup_target *target,
@@ -93,14 +93,14 @@ static bool choose_paths(struct backup_target *target,
         size--;
     }
     if (size == 0 || size + sizeof "/" PARTIAL > sizeof target->path) {
-        cluster_complain(client, "this is not a valid directory name");
+        cluster_error(client, "this is not a valid directory name");
         return false;
     }
     (void)snprintf(target->path, sizeof target->path, "%.*s", (int)size, directory);
     target->existing_fd = open(target->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const bool exists = target->existing_fd >= 0;
     if (exists ? !for_each_name(target->existing_fd, is_dispensable, -1) : errno != ENOENT) {
-        cluster_complain(client, EXISTS, target->path);
+        cluster_error(client, EXISTS, target->path);
         return false;
     }
     (void)snprintf(target->partial, sizeof target->partial, "%.*s%s" PARTIAL, (int)size, directory,
@@ -116,14 +116,14 @@ static bool open_partial(struct backup_target *target,
         return false;
     }
     if (mkdir(target->partial, 0700) != 0 && errno != EEXIST) {
-        cluster_complain(client, "%s cannot be created: %s", target->partial, strerror(errno));
+        cluster_error(client, "%s cannot be created: %s", target->partial, strerror(errno));
         return false;
     }
     const int fd = open(target->partial, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0 || fchmod(fd, 0700) != 0) {
-        cluster_complain(client, "%s cannot be opened: %s", target->partial, strerror(errno));
+        cluster_error(client, "%s cannot be opened: %s", target->partial, strerror(errno));
     } else if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        cluster_complain(client, "another backup is being written to %s", target->partial);
+        cluster_error(client, "another backup is being written to %s", target->partial);
     } else {
         target->fd = fd;
         remove_files(target);
@@ -157,26 +157,27 @@ static bool may_share_files(const struct object_store *store)
 }
 
 /* Prepares a folder that is written in place. Only a single backup locks it. */
-static bool claim(struct object_store *store, const struct cluster_client *client, bool locks)
+static bool prepare_folder(struct object_store *store,
+                           const struct cluster_client *client,
+                           bool locks)
 {
     struct leftovers found = {0};
     int err = locks ? object_store_lock(store) : Q_OK;
     err = err == Q_OK ? object_store_list(store, &(struct object_query){0}, note_leftover, &found)
                       : err;
     if (found.has_others) {
-        cluster_complain(client, EXISTS, object_store_location(store));
+        cluster_error(client, EXISTS, object_store_location(store));
         return false;
     }
     if (found.has_data_files && locks && may_share_files(store)) {
-        cluster_complain(client,
-                         "%s has files that later backups may share: name another directory",
-                         object_store_location(store));
+        cluster_error(client, "%s has files that later backups may share: name another directory",
+                      object_store_location(store));
         return false;
     }
     err = err == Q_OK && locks ? object_store_sweep(store) : err;
     err = err == Q_OK ? backup_folder_clear(store) : err;
     if (err != Q_OK) {
-        cluster_complain(client, "%s", object_store_error(store));
+        cluster_error(client, "%s", object_store_error(store));
     }
     return err == Q_OK;
 }
@@ -188,7 +189,7 @@ static struct object_store *open_store(const struct backup_request *request, con
     struct object_store *store =
         object_store_open(location, &request->storage, error, sizeof error);
     if (store == NULL) {
-        cluster_complain(&request->client, "%s", error);
+        cluster_error(&request->client, "%s", error);
     }
     return store;
 }
@@ -205,7 +206,7 @@ bool backup_target_open(struct backup_target *target, const struct backup_reques
         if (open_partial(target, &request->client, request->directory)) {
             target->store = open_store(request, target->partial);
         }
-    } else if (claim(store, &request->client, is_own)) {
+    } else if (prepare_folder(store, &request->client, is_own)) {
         (void)snprintf(target->path, sizeof target->path, "%s", object_store_location(store));
         target->store = store;
         return true;
@@ -240,8 +241,8 @@ bool backup_target_publish(const struct backup_target *target, const struct clus
         (target->existing_fd >= 0 ? move_files_up(target) : rename_directory(target))) {
         return true;
     }
-    cluster_complain(client, "%s cannot be renamed to %s: %s", target->partial, target->path,
-                     strerror(errno));
+    cluster_error(client, "%s cannot be renamed to %s: %s", target->partial, target->path,
+                  strerror(errno));
     return false;
 }
 
@@ -270,7 +271,7 @@ bool backup_remove(const char *directory)
     if (fd < 0) {
         return false;
     }
-    sweep(directory);
+    remove_unfinished(directory);
     const int partial_fd = openat(fd, PARTIAL, flags);
     if (partial_fd >= 0) {
         (void)for_each_name(partial_fd, remove_own_file, -1);

@@ -16,13 +16,13 @@ bool backup_users_fetch(const struct cluster_client *client, json_t **out_users)
     const int status = cluster_ask(client, "GET", RECORDS_PATH, NULL, &answer);
     *out_users = json_incref(json_object_get(answer, "users"));
     if (status == 404) {
-        cluster_complain(client,
-                         "the backup will have no users: %s runs a release that cannot "
-                         "export them",
-                         client->http);
+        cluster_error(client,
+                      "the backup will have no users: %s runs a release that cannot "
+                      "export them",
+                      client->http);
     } else if (!json_is_array(*out_users)) {
-        (void)cluster_complain_of(client, status, answer);
-        cluster_complain(client, "the users could not be read; --no-users leaves them out");
+        (void)cluster_error_of(client, status, answer);
+        cluster_error(client, "the users could not be read; --no-users leaves them out");
     }
     json_decref(answer);
     return status == 404 || json_is_array(*out_users);
@@ -41,16 +41,16 @@ static bool add(const struct cluster_client *client,
         cluster_ask_until_served(client, "POST", RECORDS_PATH, body, &answer, &was_in_doubt);
     json_decref(body);
     if (status != 200) {
-        (void)cluster_complain_of(client, status, answer);
-        cluster_complain(client,
-                         "user %s is not restored, nor are those after it, and the cluster may be "
-                         "open to all; --users-only repeats this step",
-                         name);
+        (void)cluster_error_of(client, status, answer);
+        cluster_error(client,
+                      "user %s is not restored, nor are those after it, and the cluster may be "
+                      "open to all; --users-only repeats this step",
+                      name);
     } else if (cluster_truth(answer, "added")) {
         restored->added_count++;
     } else {
         restored->kept_count++;
-        cluster_complain(client, "user %s exists here, and keeps its passwords and rules", name);
+        cluster_error(client, "user %s exists here, and keeps its passwords and rules", name);
     }
     json_decref(answer);
     return status == 200;

@@ -94,7 +94,7 @@ enum cli_exit cert_show(const struct cluster_client *client, const char *path)
     char error[700];
     certificate_list *all = certificates_read(path, error, sizeof error);
     if (all == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return CLI_ERROR;
     }
     json_t *list = json_array();

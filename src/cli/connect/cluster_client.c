@@ -16,7 +16,7 @@
 #define VERSION_WAIT_MS 1000
 #define VERSION_POLL_MS 20
 
-void cluster_complain(const struct cluster_client *client, const char *format, ...)
+void cluster_error(const struct cluster_client *client, const char *format, ...)
 {
     (void)fflush(NULL); /* What was printed before comes first, also in a pipe. */
     (void)fprintf(client->errors, "quorate %s: ", client->command);
@@ -142,7 +142,7 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *detail = json_string_value(json_object_get(json, "detail"));
     if (message == NULL) {
-        cluster_complain(
+        cluster_error(
             client, "%s answered %d%s", client->http, status,
             status == 404
                 ? "; is it an older version, or the port of a --profile instead of that of --http?"
@@ -150,8 +150,8 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
         return;
     }
     const bool has_detail = detail != NULL && detail[0] != '\0';
-    cluster_complain(client, "%s%s%s%s%s", message, has_detail ? " (" : "",
-                     has_detail ? detail : "", has_detail ? ")" : "", credentials_hint(status));
+    cluster_error(client, "%s%s%s%s%s", message, has_detail ? " (" : "", has_detail ? detail : "",
+                  has_detail ? ")" : "", credentials_hint(status));
 }
 
 /* NULL if the client is bound to one node. */
@@ -237,8 +237,8 @@ static json_t *fetch(const struct cluster_client *client,
         return json;
     }
     if (errors != NULL && status < 0) {
-        cluster_complain(client, "%s%s", cluster_field(json, "message", unused),
-                         status != Q_EINVAL ? "; --url names another node" : "");
+        cluster_error(client, "%s%s", cluster_field(json, "message", unused),
+                      status != Q_EINVAL ? "; --url names another node" : "");
     } else if (errors != NULL) {
         complain_of_answer(client, status, json);
     }
@@ -374,9 +374,9 @@ int cluster_ask_until_served(const struct cluster_client *client,
     }
 }
 
-enum cli_exit cluster_complain_of(const struct cluster_client *client,
-                                  int status,
-                                  const json_t *answer)
+enum cli_exit cluster_error_of(const struct cluster_client *client,
+                               int status,
+                               const json_t *answer)
 {
     if (status > 0) {
         complain_of_answer(client, status, answer);
@@ -385,10 +385,10 @@ enum cli_exit cluster_complain_of(const struct cluster_client *client,
     /* Whoever was reached may have begun. */
     const bool is_sent = status != Q_EINVAL && status != Q_EUNAVAILABLE;
     char unused[24];
-    cluster_complain(client, "%s%s", cluster_field(answer, "message", unused),
-                     is_sent ? "; it may or may not take effect: look with `quorate member list` "
-                               "or `quorate keyspace list`"
-                             : "");
+    cluster_error(client, "%s%s", cluster_field(answer, "message", unused),
+                  is_sent ? "; it may or may not take effect: look with `quorate member list` "
+                            "or `quorate keyspace list`"
+                          : "");
     return is_sent ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
 }
 
@@ -402,7 +402,7 @@ enum cli_exit cluster_change(const struct cluster_client *client,
     json_t *json = NULL;
     const int status = cluster_ask(client, method, path, body, &json);
     const enum cli_exit code =
-        status == 200 && json != NULL ? CLI_OK : cluster_complain_of(client, status, json);
+        status == 200 && json != NULL ? CLI_OK : cluster_error_of(client, status, json);
     if (code == CLI_OK) {
         *out_id = (uint64_t)cluster_number(json, "id");
         *out_version = (uint64_t)cluster_number(json, "version");

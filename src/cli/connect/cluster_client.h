@@ -68,9 +68,9 @@ int cluster_ask_until_served(const struct cluster_client *client,
                              json_t **out_answer,
                              bool *out_was_in_doubt);
 /* Says why that has failed, and returns the exit code for a change that has. */
-enum cli_exit cluster_complain_of(const struct cluster_client *client,
-                                  int status,
-                                  const json_t *answer);
+enum cli_exit cluster_error_of(const struct cluster_client *client,
+                               int status,
+                               const json_t *answer);
 
 /* Asks for a change; takes over `body`, which may be NULL. CLI_OK; else a sentence was printed.
  * `out_id` and `out_version` are of the answer. */
@@ -82,7 +82,7 @@ enum cli_exit cluster_change(const struct cluster_client *client,
                              uint64_t *out_version);
 
 /* A line on client->errors: "quorate <command>: ..." */
-void cluster_complain(const struct cluster_client *client, const char *format, ...)
+void cluster_error(const struct cluster_client *client, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* A member of an object; "-" when there is none, "yes" and "no" for truth. `scratch` holds numbers.

@@ -38,7 +38,9 @@ const char *cluster_url_merge(struct url *shared, const struct url *entry)
 }
 
 /* NULL, or why the entry is refused. */
-static const char *add(struct cluster_url *url, struct bytes text, enum url_protocol inherited)
+static const char *add_entry(struct cluster_url *url,
+                             struct bytes text,
+                             enum url_protocol inherited)
 {
     struct url entry;
     const char *problem = url_read(text, &entry);
@@ -65,7 +67,8 @@ bool cluster_url_read(const char *text,
     struct bytes entry = {0};
     for (const char *rest = text; problem == NULL && address_list_take(&rest, &entry);) {
         const size_t count = out_url->count;
-        problem = add(out_url, entry, count > 0 ? out_url->nodes[count - 1].protocol : protocol);
+        problem =
+            add_entry(out_url, entry, count > 0 ? out_url->nodes[count - 1].protocol : protocol);
     }
     if (problem == NULL) {
         return true;

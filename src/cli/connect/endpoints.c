@@ -341,13 +341,13 @@ bool endpoints_resolve(const struct cluster_client *client,
             ? find_http(resp, flags->tries_local, client->timeout_ms, out_endpoints, error)
             : endpoints_from_http(client->http, flags, client->timeout_ms, out_endpoints, error);
     if (!is_found) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return false;
     }
     if (strcmp(out_endpoints->cluster_id, NO_CLUSTER) == 0) {
-        cluster_complain(
-            client, "%s does not know its cluster yet; `quorate status` says what it waits for",
-            out_endpoints->http);
+        cluster_error(client,
+                      "%s does not know its cluster yet; `quorate status` says what it waits for",
+                      out_endpoints->http);
         return false;
     }
     return true;

@@ -117,7 +117,7 @@ static bool is_tls_failure(CURLcode code, const char *detail)
 }
 
 /* The result of a call that has failed. Once the request has left, it may have been done. */
-static int explain(
+static int explain_failure(
     CURL *handle, CURLcode code, const struct http_call *call, char *error, size_t size)
 {
     long sent = 0;
@@ -208,7 +208,7 @@ static int call_once(const struct http_call *call,
     } else if (status == STATUS_UPGRADE_REQUIRED && tls == NULL) {
         (void)snprintf(error, error_size, "%s requires TLS" CLI_TLS_HINT, call->address);
     } else {
-        result = code == CURLE_OK ? Q_OK : explain(handle, code, call, error, error_size);
+        result = code == CURLE_OK ? Q_OK : explain_failure(handle, code, call, error, error_size);
     }
     if (result == Q_OK) {
         (void)buf_reserve(&body, 1); /* Callers may look at an empty body. */

@@ -247,7 +247,7 @@ bool locator_find_all(struct locator *locator,
     return count > 0;
 }
 
-static void survey(struct locator *locator)
+static void probe_entries(struct locator *locator)
 {
     locator->has_surveyed = true;
     for (size_t i = 0; i < locator->url.count && locator->url.count > 1; i++) {
@@ -267,7 +267,7 @@ static void survey(struct locator *locator)
 const char *locator_http_of(struct locator *locator, const char *id)
 {
     if (!locator->has_surveyed) {
-        survey(locator);
+        probe_entries(locator);
     }
     for (size_t i = 0; i < locator->url.count && id[0] != '\0'; i++) {
         if (strcmp(locator->surveyed[i].id, id) == 0) {

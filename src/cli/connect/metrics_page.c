@@ -3,27 +3,27 @@
 #include <stdlib.h>
 
 /* Up to `end`, or to the end of `text` when it has none. */
-static struct bytes before(struct bytes text, char end)
+static struct bytes text_before(struct bytes text, char end)
 {
     const uint8_t *at = text.size > 0 ? memchr(text.data, end, text.size) : NULL;
     return bytes_of(text.data, at != NULL ? (size_t)(at - text.data) : text.size);
 }
 
-static struct bytes from(struct bytes text, size_t at)
+static struct bytes text_from(struct bytes text, size_t at)
 {
     return at < text.size ? bytes_of(text.data + at, text.size - at) : bytes_of(text.data, 0);
 }
 
 static bool read_line(struct bytes line, struct metrics_line *out_line)
 {
-    const struct bytes names = before(line, ' ');
-    const struct bytes name = before(names, '{');
-    const struct bytes value = from(line, names.size + 1);
+    const struct bytes names = text_before(line, ' ');
+    const struct bytes name = text_before(names, '{');
+    const struct bytes value = text_from(line, names.size + 1);
     if (line.size == 0 || line.data[0] == '#' || name.size == 0 || value.size == 0) {
         return false;
     }
     *out_line = (struct metrics_line){.name = name,
-                                      .labels = before(from(names, name.size + 1), '}'),
+                                      .labels = text_before(text_from(names, name.size + 1), '}'),
                                       .value = strtod((const char *)value.data, NULL)};
     return true;
 }
@@ -31,8 +31,8 @@ static bool read_line(struct bytes line, struct metrics_line *out_line)
 bool metrics_next(struct bytes *page, struct metrics_line *out_line)
 {
     while (page->size > 0) {
-        const struct bytes line = before(*page, '\n');
-        *page = from(*page, line.size + 1);
+        const struct bytes line = text_before(*page, '\n');
+        *page = text_from(*page, line.size + 1);
         if (read_line(line, out_line)) {
             return true;
         }
@@ -45,12 +45,12 @@ struct bytes metrics_label(const struct metrics_line *line, const char *name)
     const struct bytes wanted = bytes_of_text(name);
     struct bytes rest = line->labels;
     while (rest.size > 0) {
-        const struct bytes key = before(rest, '=');
-        const struct bytes value = before(from(rest, key.size + 2), '"');
+        const struct bytes key = text_before(rest, '=');
+        const struct bytes value = text_before(text_from(rest, key.size + 2), '"');
         if (bytes_equal(key, wanted)) {
             return value;
         }
-        rest = from(rest, key.size + value.size + 4); /* =" and ", */
+        rest = text_from(rest, key.size + value.size + 4); /* =" and ", */
     }
     return bytes_of(NULL, 0);
 }

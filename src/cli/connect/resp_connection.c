@@ -167,7 +167,7 @@ static bool is_denied(const struct resp_connection *connection)
 }
 
 /* Judges the `result` of a command that sets a connection up. errno was 0 before that command. */
-static int judge_setup(const struct resp_connection *connection,
+static int check_setup(const struct resp_connection *connection,
                        int result,
                        int timeout_ms,
                        char *error,
@@ -218,7 +218,7 @@ int resp_connection_prepare(struct resp_connection *connection,
 {
     errno = 0;
     const int result = resp_connection_ask(connection, words, count, timeout_ms);
-    return judge_setup(connection, result, timeout_ms, error, error_size);
+    return check_setup(connection, result, timeout_ms, error, error_size);
 }
 
 int resp_connection_select(struct resp_connection *connection,
@@ -320,7 +320,7 @@ static int log_in(struct resp_connection *connection,
     if (result == Q_OK) {
         result = errno == EPROTO ? Q_EUNKNOWN : take_only_reply(connection, ms_until(until_ms));
     }
-    return judge_setup(connection, result, timeout_ms, error, error_size);
+    return check_setup(connection, result, timeout_ms, error, error_size);
 }
 
 int resp_connection_open(const char *address,

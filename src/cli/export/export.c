@@ -58,8 +58,8 @@ static bool take_backup(struct exporting *exporting, const char *parent, char di
     }
     (void)snprintf(directory, PATH_MAX, "%.4000s/quorate-export-XXXXXX", parent);
     if (mkdtemp(directory) == NULL || !start_cleaner(exporting, directory)) {
-        cluster_complain(&request->client, "no temporary backup can be made in %s: %s", parent,
-                         strerror(errno));
+        cluster_error(&request->client, "no temporary backup can be made in %s: %s", parent,
+                      strerror(errno));
         return false;
     }
     const struct backup_request backup = {.client = request->client,
@@ -121,7 +121,7 @@ static bool choose_jobs(struct exporting *exporting)
     const json_t *keyspace = find_keyspace(keyspaces, "name", request->keyspace);
     keyspace = keyspace != NULL ? keyspace : find_keyspace(keyspaces, "number", request->keyspace);
     if (keyspace == NULL) {
-        cluster_complain(&request->client, "the backup has no keyspace %s", request->keyspace);
+        cluster_error(&request->client, "the backup has no keyspace %s", request->keyspace);
         return false;
     }
     const int64_t database =
@@ -172,7 +172,7 @@ static bool read_functions(struct exporting *exporting)
     scratch_deinit(&payload.rooms);
     heap_free(decoded);
     if (!is_sound) {
-        cluster_complain(&exporting->request->client, "the functions of the backup are malformed");
+        cluster_error(&exporting->request->client, "the functions of the backup are malformed");
     }
     return is_sound;
 }
@@ -197,7 +197,7 @@ bool export_open(struct exporting *exporting,
         exporting->manifest = manifest_load(exporting->store, &id, error, sizeof error);
     }
     if (exporting->manifest == NULL) {
-        cluster_complain(&request->client, "%s", error);
+        cluster_error(&request->client, "%s", error);
         return false;
     }
     const bool has_functions = request->keyspace == NULL && !request->skips_functions;
@@ -233,8 +233,9 @@ static int take_record(void *context, const struct record *record)
     struct exporting *exporting = walk->exporting;
     exporting->bytes += record->key.size + record->value.size;
     if (record->is_last && exporting->encoder.keys % 1024 == 0) {
-        progress_tell(&exporting->progress,
-                      (double)exporting->bytes / (double)exporting->total_bytes, exporting->bytes);
+        progress_update(&exporting->progress,
+                        (double)exporting->bytes / (double)exporting->total_bytes,
+                        exporting->bytes);
     }
     if (record->kind == RECORD_STRING && checkpoint_owns_key(record->key)) {
         exporting->has_import_keys |= !bytes_equal(record->key, bytes_of_text(IMPORT_LOCK_KEY));
@@ -259,10 +260,10 @@ static bool walk_job(struct exporting *exporting, const struct export_job *job)
         char key[IMPORT_EXAMPLE_SIZE];
         char unused[24];
         import_print_key(buf_bytes(&exporting->encoder.key), key);
-        cluster_complain(client, "key \"%s\" of keyspace %s cannot be exported: %s", key,
-                         cluster_field(job->keyspace, "name", unused), exporting->encoder.problem);
+        cluster_error(client, "key \"%s\" of keyspace %s cannot be exported: %s", key,
+                      cluster_field(job->keyspace, "name", unused), exporting->encoder.problem);
     } else if (err != Q_OK && walk.err == Q_OK) {
-        cluster_complain(client, "the backup cannot be read: %s", error);
+        cluster_error(client, "the backup cannot be read: %s", error);
     }
     return err == Q_OK;
 }
@@ -273,8 +274,8 @@ bool export_walk(struct exporting *exporting,
                  int (*select)(void *context, const struct export_job *job))
 {
     if (exporting->function_count > 0 && server->version < RDB_VERSION_REDIS_7_0) {
-        cluster_complain(&exporting->request->client,
-                         "%s has no functions; --skip-functions leaves them out", server->name);
+        cluster_error(&exporting->request->client,
+                      "%s has no functions; --skip-functions leaves them out", server->name);
         return false;
     }
     value_encoder_deinit(&exporting->encoder);
@@ -296,19 +297,19 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
     const struct cluster_client *client = &exporting->request->client;
     const struct value_encoder *encoder = &exporting->encoder;
     if (export_has_unfinished_import(exporting)) {
-        cluster_complain(client, "warning: " EXPORT_UNFINISHED);
+        cluster_error(client, "warning: " EXPORT_UNFINISHED);
     }
     if (encoder->with_siblings > 0) {
-        cluster_complain(client,
-                         "warning: %" PRIu64 " %s had concurrent values; each has the one that a "
-                         "read returns",
-                         encoder->with_siblings, plural(encoder->with_siblings, "key", "keys"));
+        cluster_error(client,
+                      "warning: %" PRIu64 " %s had concurrent values; each has the one that a "
+                      "read returns",
+                      encoder->with_siblings, plural(encoder->with_siblings, "key", "keys"));
     }
     for (size_t i = 0; i < json_array_size(exporting->unnumbered); i++) {
         const char *name = json_string_value(json_array_get(exporting->unnumbered, i));
-        cluster_complain(
-            client, "keyspace %s has no number, and was not exported; use --keyspace %s --db N",
-            name, name);
+        cluster_error(client,
+                      "keyspace %s has no number, and was not exported; use --keyspace %s --db N",
+                      name, name);
     }
     if (client->output == CLI_JSON) {
         json_t *json =

@@ -37,8 +37,8 @@ static int check_output(void *context)
 {
     const struct output *output = context;
     if (output->failure != 0) {
-        cluster_complain(output->client, "writing %s failed: %s", output->path,
-                         strerror(output->failure));
+        cluster_error(output->client, "writing %s failed: %s", output->path,
+                      strerror(output->failure));
     }
     return output->failure == 0 ? Q_OK : Q_EIO;
 }
@@ -110,8 +110,8 @@ static FILE *open_partial(const struct cluster_client *client, const char *parti
     const bool is_ours = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
     FILE *file = is_ours && ftruncate(fd, 0) == 0 ? fdopen(fd, "wb") : NULL;
     if (file == NULL) {
-        cluster_complain(client, "%s cannot be written: %s", partial,
-                         errno == EWOULDBLOCK ? "another export is writing it" : strerror(errno));
+        cluster_error(client, "%s cannot be written: %s", partial,
+                      errno == EWOULDBLOCK ? "another export is writing it" : strerror(errno));
     }
     if (file == NULL && fd >= 0) {
         (void)close(fd);
@@ -140,12 +140,12 @@ static bool may_replace(const struct exporting *exporting, struct output *output
     }
     output->is_refused = !exporting->request->is_forced && export_has_unfinished_import(exporting);
     if (output->is_refused) {
-        cluster_complain(output->client,
-                         "%s was not replaced: " EXPORT_UNFINISHED ". --force replaces it anyway",
-                         output->path);
+        cluster_error(output->client,
+                      "%s was not replaced: " EXPORT_UNFINISHED ". --force replaces it anyway",
+                      output->path);
     } else {
-        cluster_complain(output->client, "replacing %s, which has %lld bytes", output->path,
-                         (long long)status.st_size);
+        cluster_error(output->client, "replacing %s, which has %lld bytes", output->path,
+                      (long long)status.st_size);
     }
     return !output->is_refused;
 }
@@ -179,13 +179,13 @@ enum cli_exit export_rdb(const struct export_request *request,
     const bool is_stdout = strcmp(path, "-") == 0;
     struct stat status;
     if (is_stdout && isatty(fileno(client->out))) {
-        cluster_complain(client, "an RDB file is binary; redirect the output, or name a file");
+        cluster_error(client, "an RDB file is binary; redirect the output, or name a file");
         return CLI_USAGE;
     }
     if (!is_stdout && lstat(path, &status) == 0 && (!replaces || !S_ISREG(status.st_mode))) {
-        cluster_complain(client, "%s exists%s", path,
-                         S_ISREG(status.st_mode) ? "; --replace overwrites it"
-                                                 : ", and is not a regular file");
+        cluster_error(client, "%s exists%s", path,
+                      S_ISREG(status.st_mode) ? "; --replace overwrites it"
+                                              : ", and is not a regular file");
         return CLI_CONDITION_FAILED;
     }
     char copy[PATH_MAX];

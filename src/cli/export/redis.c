@@ -49,16 +49,15 @@ struct target {
 /* ---- connections ---- */
 
 /* Returns false. */
-static bool fail(const struct target *target, const char *error)
+static bool print_error(const struct target *target, const char *error)
 {
-    cluster_complain(&target->exporting->request->client, "%s", error);
+    cluster_error(&target->exporting->request->client, "%s", error);
     return false;
 }
 
 static bool fail_with(struct target *target, const char *problem)
 {
-    cluster_complain(&target->exporting->request->client, "%s: %s", target->redis->address,
-                     problem);
+    cluster_error(&target->exporting->request->client, "%s: %s", target->redis->address, problem);
     return false;
 }
 
@@ -84,17 +83,17 @@ static bool connect_to(struct target *target, const char *address)
     options.address = address;
     redis_free(target->redis);
     target->redis = redis_connect(&options, error);
-    return target->redis != NULL || fail(target, error);
+    return target->redis != NULL || print_error(target, error);
 }
 
 /* `command` has one word or two. */
-static bool ask(struct target *target, const char *command)
+static bool query_server(struct target *target, const char *command)
 {
     struct bytes argument = bytes_of_text(command);
     const struct bytes name = resp_info_take(&argument, ' ');
     const struct bytes words[] = {name, argument};
     return redis_ask(target->redis, words, argument.size > 0 ? 2 : 1, command) == Q_OK ||
-           fail(target, target->redis->source.error);
+           print_error(target, target->redis->source.error);
 }
 
 static struct bytes last_reply(const struct target *target)
@@ -105,7 +104,7 @@ static struct bytes last_reply(const struct target *target)
 static bool select_number(struct target *target, uint64_t database)
 {
     return redis_select(target->redis, database) == Q_OK ||
-           fail(target, target->redis->source.error);
+           print_error(target, target->redis->source.error);
 }
 
 static bool for_each_master(struct target *target, bool (*visit)(struct target *target))
@@ -125,7 +124,7 @@ static bool for_each_master(struct target *target, bool (*visit)(struct target *
 
 static bool identify(struct target *target)
 {
-    if (!connect_to(target, target->peer->address) || !ask(target, "INFO")) {
+    if (!connect_to(target, target->peer->address) || !query_server(target, "INFO")) {
         return false;
     }
     const struct bytes info = last_reply(target);
@@ -148,7 +147,7 @@ static bool identify(struct target *target)
     }
     target->masters = heap_alloc(sizeof *target->masters);
     target->masters->options = target->peer;
-    return masters_find(target->masters, "") == Q_OK || fail(target, target->masters->error);
+    return masters_find(target->masters, "") == Q_OK || print_error(target, target->masters->error);
 }
 
 /* Takes from INFO the next database that has keys and is replaced. An export of all keyspaces also
@@ -174,7 +173,7 @@ static bool is_empty(struct target *target)
 {
     int64_t database = 0;
     int64_t keys = 0;
-    if (!ask(target, "INFO keyspace")) {
+    if (!query_server(target, "INFO keyspace")) {
         return false;
     }
     struct bytes info = last_reply(target);
@@ -185,7 +184,7 @@ static bool is_empty(struct target *target)
 
 static bool add_write_digest(struct target *target)
 {
-    if (!ask(target, "INFO ALL")) {
+    if (!query_server(target, "INFO ALL")) {
         return false;
     }
     target->lacks_statistics |= !write_digest_add(&target->write_digest, last_reply(target));
@@ -231,11 +230,11 @@ static bool may_flush(struct target *target)
 {
     int64_t database = 0;
     int64_t keys = 0;
-    if (target->masters != NULL && !ask(target, "CLUSTER NODES")) {
+    if (target->masters != NULL && !query_server(target, "CLUSTER NODES")) {
         return false;
     }
     const int64_t share = target->masters != NULL ? count_share(target) : -1;
-    if (!ask(target, "INFO keyspace")) {
+    if (!query_server(target, "INFO keyspace")) {
         return false;
     }
     for (struct bytes info = last_reply(target); next_replaced(target, &info, &database, &keys);) {
@@ -248,14 +247,15 @@ static bool may_flush(struct target *target)
         objection = objection != NULL ? objection : target->write_objection;
         if (objection != NULL) {
             target->is_refused = true;
-            cluster_complain(&target->exporting->request->client,
-                             "--flush would delete the %" PRId64 " %s of database %" PRId64
-                             " at %s, but %s",
-                             keys, plural((uint64_t)keys, "key", "keys"), database,
-                             target->redis->address, objection);
+            cluster_error(&target->exporting->request->client,
+                          "--flush would delete the %" PRId64 " %s of database %" PRId64
+                          " at %s, but %s",
+                          keys, plural((uint64_t)keys, "key", "keys"), database,
+                          target->redis->address, objection);
         }
     }
-    return !target->is_refused || fail(target, "nothing was done. --force deletes them anyway");
+    return !target->is_refused ||
+           print_error(target, "nothing was done. --force deletes them anyway");
 }
 
 /* A replica's keys are replaced at its next synchronization. The last reply is INFO. */
@@ -268,7 +268,7 @@ static bool is_master(struct target *target)
 static bool count_evictions(struct target *target)
 {
     int64_t count = 0;
-    if (!ask(target, "INFO") || !is_master(target)) {
+    if (!query_server(target, "INFO") || !is_master(target)) {
         return false;
     }
     (void)bytes_to_int64(resp_info_field(last_reply(target), "evicted_keys"), &count);
@@ -284,23 +284,24 @@ static bool flush_keys(struct target *target)
     const bool is_all = exporting->request->keyspace == NULL;
     int64_t database = 0;
     int64_t keys = 0;
-    if ((!is_all && !select_number(target, exporting->database)) || !ask(target, "INFO keyspace")) {
+    if ((!is_all && !select_number(target, exporting->database)) ||
+        !query_server(target, "INFO keyspace")) {
         return false;
     }
     for (struct bytes info = last_reply(target); next_replaced(target, &info, &database, &keys);) {
-        cluster_complain(&exporting->request->client,
-                         "deleting the %" PRId64 " %s of database %" PRId64 " at %s", keys,
-                         plural((uint64_t)keys, "key", "keys"), database, target->redis->address);
+        cluster_error(&exporting->request->client,
+                      "deleting the %" PRId64 " %s of database %" PRId64 " at %s", keys,
+                      plural((uint64_t)keys, "key", "keys"), database, target->redis->address);
     }
     const char *name = is_all ? "FLUSHALL" : "FLUSHDB";
     const struct bytes words[] = {bytes_of_text(name), bytes_of_text("ASYNC")};
     const int err = redis_ask(target->redis, words, 2, name);
     if (err == Q_EINVAL) {
-        (void)fail(target, target->redis->source.error);
+        (void)print_error(target, target->redis->source.error);
         return explain_refusal(target);
     }
     return err == Q_EUNKNOWN ? fail_unanswered(target)
-                             : err == Q_OK || fail(target, target->redis->source.error);
+                             : err == Q_OK || print_error(target, target->redis->source.error);
 }
 
 /* "MOVED slot host:port". Redis leaves the host out to mean the one that the client uses. */
@@ -335,7 +336,7 @@ static bool fail_command(struct target *target, struct bytes command)
 
 /* Sends the batch once. What belongs to other masters stays in it, and `out_next` is one of these.
  */
-static bool exchange(struct target *target, char out_next[ADDRESS_SIZE_MAX])
+static bool exchange_batch(struct target *target, char out_next[ADDRESS_SIZE_MAX])
 {
     struct resp_connection *connection = target->redis->connection;
     const int timeout_ms = target->peer->timeout_ms;
@@ -365,7 +366,7 @@ static bool connect_to_master(struct target *target, const char *address)
     if (target->peer->tls == NULL) {
         return connect_to(target, address);
     }
-    if (!ask(target, "CLUSTER NODES")) {
+    if (!query_server(target, "CLUSTER NODES")) {
         return false;
     }
     char text[IMPORT_NAME_SIZE];
@@ -388,7 +389,7 @@ static bool send_batch(struct target *target)
         const size_t count = target->batch.count;
         const uint64_t database = target->redis->database;
         char next[ADDRESS_SIZE_MAX] = "";
-        if (!exchange(target, next) ||
+        if (!exchange_batch(target, next) ||
             (target->batch.count > 0 &&
              !(connect_to_master(target, next) && select_number(target, database)))) {
             return false;
@@ -485,7 +486,7 @@ static int end_key(void *context)
     return add_command(target, words, 5);
 }
 
-static bool walk(struct target *target, bool is_dry)
+static bool send_keys(struct target *target, bool is_dry)
 {
     target->is_dry = is_dry;
     target->writer = (struct rdb_writer){.write = append_payload,
@@ -502,7 +503,7 @@ static bool walk(struct target *target, bool is_dry)
 static bool count_keys(struct target *target)
 {
     const struct exporting *exporting = target->exporting;
-    if (!ask(target, "INFO keyspace")) {
+    if (!query_server(target, "INFO keyspace")) {
         return false;
     }
     for (size_t i = 0; i < exporting->job_count; i++) {
@@ -522,11 +523,11 @@ static bool has_all_keys(struct target *target)
     for (size_t i = 0; i < exporting->job_count && has_all; i++) {
         has_all = target->missing[i] <= 0;
         if (!has_all) {
-            cluster_complain(&exporting->request->client,
-                             "database %" PRIu64 " of the target counts %" PRId64
-                             " %s fewer than it was sent",
-                             exporting->jobs[i].database, target->missing[i],
-                             plural((uint64_t)target->missing[i], "key", "keys"));
+            cluster_error(&exporting->request->client,
+                          "database %" PRIu64 " of the target counts %" PRId64
+                          " %s fewer than it was sent",
+                          exporting->jobs[i].database, target->missing[i],
+                          plural((uint64_t)target->missing[i], "key", "keys"));
         }
     }
     return has_all;
@@ -537,16 +538,16 @@ static bool has_all_keys(struct target *target)
 static void reopen_servers(const struct target *target)
 {
     struct masters *masters = heap_alloc(sizeof *masters);
-    struct closing closing = {.masters = masters};
+    struct write_block write_block = {.masters = masters};
     masters->options = target->peer;
     /* A master that stays closed fails the export. */
     if (masters_find(masters, "") != Q_OK ||
-        (!closing_undo(&closing, false) && closing.count > masters->count)) {
-        cluster_complain(&target->exporting->request->client,
-                         "warning: if a cut-over has closed the target's replicas, they may still "
-                         "be closed; see `quorate import redis --reopen`");
+        (!write_block_undo(&write_block, false) && write_block.count > masters->count)) {
+        cluster_error(&target->exporting->request->client,
+                      "warning: if a cut-over has closed the target's replicas, they may still "
+                      "be closed; see `quorate import redis --reopen`");
     }
-    closing_deinit(&closing);
+    write_block_deinit(&write_block);
     masters_close(masters);
     heap_free(masters);
 }
@@ -562,15 +563,15 @@ static bool write_all(struct target *target, bool flushes)
         reopen_servers(target);
     }
     const bool is_written = (!flushes || for_each_master(target, flush_keys)) &&
-                            for_each_master(target, load_functions) && walk(target, false) &&
+                            for_each_master(target, load_functions) && send_keys(target, false) &&
                             for_each_master(target, count_evictions);
     if (is_written && target->evictions != evictions) {
         (void)fail_with(target, "keys were evicted; raise maxmemory");
     } else if (is_written && has_all_keys(target)) {
         return true;
     }
-    cluster_complain(&target->exporting->request->client,
-                     "the export is incomplete; --flush repeats it from the beginning");
+    cluster_error(&target->exporting->request->client,
+                  "the export is incomplete; --flush repeats it from the beginning");
     return false;
 }
 
@@ -586,7 +587,7 @@ enum cli_exit export_redis(const struct export_request *request,
         connect_to(&target, server->address)) {
         target.slot_keys = heap_alloc(SLOT_COUNT * sizeof *target.slot_keys);
         target.missing = heap_alloc((exporting.job_count + 1) * sizeof *target.missing);
-        if ((flushes || for_each_master(&target, is_empty)) && walk(&target, true) &&
+        if ((flushes || for_each_master(&target, is_empty)) && send_keys(&target, true) &&
             (!flushes || request->is_forced ||
              (find_later_writes(&target) && for_each_master(&target, may_flush))) &&
             write_all(&target, flushes)) {

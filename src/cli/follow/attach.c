@@ -91,9 +91,9 @@ int attach_check_target(struct follower *follower)
         if (follower->request->is_all) {
             result = database > 0 ? check_keyspace(follower, (unsigned)database) : Q_OK;
         } else if (database != follower->checkpoint.database) {
-            follower_say(follower,
-                         "warning: database %lld has keys, and is not copied without --all",
-                         (long long)database);
+            follower_print(follower,
+                           "warning: database %lld has keys, and is not copied without --all",
+                           (long long)database);
         }
     }
     return result;
@@ -153,14 +153,16 @@ int attach_database(struct follower *follower, unsigned database, struct space *
 void detach(struct follower *follower)
 {
     for (size_t i = 0; i < follower->stream_count; i++) {
-        link_close(&follower->streams[i].link);
+        psync_close(&follower->streams[i].link);
     }
     follower->stream_count = 0;
     lanes_clear(&follower->lanes);
     masters_close(&follower->masters);
 }
 
-static int refuse(struct follower *follower, const struct stream *stream, struct bytes reply)
+static int report_refusal(struct follower *follower,
+                          const struct replication_feed *stream,
+                          struct bytes reply)
 {
     struct bytes rest = reply;
     const struct bytes prefix = resp_info_take(&rest, ' ');
@@ -178,7 +180,7 @@ static int refuse(struct follower *follower, const struct stream *stream, struct
 
 /* Reads the answer to PSYNC. Q_ESTALE: it is not of the wanted kind. */
 static int await_answer(struct follower *follower,
-                        struct stream *stream,
+                        struct replication_feed *stream,
                         enum replication_kind kind)
 {
     struct replication_event event = {.kind = REPLICATION_IDLE};
@@ -187,7 +189,7 @@ static int await_answer(struct follower *follower,
         result = follower_await(follower, stream, &event);
     }
     if (result != Q_OK || event.kind == REPLICATION_REFUSED) {
-        return result != Q_OK ? result : refuse(follower, stream, event.bytes);
+        return result != Q_OK ? result : report_refusal(follower, stream, event.bytes);
     }
     if (event.kind != kind) {
         return target_fail(&follower->target, Q_ESTALE, "%s cannot continue its stream",
@@ -206,18 +208,18 @@ static int open_streams(struct follower *follower, const struct position *positi
     const struct masters *masters = &follower->masters;
     int result = Q_OK;
     for (size_t i = 0; i < masters->count; i++) {
-        struct stream *stream = &follower->streams[i];
+        struct replication_feed *stream = &follower->streams[i];
         struct import_redis_options options = *masters->options;
         options.address = masters->items[i].address;
-        *stream = (struct stream){0};
+        *stream = (struct replication_feed){0};
         if (positions != NULL) {
             stream->position = positions[i];
         }
         stream->database = stream->position.database;
-        result = link_open(&stream->link, &options, stream->position.id, stream->position.offset);
+        result = psync_open(&stream->link, &options, stream->position.id, stream->position.offset);
         if (result != Q_OK) {
             (void)follower_link_failed(follower, stream, result);
-            link_close(&stream->link);
+            psync_close(&stream->link);
             return result;
         }
         follower->stream_count++;
@@ -339,9 +341,10 @@ static int flush_keyspace(struct follower *follower, unsigned database)
     if (result != Q_OK) {
         return result;
     }
-    follower_say(follower, "deleting the %lld %s of the earlier copy in keyspace %s",
-                 (long long)count, plural((uint64_t)count, "key", "keys"),
-                 checkpoint_keyspace(&follower->checkpoint, &follower->target, database, scratch));
+    follower_print(
+        follower, "deleting the %lld %s of the earlier copy in keyspace %s", (long long)count,
+        plural((uint64_t)count, "key", "keys"),
+        checkpoint_keyspace(&follower->checkpoint, &follower->target, database, scratch));
     return ask_keyspace(follower, database, "FLUSHDB", &count);
 }
 
@@ -357,7 +360,7 @@ static int await_lock(struct follower *follower)
             break;
         }
         if (is_first) {
-            follower_say(follower, "waiting for the lock of a cut-over or comparison");
+            follower_print(follower, "waiting for the lock of a cut-over or comparison");
         }
         follower_receive(follower, IMPORT_LOCK_POLL_MS);
         result = follower_beat(follower);
@@ -426,9 +429,9 @@ int attach(struct follower *follower)
     const bool resumes = checkpoint->phase == PHASE_FOLLOWING;
     const int result = resumes ? resume(follower) : load(follower);
     for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
-        follower_say(follower, "following %s %s offset %llu", masters->items[i].address,
-                     resumes ? "again, from" : "from",
-                     (unsigned long long)checkpoint->positions[i].offset);
+        follower_print(follower, "following %s %s offset %llu", masters->items[i].address,
+                       resumes ? "again, from" : "from",
+                       (unsigned long long)checkpoint->positions[i].offset);
     }
     return result;
 }

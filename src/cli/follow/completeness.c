@@ -32,7 +32,7 @@ static struct bytes fields_of(struct bytes info, const char *keyspace)
 
 /* Only INFO counts expiring keys. It omits keyspaces without a number and may be stale; then all
  * keys count as lasting. *is_settled is cleared if INFO is stale. */
-static int count_copy(struct lanes *lanes,
+static int count_copy(struct import_lanes *lanes,
                       struct import_lock *lock,
                       struct redis_counts counts[DATABASES_MAX],
                       bool *is_settled)
@@ -62,7 +62,7 @@ static int count_copy(struct lanes *lanes,
 
 /* Adds up the masters' counts for each open keyspace. */
 static int count_source(struct observer *observer,
-                        struct lanes *lanes,
+                        struct import_lanes *lanes,
                         json_t *left_out,
                         struct redis_counts sums[DATABASES_MAX])
 {
@@ -92,7 +92,9 @@ static int count_source(struct observer *observer,
     return Q_OK;
 }
 
-int completeness_check_counts(struct observer *observer, struct lanes *lanes, json_t *left_out)
+int completeness_check_counts(struct observer *observer,
+                              struct import_lanes *lanes,
+                              json_t *left_out)
 {
     struct redis_counts copied[DATABASES_MAX] = {0};
     struct redis_counts wanted[DATABASES_MAX] = {0};
@@ -124,11 +126,11 @@ int completeness_check_counts(struct observer *observer, struct lanes *lanes, js
         /* Redis counts an expired key until it deletes it, so a lower total is no proof of loss. */
         if (copied[i].keys < wanted[i].keys) {
             const uint64_t more = (uint64_t)(wanted[i].keys - copied[i].keys);
-            cluster_complain(lanes->target->client,
-                             "warning: database %u counts %lld more %s than its keyspace. %s "
-                             "may have expired; --verify-only names any that are missing",
-                             database, (long long)more, plural(more, "key", "keys"),
-                             plural(more, "It", "They"));
+            cluster_error(lanes->target->client,
+                          "warning: database %u counts %lld more %s than its keyspace. %s "
+                          "may have expired; --verify-only names any that are missing",
+                          database, (long long)more, plural(more, "key", "keys"),
+                          plural(more, "It", "They"));
         }
     }
     return result;
@@ -148,13 +150,13 @@ static bool is_write(struct bytes name, bool may_expire)
 }
 
 /* NULL, or why the stream up to `end` is not known to be free of writes. */
-static const char *find_write(struct link *link, uint64_t end, bool may_expire)
+static const char *find_write(struct psync_connection *link, uint64_t end, bool may_expire)
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)link->redis->options.timeout_ms;
     while (link->parser.offset < end) {
         struct replication_event event;
-        link_receive(link);
-        const int result = link_next(link, &event);
+        psync_receive(link);
+        const int result = psync_next(link, &event);
         if (result == Q_EAGAIN && clock_monotonic_ms() < until_ms) {
             (void)poll(NULL, 0, POLL_MS);
         } else if (result != Q_OK || event.kind == REPLICATION_REFUSED ||
@@ -173,17 +175,17 @@ int completeness_check_stream(struct observer *observer, size_t index, bool may_
     const struct position *position = &observer->checkpoint.positions[index];
     const struct master *master = &observer->masters.items[index];
     struct import_redis_options options = *observer->masters.options;
-    struct link link = {0};
+    struct psync_connection link = {0};
     const char *problem = "cannot tell whether it has taken writes";
     options.address = master->address;
     if (position->offset == master->offset) {
         return Q_OK;
     }
     if (position->offset >= master->backlog_offset &&
-        link_open(&link, &options, position->id, position->offset) == Q_OK) {
+        psync_open(&link, &options, position->id, position->offset) == Q_OK) {
         problem = find_write(&link, master->offset, may_expire);
     }
-    link_close(&link);
+    psync_close(&link);
     return problem == NULL
                ? Q_OK
                : target_fail(&observer->target, Q_ESTALE,

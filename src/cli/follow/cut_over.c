@@ -30,8 +30,8 @@
 struct cut_over {
     const struct follow_request *request;
     struct observer *observer;
-    struct lanes lanes;
-    struct closing closing;
+    struct import_lanes lanes;
+    struct write_block write_block;
     json_t *left_out;      /* Owned: the databases that have keys and were not imported. */
     uint64_t closed_at_ms; /* 0 = the source was not asked. */
     uint32_t write_digest; /* Of the closed source. */
@@ -44,7 +44,7 @@ static int result_of(struct cut_over *cut_over, bool is_done)
 {
     return is_done ? Q_OK
                    : target_fail(&cut_over->observer->target, Q_EUNAVAILABLE, "%s",
-                                 cut_over->closing.error);
+                                 cut_over->write_block.error);
 }
 
 /* Waits until the importer is so close behind that the rest fits well into the pause. */
@@ -180,10 +180,10 @@ static int check_copy(struct cut_over *cut_over)
 }
 
 /* The phase is PHASE_CLOSED. Each step may be repeated. */
-static int finish(struct cut_over *cut_over)
+static int finish_cut_over(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
-    struct lanes *lanes = &cut_over->lanes;
+    struct import_lanes *lanes = &cut_over->lanes;
     const uint64_t until_ms =
         clock_monotonic_ms() + (cut_over->request->is_forced ? LEAVE_FORCED_MS : LEAVE_MS);
     int result = open_keyspaces(cut_over);
@@ -214,10 +214,10 @@ static int finish(struct cut_over *cut_over)
 
 /* ---- the command ---- */
 
-static enum cli_exit fail(const struct cut_over *cut_over, const char *consequence)
+static enum cli_exit print_failure(const struct cut_over *cut_over, const char *consequence)
 {
-    cluster_complain(cut_over->request->client, "%s. %s", cut_over->observer->target.error,
-                     consequence);
+    cluster_error(cut_over->request->client, "%s. %s", cut_over->observer->target.error,
+                  consequence);
     return CLI_ERROR;
 }
 
@@ -226,15 +226,15 @@ static enum cli_exit fail_and_reopen(struct cut_over *cut_over)
     const struct cluster_client *client = cut_over->request->client;
     char reason[TARGET_ERROR_SIZE];
     memcpy(reason, cut_over->observer->target.error, sizeof reason);
-    const bool is_open = closing_undo(&cut_over->closing, true);
+    const bool is_open = write_block_undo(&cut_over->write_block, true);
     if (!is_open) {
-        cluster_complain(client,
-                         "the source was not reopened: %s. Use --reopen, unless another cut-over "
-                         "is running or has succeeded",
-                         cut_over->closing.error);
+        cluster_error(client,
+                      "the source was not reopened: %s. Use --reopen, unless another cut-over "
+                      "is running or has succeeded",
+                      cut_over->write_block.error);
     }
-    cluster_complain(client, "%s. The cut-over has failed, and the source %s", reason,
-                     is_open ? "takes writes again" : "may still be closed to writes");
+    cluster_error(client, "%s. The cut-over has failed, and the source %s", reason,
+                  is_open ? "takes writes again" : "may still be closed to writes");
     return CLI_ERROR;
 }
 
@@ -245,12 +245,13 @@ static int drain_and_check(struct cut_over *cut_over)
     const uint64_t pause_ms = (uint64_t)cut_over->request->pause_ms;
     cut_over->closed_at_ms = clock_monotonic_ms();
     const uint64_t until_ms = cut_over->closed_at_ms + pause_ms;
-    int result = result_of(cut_over, closing_begin(&cut_over->closing, pause_ms));
+    int result = result_of(cut_over, write_block_begin(&cut_over->write_block, pause_ms));
     observer->target.limit_ms =
         pause_ms < IMPORT_LOCK_WAIT_MS ? (int)pause_ms : IMPORT_LOCK_WAIT_MS;
     result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
     observer->target.limit_ms = IMPORT_LOCK_WAIT_MS;
-    result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
+    result =
+        result == Q_OK ? result_of(cut_over, write_block_complete(&cut_over->write_block)) : result;
     result = result == Q_OK ? read_write_digest(cut_over) : result;
     /* The first pause may have ended or been lifted, and let writes in. */
     result = result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
@@ -264,10 +265,11 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     int result = await_small_lag(cut_over);
     result = result == Q_OK ? check_holds(cut_over) : result;
     result = result == Q_OK ? await_small_lag(cut_over) : result;
-    result = result == Q_OK ? result_of(cut_over, closing_plan(&cut_over->closing)) : result;
+    result =
+        result == Q_OK ? result_of(cut_over, write_block_plan(&cut_over->write_block)) : result;
     result = result == Q_OK ? import_lock_renew(&cut_over->observer->lock) : result;
     if (result != Q_OK) {
-        return fail(cut_over, "The source was not paused by this command");
+        return print_failure(cut_over, "The source was not paused by this command");
     }
     result = drain_and_check(cut_over);
     result = result == Q_OK ? change_phase(cut_over->observer, PHASE_CLOSED) : result;
@@ -275,7 +277,7 @@ static enum cli_exit close_source(struct cut_over *cut_over)
         return CLI_OK;
     }
     if (cut_over->observer->checkpoint.phase == PHASE_CLOSED) { /* The write is in doubt. */
-        return fail(cut_over, "The source stays closed to writes. Repeat the command");
+        return print_failure(cut_over, "The source stays closed to writes. Repeat the command");
     }
     return fail_and_reopen(cut_over);
 }
@@ -298,14 +300,15 @@ static int close_source_again(struct cut_over *cut_over)
         }
     }
     cut_over->closed_at_ms = clock_monotonic_ms();
-    int result = result_of(cut_over, closing_plan(&cut_over->closing) &&
-                                         closing_complete(&cut_over->closing));
+    int result = result_of(cut_over, write_block_plan(&cut_over->write_block) &&
+                                         write_block_complete(&cut_over->write_block));
     result = result == Q_OK ? read_write_digest(cut_over) : result;
     if (result == Q_OK && masters_refresh(masters) != Q_OK) {
         return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
     }
     for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
-        result = completeness_check_stream(observer, i, cut_over->closing.servers[i].was_refusing);
+        result =
+            completeness_check_stream(observer, i, cut_over->write_block.servers[i].was_refusing);
     }
     return result == Q_OK ? check_counts(cut_over) : result;
 }
@@ -314,23 +317,23 @@ static void warn_of_exceptions(const struct cut_over *cut_over)
 {
     const struct cluster_client *client = cut_over->request->client;
     for (size_t i = 0; i < json_array_size(cut_over->left_out); i++) {
-        cluster_complain(client, "warning: database %lld was not imported, and is closed too",
-                         json_integer_value(json_array_get(cut_over->left_out, i)));
+        cluster_error(client, "warning: database %lld was not imported, and is closed too",
+                      json_integer_value(json_array_get(cut_over->left_out, i)));
     }
-    if (cut_over->closing.skips_replicas) {
-        cluster_complain(client,
-                         "warning: the replicas were not closed, so a failover reopens the source");
+    if (cut_over->write_block.skips_replicas) {
+        cluster_error(client,
+                      "warning: the replicas were not closed, so a failover reopens the source");
     }
-    if (closing_leaves_scripts(&cut_over->closing)) {
-        cluster_complain(client, "warning: this release of Redis cannot be closed to scripts. It "
-                                 "has counted none so far; stop it before a client sends one");
+    if (write_block_leaves_scripts(&cut_over->write_block)) {
+        cluster_error(client, "warning: this release of Redis cannot be closed to scripts. It "
+                              "has counted none so far; stop it before a client sends one");
     }
 }
 
 static void print_sentence(const struct cut_over *cut_over, uint64_t paused_ms)
 {
     const struct follow_request *request = cut_over->request;
-    const size_t replicas = cut_over->closing.count - cut_over->observer->masters.count;
+    const size_t replicas = cut_over->write_block.count - cut_over->observer->masters.count;
     FILE *out = request->client->out;
     (void)fprintf(out, "cut over in %llu ms: Quorate has every change of ",
                   (unsigned long long)paused_ms);
@@ -338,24 +341,24 @@ static void print_sentence(const struct cut_over *cut_over, uint64_t paused_ms)
         (void)fprintf(out, "database %u of ", cut_over->lanes.spaces[0].database);
     }
     (void)fprintf(out, "%s, which stays closed to writes%s", request->source->address,
-                  closing_leaves_scripts(&cut_over->closing) ? " other than scripts" : "");
+                  write_block_leaves_scripts(&cut_over->write_block) ? " other than scripts" : "");
     if (replicas > 0) {
         (void)fprintf(out, ", with its %zu %s", replicas, plural(replicas, "replica", "replicas"));
     }
     (void)fprintf(out, " (--reopen undoes that%s). Point the clients at Quorate now\n",
-                  replicas > 0 || closing_refuses(&cut_over->closing)
+                  replicas > 0 || write_block_refuses(&cut_over->write_block)
                       ? ", and CLIENT UNPAUSE alone does not"
                       : "");
 }
 
-static void report(const struct cut_over *cut_over)
+static void print_report(const struct cut_over *cut_over)
 {
     const struct follow_request *request = cut_over->request;
     FILE *out = request->client->out;
     const char *state = "unknown";
     uint64_t paused_ms = 0;
     if (cut_over->closed_at_ms > 0) {
-        state = closing_refuses(&cut_over->closing) ? "refusing" : "paused";
+        state = write_block_refuses(&cut_over->write_block) ? "refusing" : "paused";
         paused_ms = clock_monotonic_ms() - cut_over->closed_at_ms;
         warn_of_exceptions(cut_over);
     }
@@ -374,7 +377,7 @@ static void report(const struct cut_over *cut_over)
     }
 }
 
-static enum cli_exit run(struct cut_over *cut_over)
+static enum cli_exit run_cut_over(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
     /* Forcing an interrupted cut-over leaves the source alone, and must work on a full disk. */
@@ -382,43 +385,45 @@ static enum cli_exit run(struct cut_over *cut_over)
     const bool needs_lock =
         !cut_over->request->is_forced || observer->checkpoint.phase != PHASE_CLOSED;
     if (result != Q_OK || (needs_lock && observer_lock(observer) != Q_OK)) {
-        return fail(cut_over, "Nothing was done");
+        return print_failure(cut_over, "Nothing was done");
     }
     const enum phase phase = observer->checkpoint.phase;
     if (phase == PHASE_NONE && import_state_is_cut_over(&observer->target.first)) {
-        cluster_complain(cut_over->request->client,
-                         "no import is following into keyspace %s: its last import has been cut "
-                         "over already. Nothing was done",
-                         observer->target.first.label);
+        cluster_error(cut_over->request->client,
+                      "no import is following into keyspace %s: its last import has been cut "
+                      "over already. Nothing was done",
+                      observer->target.first.label);
         return CLI_ERROR;
     }
     if (phase == PHASE_CLOSED && !cut_over->request->is_forced) {
         result = close_source_again(cut_over);
-        if (result == Q_ELOCKED || cut_over->closing.lacks_lease) {
-            return fail(cut_over, LOCK_ADVICE);
+        if (result == Q_ELOCKED || cut_over->write_block.lacks_lease) {
+            return print_failure(cut_over, LOCK_ADVICE);
         }
         if (result != Q_OK) {
-            return fail(cut_over, "Quorate may lack changes. --force finishes the cut-over anyway; "
-                                  "--reopen and FLUSHDB in each keyspace give the move up");
+            return print_failure(cut_over,
+                                 "Quorate may lack changes. --force finishes the cut-over anyway; "
+                                 "--reopen and FLUSHDB in each keyspace give the move up");
         }
     }
     if (phase == PHASE_FOLLOWING && cut_over->request->is_forced) {
         if (change_phase(observer, PHASE_CLOSED) != Q_OK) {
-            return fail(cut_over, "Repeat the command");
+            return print_failure(cut_over, "Repeat the command");
         }
     } else if (phase != PHASE_CLOSED && close_source(cut_over) != CLI_OK) {
         return CLI_ERROR;
     }
     /* Another holder of the lock could have reopened the source before the phase was recorded. */
     if (needs_lock && import_lock_check(&observer->lock) != Q_OK) {
-        return fail(cut_over, LOCK_ADVICE);
+        return print_failure(cut_over, LOCK_ADVICE);
     }
-    if (finish(cut_over) != Q_OK) {
-        return fail(cut_over, cut_over->closed_at_ms == 0
-                                  ? "Repeat the command"
-                                  : "The source stays closed to writes. Repeat the command");
+    if (finish_cut_over(cut_over) != Q_OK) {
+        return print_failure(cut_over,
+                             cut_over->closed_at_ms == 0
+                                 ? "Repeat the command"
+                                 : "The source stays closed to writes. Repeat the command");
     }
-    report(cut_over);
+    print_report(cut_over);
     return CLI_OK;
 }
 
@@ -429,13 +434,13 @@ enum cli_exit cut_over_run(const struct follow_request *request)
     cut_over->observer = observer_new(request->client, request->keyspace, request->source);
     cut_over->lanes.target = &cut_over->observer->target;
     cut_over->lanes.checkpoint = &cut_over->observer->checkpoint;
-    cut_over->closing.masters = &cut_over->observer->masters;
-    cut_over->closing.lock = &cut_over->observer->lock;
-    cut_over->closing.skips_replicas = request->skips_replicas;
+    cut_over->write_block.masters = &cut_over->observer->masters;
+    cut_over->write_block.lock = &cut_over->observer->lock;
+    cut_over->write_block.skips_replicas = request->skips_replicas;
     cut_over->left_out = json_array();
-    const enum cli_exit code = run(cut_over);
+    const enum cli_exit code = run_cut_over(cut_over);
     json_decref(cut_over->left_out);
-    closing_deinit(&cut_over->closing);
+    write_block_deinit(&cut_over->write_block);
     lanes_clear(&cut_over->lanes);
     observer_free(cut_over->observer);
     heap_free(cut_over);
@@ -446,27 +451,28 @@ enum cli_exit reopen_run(const struct follow_request *request)
 {
     const struct cluster_client *client = request->client;
     struct masters *masters = heap_alloc(sizeof *masters);
-    struct closing closing = {.masters = masters, .skips_replicas = request->skips_replicas};
+    struct write_block write_block = {.masters = masters,
+                                      .skips_replicas = request->skips_replicas};
     masters->options = request->source;
     const bool is_found = masters_find(masters, "") == Q_OK;
-    const bool is_open = is_found && closing_undo(&closing, true);
+    const bool is_open = is_found && write_block_undo(&write_block, true);
     if (!is_open) {
-        cluster_complain(client, "%s. That server may still be closed to writes",
-                         is_found ? closing.error : masters->error);
+        cluster_error(client, "%s. That server may still be closed to writes",
+                      is_found ? write_block.error : masters->error);
     } else if (client->output == CLI_JSON) {
-        json_t *json = json_pack("{sI}", "reopened", (json_int_t)closing.count);
+        json_t *json = json_pack("{sI}", "reopened", (json_int_t)write_block.count);
         cluster_print_json(json, client->out);
         json_decref(json);
     } else if (client->output == CLI_PLAIN) {
-        (void)fprintf(client->out, "reopened\t%zu\n", closing.count);
+        (void)fprintf(client->out, "reopened\t%zu\n", write_block.count);
     } else {
         (void)fprintf(client->out,
                       "reopened %zu %s of %s. What clients wrote to Quorate is not there "
                       "until you export it; do that before they write to the source\n",
-                      closing.count, plural(closing.count, "server", "servers"),
+                      write_block.count, plural(write_block.count, "server", "servers"),
                       request->source->address);
     }
-    closing_deinit(&closing);
+    write_block_deinit(&write_block);
     masters_close(masters);
     heap_free(masters);
     return is_open ? CLI_OK : CLI_ERROR;

@@ -34,7 +34,7 @@
 
 /* ---- messages ---- */
 
-void follower_say(struct follower *follower, const char *format, ...)
+void follower_print(struct follower *follower, const char *format, ...)
 {
     const struct cluster_client *client = follower->request->client;
     char text[2 * TARGET_ERROR_SIZE];
@@ -48,7 +48,7 @@ void follower_say(struct follower *follower, const char *format, ...)
         (void)fputs("\r\033[K", client->errors);
         follower->has_status_line = false;
     }
-    cluster_complain(client, "%.*s", (int)buf_size(&line), (const char *)buf_bytes(&line).data);
+    cluster_error(client, "%.*s", (int)buf_size(&line), (const char *)buf_bytes(&line).data);
     buf_deinit(&line);
 }
 
@@ -67,19 +67,19 @@ void follower_report(struct follower *follower, const char *text)
 {
     follower->reported_at_ms = clock_monotonic_ms();
     if (!is_on_terminal(follower)) {
-        follower_say(follower, "%s", text);
+        follower_print(follower, "%s", text);
         return;
     }
     (void)fprintf(follower->request->client->errors, "\r\033[K%s", text);
     follower->has_status_line = true;
 }
 
-static void complain_now_and_then(struct follower *follower, const char *what)
+static void print_rate_limited(struct follower *follower, const char *what)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     if (now_ms >= follower->complained_at_ms + COMPLAIN_MS) {
         follower->complained_at_ms = now_ms;
-        follower_say(follower, "%s: %s", what, follower->target.error);
+        follower_print(follower, "%s: %s", what, follower->target.error);
     }
 }
 
@@ -88,28 +88,28 @@ static void complain_now_and_then(struct follower *follower, const char *what)
 static void acknowledge(struct follower *follower, size_t index)
 {
     const struct checkpoint *checkpoint = &follower->checkpoint;
-    link_acknowledge(&follower->streams[index].link, checkpoint->phase == PHASE_FOLLOWING
-                                                         ? checkpoint->positions[index].offset
-                                                         : 0);
+    psync_acknowledge(&follower->streams[index].link, checkpoint->phase == PHASE_FOLLOWING
+                                                          ? checkpoint->positions[index].offset
+                                                          : 0);
 }
 
 void follower_receive(struct follower *follower, int wait_ms)
 {
     struct pollfd watched[MASTERS_MAX];
     for (size_t i = 0; i < follower->stream_count; i++) {
-        watched[i] = (struct pollfd){.fd = link_fd(&follower->streams[i].link), .events = POLLIN};
+        watched[i] = (struct pollfd){.fd = psync_fd(&follower->streams[i].link), .events = POLLIN};
     }
     if (wait_ms > 0) {
         (void)poll(watched, follower->stream_count, wait_ms);
     }
     const uint64_t now_ms = clock_monotonic_ms();
     for (size_t i = 0; i < follower->stream_count; i++) {
-        struct link *link = &follower->streams[i].link;
+        struct psync_connection *link = &follower->streams[i].link;
         if (now_ms >= link->acknowledged_at_ms + ACKNOWLEDGE_MS &&
             link->parser.phase != REPLICATION_AT_ANSWER) {
             acknowledge(follower, i);
         }
-        link_receive(link);
+        psync_receive(link);
     }
 }
 
@@ -118,7 +118,7 @@ static void wait_for_target(void *context)
 {
     struct follower *follower = context;
     if (clock_monotonic_ms() >= follower->saved_at_ms + WATCH_MS) {
-        complain_now_and_then(follower, "waiting for the cluster");
+        print_rate_limited(follower, "waiting for the cluster");
     }
     (void)poll(NULL, 0, SAVE_MS);
     follower_receive(follower, 0);
@@ -139,18 +139,20 @@ int follower_beat(struct follower *follower)
     return is_due ? follower_save(follower) : Q_OK;
 }
 
-int follower_link_failed(struct follower *follower, const struct stream *stream, int result)
+int follower_link_failed(struct follower *follower,
+                         const struct replication_feed *stream,
+                         int result)
 {
     return target_fail(&follower->target, result == Q_ETOOBIG ? Q_ESTALE : result, "%s",
                        stream->link.error);
 }
 
 int follower_await(struct follower *follower,
-                   struct stream *stream,
+                   struct replication_feed *stream,
                    struct replication_event *out_event)
 {
     for (;;) {
-        int result = link_next(&stream->link, out_event);
+        int result = psync_next(&stream->link, out_event);
         if (result != Q_EAGAIN) {
             return result == Q_OK ? Q_OK : follower_link_failed(follower, stream, result);
         }
@@ -166,7 +168,9 @@ int follower_await(struct follower *follower,
 
 /* Adds a stream's share of a round to the lanes, up to the end of a transaction. *out_taken grows
  * by the commands that were read. */
-static int take_commands(struct follower *follower, struct stream *stream, size_t *out_taken)
+static int take_commands(struct follower *follower,
+                         struct replication_feed *stream,
+                         size_t *out_taken)
 {
     const size_t size_before = follower->lanes.waiting_size;
     const size_t scale = follower->lanes.has_shards ? ROUND_SCALE_SHARDED : 1;
@@ -178,7 +182,7 @@ static int take_commands(struct follower *follower, struct stream *stream, size_
         int result = Q_OK;
         if (stream->is_in_transaction) {
             result = follower_await(follower, stream, &event);
-        } else if (is_full || link_next(&stream->link, &event) != Q_OK) {
+        } else if (is_full || psync_next(&stream->link, &event) != Q_OK) {
             return Q_OK; /* check_links finds an error again, after the commit. */
         }
         result = result == Q_OK ? replay_command(follower, stream, event.arg_count) : result;
@@ -192,7 +196,7 @@ static int take_commands(struct follower *follower, struct stream *stream, size_
 /* A round in a sharded keyspace has many waves, and must not look like the importer's death. */
 static int commit_round(struct follower *follower)
 {
-    struct lanes *lanes = &follower->lanes;
+    struct import_lanes *lanes = &follower->lanes;
     int result = lanes_commit_some(lanes);
     while (result == Q_OK && lanes->waiting_count > 0) {
         follower_receive(follower, 0);
@@ -225,7 +229,7 @@ static int save_positions(struct follower *follower)
 static int check_links(struct follower *follower)
 {
     for (size_t i = 0; i < follower->stream_count; i++) {
-        const struct stream *stream = &follower->streams[i];
+        const struct replication_feed *stream = &follower->streams[i];
         if (stream->link.ending != Q_OK) {
             return follower_link_failed(follower, stream, stream->link.ending);
         }
@@ -252,7 +256,7 @@ static void report_lag(struct follower *follower, uint64_t taken, uint64_t caugh
     const uint64_t now_ms = clock_monotonic_ms();
     uint64_t backlog = 0;
     for (size_t i = 0; i < follower->stream_count; i++) {
-        backlog += link_backlog(&follower->streams[i].link);
+        backlog += psync_backlog(&follower->streams[i].link);
     }
     char text[160];
     (void)snprintf(text, sizeof text, "following: %llu commands/s, lag %llu ms, %llu bytes waiting",
@@ -357,7 +361,7 @@ static int discard_copy(struct follower *follower)
 static int wait_for_source(struct follower *follower)
 {
     int result = Q_OK;
-    complain_now_and_then(follower, "reconnecting");
+    print_rate_limited(follower, "reconnecting");
     for (int waited_ms = 0; waited_ms < RETRY_MS && result == Q_OK; waited_ms += BEAT_MS) {
         (void)poll(NULL, 0, BEAT_MS);
         result = follower_beat(follower);
@@ -372,12 +376,13 @@ static int recover(struct follower *follower, int result)
     if (result == Q_EUNAVAILABLE || result == Q_EAGAIN) {
         result = wait_for_source(follower);
     } else if (result == Q_ESTALE) {
-        follower_say(follower, "a new snapshot is needed: %s", follower->target.error);
+        follower_print(follower, "a new snapshot is needed: %s", follower->target.error);
         result = discard_copy(follower);
     }
     if (result == Q_ELOCKED && checkpoint->phase == PHASE_LOADING &&
         checkpoint->owner == follower->owner) {
-        follower_say(follower, "a new snapshot is needed: a cut-over has found the copy unusable");
+        follower_print(follower,
+                       "a new snapshot is needed: a cut-over has found the copy unusable");
         return Q_OK;
     }
     return result;
@@ -397,7 +402,7 @@ static int follow_until_ended(struct follower *follower)
             follower->complained_at_ms = 0;
             result = follow_streams(follower);
             if (result == Q_ECORRUPT) {
-                follower_say(follower, "%s", follower->target.error);
+                follower_print(follower, "%s", follower->target.error);
                 result = discard_copy(follower);
                 return result != Q_OK
                            ? result
@@ -425,12 +430,13 @@ static enum cli_exit step_down(struct follower *follower)
     const enum phase phase = follower->checkpoint.phase;
     if (phase == PHASE_CLOSED) {
         leave(follower);
-        follower_say(follower, "the import has been cut over");
+        follower_print(follower, "the import has been cut over");
         return CLI_OK;
     }
-    follower_say(follower, phase == PHASE_NONE
-                               ? "the import has ended: a cut-over or a flush has removed its state"
-                               : "another importer has taken over");
+    follower_print(follower,
+                   phase == PHASE_NONE
+                       ? "the import has ended: a cut-over or a flush has removed its state"
+                       : "another importer has taken over");
     return phase == PHASE_NONE ? CLI_ERROR : CLI_LOCKED;
 }
 
@@ -457,7 +463,7 @@ enum cli_exit follow_run(const struct follow_request *request)
     if (result == Q_ELOCKED) {
         code = step_down(follower);
     } else {
-        follower_say(follower, "%s", follower->target.error);
+        follower_print(follower, "%s", follower->target.error);
     }
     if (result != Q_ELOCKED && follower->checkpoint.owner == follower->owner) {
         leave(follower);

@@ -15,8 +15,8 @@
 #include "cli/follow/psync_connection.h"
 
 /* The stream of one master. */
-struct stream {
-    struct link link;
+struct replication_feed {
+    struct psync_connection link;
     struct position position; /* Behind the last whole transaction that was parsed. */
     unsigned database;        /* Selected now. */
     bool is_in_transaction;
@@ -27,8 +27,8 @@ struct follower {
     struct target target;
     struct checkpoint checkpoint;
     struct masters masters;
-    struct lanes lanes;
-    struct stream streams[MASTERS_MAX];
+    struct import_lanes lanes;
+    struct replication_feed streams[MASTERS_MAX];
     size_t stream_count;
     uint64_t owner;
     uint64_t saved_at_ms;
@@ -41,7 +41,7 @@ struct follower {
 /* follow.c */
 
 /* Prints a line. */
-void follower_say(struct follower *follower, const char *format, ...)
+void follower_print(struct follower *follower, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Whether the next line about progress is due. */
 bool follower_should_report(const struct follower *follower);
@@ -51,12 +51,14 @@ void follower_receive(struct follower *follower, int wait_ms);
 int follower_save(struct follower *follower);
 /* Saves if the head would otherwise look abandoned. */
 int follower_beat(struct follower *follower);
-/* As link_next, but waits. */
+/* As psync_next, but waits. */
 int follower_await(struct follower *follower,
-                   struct stream *stream,
+                   struct replication_feed *stream,
                    struct replication_event *out_event);
-/* Passes on an error of link_next. */
-int follower_link_failed(struct follower *follower, const struct stream *stream, int result);
+/* Passes on an error of psync_next. */
+int follower_link_failed(struct follower *follower,
+                         const struct replication_feed *stream,
+                         int result);
 
 /* attach.c */
 
@@ -72,11 +74,11 @@ int attach_database(struct follower *follower, unsigned database, struct space *
 /* snapshot.c */
 
 /* Loads the snapshot that follows REPLICATION_FULL. */
-int snapshot_load(struct follower *follower, struct stream *stream);
+int snapshot_load(struct follower *follower, struct replication_feed *stream);
 
 /* replay.c */
 
 /* Adds a command of the stream, whose words are in its link, to the lanes. It may commit them. */
-int replay_command(struct follower *follower, struct stream *stream, size_t count);
+int replay_command(struct follower *follower, struct replication_feed *stream, size_t count);
 
 #endif

@@ -11,7 +11,7 @@
 
 /* ---- keys ---- */
 
-static void find_tags(struct lanes *lanes)
+static void find_tags(struct import_lanes *lanes)
 {
     lanes->tags = heap_alloc(SLOT_COUNT * sizeof *lanes->tags);
     size_t found = 0;
@@ -25,7 +25,7 @@ static void find_tags(struct lanes *lanes)
     }
 }
 
-struct bytes lane_key(struct lanes *lanes, const struct lane *lane, char out[LANE_TEXT_SIZE])
+struct bytes lane_key(struct import_lanes *lanes, const struct lane *lane, char out[LANE_TEXT_SIZE])
 {
     const size_t index = (size_t)(lane - lane->space->lanes);
     if (!lane->space->is_sharded) {
@@ -40,7 +40,7 @@ struct bytes lane_key(struct lanes *lanes, const struct lane *lane, char out[LAN
 }
 
 /* One command with the keys of the lanes from `from` on. */
-static int ask_page(struct lanes *lanes, struct space *space, const char *name, size_t from)
+static int ask_page(struct import_lanes *lanes, struct space *space, const char *name, size_t from)
 {
     const size_t left = space->lane_count - from;
     const size_t count = left < PAGE_COUNT ? left : PAGE_COUNT;
@@ -57,7 +57,7 @@ static int ask_page(struct lanes *lanes, struct space *space, const char *name, 
 }
 
 /* "stream offset" */
-static void take_value(struct lanes *lanes, struct lane *lane, struct bytes value)
+static void take_value(struct import_lanes *lanes, struct lane *lane, struct bytes value)
 {
     int64_t stream = 0;
     int64_t offset = 0;
@@ -71,7 +71,7 @@ static void take_value(struct lanes *lanes, struct lane *lane, struct bytes valu
     }
 }
 
-static int read_keys(struct lanes *lanes, struct space *space)
+static int read_keys(struct import_lanes *lanes, struct space *space)
 {
     for (size_t from = 0; from < space->lane_count; from += PAGE_COUNT) {
         const int result = ask_page(lanes, space, "MGET", from);
@@ -86,7 +86,7 @@ static int read_keys(struct lanes *lanes, struct space *space)
     return Q_OK;
 }
 
-int lanes_delete_keys(struct lanes *lanes, struct space *space)
+int lanes_delete_keys(struct import_lanes *lanes, struct space *space)
 {
     int result = Q_OK;
     for (size_t from = 0; from < space->lane_count && result == Q_OK; from += PAGE_COUNT) {
@@ -95,7 +95,10 @@ int lanes_delete_keys(struct lanes *lanes, struct space *space)
     return result;
 }
 
-int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_count, int64_t *out_own)
+int lanes_count_data(struct import_lanes *lanes,
+                     struct space *space,
+                     int64_t *out_count,
+                     int64_t *out_own)
 {
     int64_t count = 0;
     int64_t own = 0;
@@ -114,7 +117,7 @@ int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_coun
 
 /* ---- keyspaces ---- */
 
-int lanes_record_state(struct lanes *lanes,
+int lanes_record_state(struct import_lanes *lanes,
                        struct space *space,
                        enum import_state state,
                        uint32_t write_digest)
@@ -129,7 +132,7 @@ int lanes_record_state(struct lanes *lanes,
                              space->reader.error);
 }
 
-void lanes_clear(struct lanes *lanes)
+void lanes_clear(struct import_lanes *lanes)
 {
     for (struct space *space = lanes->spaces; space < lanes->spaces + lanes->space_count; space++) {
         for (size_t i = 0; i < space->lane_count; i++) {
@@ -144,10 +147,10 @@ void lanes_clear(struct lanes *lanes)
     }
     buf_deinit(&lanes->waiting);
     heap_free(lanes->tags);
-    *lanes = (struct lanes){.target = lanes->target, .checkpoint = lanes->checkpoint};
+    *lanes = (struct import_lanes){.target = lanes->target, .checkpoint = lanes->checkpoint};
 }
 
-struct space *lanes_find(struct lanes *lanes, unsigned database)
+struct space *lanes_find(struct import_lanes *lanes, unsigned database)
 {
     for (size_t i = 0; i < lanes->space_count; i++) {
         if (lanes->spaces[i].database == database) {
@@ -158,7 +161,7 @@ struct space *lanes_find(struct lanes *lanes, unsigned database)
 }
 
 /* Whether a transaction may have keys of two slots. */
-static int probe_shards(struct lanes *lanes, struct space *space)
+static int probe_shards(struct import_lanes *lanes, struct space *space)
 {
     const struct bytes commands = bytes_of_text("MULTI\r\nEXISTS a\r\nEXISTS b\r\nDISCARD\r\n");
     const int result = target_ask(lanes->target, &space->reader, commands, 4);
@@ -166,7 +169,7 @@ static int probe_shards(struct lanes *lanes, struct space *space)
     return space->is_sharded ? Q_OK : result;
 }
 
-int lanes_open(struct lanes *lanes, unsigned database, struct space **out_space)
+int lanes_open(struct import_lanes *lanes, unsigned database, struct space **out_space)
 {
     if (lanes->space_count == DATABASES_MAX) {
         return target_fail(lanes->target, Q_EINVAL, "the source uses more than %d databases",
@@ -208,7 +211,7 @@ static struct lane_unit *last_unit(struct lane *lane)
     return (struct lane_unit *)(void *)(lane->units.data + lane->units.end) - 1;
 }
 
-void lanes_add(struct lanes *lanes,
+void lanes_add(struct import_lanes *lanes,
                struct lane *lane,
                const struct origin *origin,
                const struct bytes *words,
@@ -234,7 +237,7 @@ void lanes_add(struct lanes *lanes,
     lanes->waiting_size += buf_size(&lane->commands.bytes) - size;
 }
 
-void lanes_add_flush(struct lanes *lanes, struct space *space, const struct origin *origin)
+void lanes_add_flush(struct import_lanes *lanes, struct space *space, const struct origin *origin)
 {
     struct lane *lane = &space->lanes[0];
     const struct bytes words[] = {bytes_of_text("FLUSHDB"), bytes_of_text("Q.HOLDEXPIRY")};

@@ -34,7 +34,7 @@ struct origin {
 };
 
 /* The caller sets the first two members and zeroes the rest. */
-struct lanes {
+struct import_lanes {
     struct target *target;               /* Borrowed. */
     const struct checkpoint *checkpoint; /* Borrowed. */
     struct space spaces[DATABASES_MAX];
@@ -53,21 +53,21 @@ struct lanes {
 };
 
 /* Forgets the keyspaces and the waiting commands, and releases everything. It is usable again. */
-void lanes_clear(struct lanes *lanes);
+void lanes_clear(struct import_lanes *lanes);
 /* Adds the keyspace of a database, and reads the keys of its lanes. Results as of target_ask. */
-int lanes_open(struct lanes *lanes, unsigned database, struct space **out_space);
+int lanes_open(struct import_lanes *lanes, unsigned database, struct space **out_space);
 /* NULL if it is not open. */
-struct space *lanes_find(struct lanes *lanes, unsigned database);
+struct space *lanes_find(struct import_lanes *lanes, unsigned database);
 /* Deletes the keys of a keyspace's lanes. Results as of target_ask. */
-int lanes_delete_keys(struct lanes *lanes, struct space *space);
+int lanes_delete_keys(struct import_lanes *lanes, struct space *space);
 /* Counts a keyspace's keys, without those of the import's state. Results as of target_ask. *out_own
  * counts the import's keys. */
-int lanes_count_data(struct lanes *lanes,
+int lanes_count_data(struct import_lanes *lanes,
                      struct space *space,
                      int64_t *out_count,
                      int64_t *out_own);
 /* Sets a keyspace's import record. Q_OK, or Q_EUNAVAILABLE with target->error. */
-int lanes_record_state(struct lanes *lanes,
+int lanes_record_state(struct import_lanes *lanes,
                        struct space *space,
                        enum import_state state,
                        uint32_t write_digest);
@@ -76,19 +76,19 @@ int lanes_record_state(struct lanes *lanes,
 struct lane *lane_of(struct space *space, const struct origin *origin, struct bytes key);
 bool lane_has_applied(const struct lane *lane, const struct origin *origin);
 /* Adds a command, unless the lane has applied its offset. */
-void lanes_add(struct lanes *lanes,
+void lanes_add(struct import_lanes *lanes,
                struct lane *lane,
                const struct origin *origin,
                const struct bytes *words,
                size_t count);
 /* The same for FLUSHDB, which must spare the import's own state. The keyspace has one lane. */
-void lanes_add_flush(struct lanes *lanes, struct space *space, const struct origin *origin);
+void lanes_add_flush(struct import_lanes *lanes, struct space *space, const struct origin *origin);
 
 /* Applies all waiting commands, for as long as that takes. Q_OK. With target->error: Q_EAGAIN, a
  * lane's key has an unexpected value; Q_ESTALE, only a new snapshot can get past a command;
  * Q_ECORRUPT, the cluster refuses one. After these, call lanes_clear. */
-int lanes_commit(struct lanes *lanes);
+int lanes_commit(struct import_lanes *lanes);
 /* The same for one wave: at most a transaction for each connection. */
-int lanes_commit_some(struct lanes *lanes);
+int lanes_commit_some(struct import_lanes *lanes);
 
 #endif

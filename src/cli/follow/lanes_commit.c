@@ -13,7 +13,7 @@
 
 /* One lane's transaction in a wave. */
 struct attempt {
-    struct lanes *lanes;
+    struct import_lanes *lanes;
     struct lane *lane;
     struct cluster_session *reader;
     size_t reply_count; /* That are expected. */
@@ -53,7 +53,7 @@ static struct bytes value_at(const struct lane *lane, uint64_t offset, char out[
 }
 
 /* The units before `end` are committed. */
-static void advance(struct attempt *attempt, size_t end)
+static void mark_committed(struct attempt *attempt, size_t end)
 {
     struct lane *lane = attempt->lane;
     lane->applied = unit_at(lane, end - 1)->offset;
@@ -74,7 +74,7 @@ static bool halve_batch(struct lane *lane)
 
 /* ---- the connection ---- */
 
-static void break_off(struct attempt *attempt, const char *problem)
+static void abort_attempt(struct attempt *attempt, const char *problem)
 {
     (void)target_fail(attempt->lanes->target, Q_EUNAVAILABLE, "%s: %s",
                       attempt->reader->locator->address, problem);
@@ -88,17 +88,17 @@ static void send_commands(struct attempt *attempt, struct buf *commands, size_t 
     struct cluster_session *reader = attempt->reader;
     attempt->reply_count = count;
     if (cluster_session_send(reader, buf_bytes(commands)) != Q_OK) {
-        break_off(attempt, reader->error);
+        abort_attempt(attempt, reader->error);
     }
     buf_deinit(commands);
 }
 
-/* NULL after break_off. */
+/* NULL after abort_attempt. */
 static const struct resp_connection *next_reply(struct attempt *attempt)
 {
     struct cluster_session *reader = attempt->reader;
     if (cluster_session_next(reader) != Q_OK) {
-        break_off(attempt, reader->error);
+        abort_attempt(attempt, reader->error);
     }
     return reader->connection;
 }
@@ -130,7 +130,7 @@ static void send_watch(struct attempt *attempt)
         *reader = target_reader(attempt->lanes->target, attempt->lane->space->reader.label);
     }
     if (cluster_session_open(reader) != Q_OK) {
-        break_off(attempt, reader->error);
+        abort_attempt(attempt, reader->error);
         return;
     }
     char key[LANE_TEXT_SIZE];
@@ -155,7 +155,7 @@ static int read_watch(struct attempt *attempt)
         if (reply != NULL && reply->items[0].type == RESP_TYPE_ERROR) {
             char problem[IMPORT_ERROR_SIZE];
             bytes_to_text(reply->items[0].bytes, problem, sizeof problem);
-            break_off(attempt, problem);
+            abort_attempt(attempt, problem);
         }
         if (!attempt->is_active) {
             return Q_OK;
@@ -174,7 +174,7 @@ static int read_watch(struct attempt *attempt)
     }
     for (size_t i = lane->done; i < unit_count(lane); i++) {
         if (bytes_equal(value, value_at(lane, unit_at(lane, i)->offset, text))) {
-            advance(attempt, i + 1);
+            mark_committed(attempt, i + 1);
             return Q_OK;
         }
     }
@@ -217,7 +217,7 @@ static void send_transaction(struct attempt *attempt)
 }
 
 /* `index` counts the commands of the transaction; one beyond them blames no command. */
-static int refuse(struct attempt *attempt, int result, size_t index, const char *problem)
+static int refuse_attempt(struct attempt *attempt, int result, size_t index, const char *problem)
 {
     const struct lane *lane = attempt->lane;
     const size_t at = commands_before(lane, lane->done) + index;
@@ -239,7 +239,7 @@ static int refuse(struct attempt *attempt, int result, size_t index, const char 
 
 /* The last reply is an error, because of which the transaction has not taken effect, or may not
  * have. */
-static int judge_error(struct attempt *attempt, size_t index)
+static int check_error(struct attempt *attempt, size_t index)
 {
     struct lane *lane = attempt->lane;
     const struct resp_connection *reply = attempt->reader->connection;
@@ -254,18 +254,18 @@ static int judge_error(struct attempt *attempt, size_t index)
     const bool was_resharded =
         !lane->space->is_sharded &&
         (resp_connection_failed(reply, "CROSSSLOT") || resp_connection_failed(reply, "EXECABORT"));
-    break_off(attempt, problem);
+    abort_attempt(attempt, problem);
     if (!is_alone || (may_pass && !is_too_big)) {
         return Q_OK;
     }
     const bool has_one_command =
         commands_before(lane, lane->sent) == commands_before(lane, lane->done) + 1;
-    return refuse(attempt, is_too_big || was_resharded ? Q_ESTALE : Q_ECORRUPT,
-                  has_one_command ? 0 : index, problem);
+    return refuse_attempt(attempt, is_too_big || was_resharded ? Q_ESTALE : Q_ECORRUPT,
+                          has_one_command ? 0 : index, problem);
 }
 
 /* The master sends only commands that have succeeded, so an error means that the copy differs. */
-static int judge_replies(struct attempt *attempt, const struct resp_connection *reply)
+static int check_replies(struct attempt *attempt, const struct resp_connection *reply)
 {
     size_t index = 0;
     size_t nested = 0; /* Items that are left of the current command's reply. */
@@ -278,7 +278,7 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
             bytes_to_text(item->bytes, problem, sizeof problem);
             /* Redis 7.0 accepts such an XSETID, and only a snapshot can carry its result. */
             const bool needs_snapshot = strstr(problem, "current max_deleted_entry_id") != NULL;
-            return refuse(attempt, needs_snapshot ? Q_ESTALE : Q_ECORRUPT, index, problem);
+            return refuse_attempt(attempt, needs_snapshot ? Q_ESTALE : Q_ECORRUPT, index, problem);
         }
     }
     struct lane *lane = attempt->lane;
@@ -286,7 +286,7 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
         clock_monotonic_ms() < attempt->sent_at_ms + BATCH_QUICK_MS) {
         lane->batch_count *= 2;
     }
-    advance(attempt, lane->sent);
+    mark_committed(attempt, lane->sent);
     return Q_OK;
 }
 
@@ -316,7 +316,7 @@ static int read_transaction(struct attempt *attempt)
             return Q_OK;
         }
         if (reply->items[0].type == RESP_TYPE_ERROR) {
-            return judge_error(attempt, i > 0 ? i - 1 : attempt->reply_count);
+            return check_error(attempt, i > 0 ? i - 1 : attempt->reply_count);
         }
     }
     /* Nil: an earlier attempt has landed, or the lock has changed. The next wave reads both. */
@@ -324,7 +324,7 @@ static int read_transaction(struct attempt *attempt)
         (void)halve_batch(attempt->lane);
         return Q_OK;
     }
-    return judge_replies(attempt, reply);
+    return check_replies(attempt, reply);
 }
 
 /* ---- waves ---- */
@@ -352,7 +352,7 @@ static int run_wave(struct attempt *attempts, size_t count)
 }
 
 /* Takes the lanes of the next wave from the waiting ones. */
-static size_t begin_wave(struct lanes *lanes, struct attempt attempts[LANE_CONNECTIONS])
+static size_t begin_wave(struct import_lanes *lanes, struct attempt attempts[LANE_CONNECTIONS])
 {
     size_t count = 0;
     for (; count < LANE_CONNECTIONS && buf_size(&lanes->waiting) > 0; count++) {
@@ -365,7 +365,7 @@ static size_t begin_wave(struct lanes *lanes, struct attempt attempts[LANE_CONNE
 }
 
 /* Unfinished lanes wait again. Returns whether any has advanced. */
-static bool end_wave(struct lanes *lanes, const struct attempt *attempts, size_t count)
+static bool end_wave(struct import_lanes *lanes, const struct attempt *attempts, size_t count)
 {
     bool has_advanced = false;
     for (size_t i = 0; i < count; i++) {
@@ -383,7 +383,7 @@ static bool end_wave(struct lanes *lanes, const struct attempt *attempts, size_t
     return has_advanced;
 }
 
-int lanes_commit_some(struct lanes *lanes)
+int lanes_commit_some(struct import_lanes *lanes)
 {
     struct attempt attempts[LANE_CONNECTIONS];
     if (!lanes->is_stalled) {
@@ -411,7 +411,7 @@ int lanes_commit_some(struct lanes *lanes)
     return Q_OK;
 }
 
-int lanes_commit(struct lanes *lanes)
+int lanes_commit(struct import_lanes *lanes)
 {
     int result = Q_OK;
     while (result == Q_OK && lanes->waiting_count > 0) {

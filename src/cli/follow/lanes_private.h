@@ -29,6 +29,8 @@ struct lane {
     unsigned silence_count; /* Its tries whose reply did not come in time. */
 };
 
-struct bytes lane_key(struct lanes *lanes, const struct lane *lane, char out[LANE_TEXT_SIZE]);
+struct bytes lane_key(struct import_lanes *lanes,
+                      const struct lane *lane,
+                      char out[LANE_TEXT_SIZE]);
 
 #endif

@@ -9,7 +9,7 @@
 /* For an answer, when there are other servers: a dead one must not hold up the search for long. */
 #define ANSWER_MS 5000
 
-static bool is(struct bytes bytes, const char *text)
+static bool equals_text(struct bytes bytes, const char *text)
 {
     return bytes_equal(bytes, bytes_of_text(text));
 }
@@ -21,7 +21,7 @@ static uint64_t number_of(struct bytes text)
 }
 
 /* Returns its place among the known servers; KNOWN_MAX if there is no room. */
-static size_t remember(struct masters *masters, const char *address)
+static size_t add_known_server(struct masters *masters, const char *address)
 {
     size_t place = 0;
     while (place < masters->known_count && strcmp(masters->known[place], address) != 0) {
@@ -114,7 +114,7 @@ bool masters_next_replica(struct bytes *info, char out_address[IMPORT_NAME_SIZE]
     while (info->size > 0) {
         struct bytes line = resp_info_take(info, '\n');
         (void)resp_info_take(&line, ':');
-        if (is(resp_info_take(&line, '='), "ip")) {
+        if (equals_text(resp_info_take(&line, '='), "ip")) {
             const struct bytes host = resp_info_take(&line, ',');
             (void)resp_info_take(&line, '=');
             const struct bytes port = resp_info_take(&line, ',');
@@ -134,7 +134,7 @@ static void remember_replicas(struct masters *masters, struct master *master, st
     master->has_importer = false;
     while (masters_next_replica(&info, address)) {
         if (address[0] != '\0') {
-            (void)remember(masters, address);
+            (void)add_known_server(masters, address);
         } else {
             master->has_importer = true;
         }
@@ -149,11 +149,11 @@ static int read_info(struct masters *masters, struct master *master, size_t *out
     if (result != Q_OK) {
         return result;
     }
-    if (!is(resp_info_field(info, "role"), "master")) {
+    if (!equals_text(resp_info_field(info, "role"), "master")) {
         char address[IMPORT_NAME_SIZE];
         format_address(resp_info_field(info, "master_host"), resp_info_field(info, "master_port"),
                        address);
-        *out_leader = remember(masters, address);
+        *out_leader = add_known_server(masters, address);
         (void)snprintf(masters->error, IMPORT_ERROR_SIZE, "%.200s is a replica of %.200s",
                        master->address, address);
         return Q_ESTALE;
@@ -208,7 +208,7 @@ static int list_masters(struct masters *masters, const char *contact, struct byt
         } else {
             redis_node_address(&line, masters->options, master.address);
         }
-        (void)remember(masters, master.address);
+        (void)add_known_server(masters, master.address);
         if (line.slots.size == 0) {
             continue;
         }
@@ -262,7 +262,7 @@ static int try_server(struct masters *masters, size_t place, size_t *out_leader)
     masters->slots_digest = 0;
     memcpy(server.address, masters->known[place], IMPORT_NAME_SIZE);
     int result = ask_text(masters, &server, "INFO", "cluster", &info);
-    if (result == Q_OK && is(resp_info_field(info, "cluster_enabled"), "1")) {
+    if (result == Q_OK && equals_text(resp_info_field(info, "cluster_enabled"), "1")) {
         result = find_in_cluster(masters, &server);
         disconnect(&server);
         return result == Q_OK ? Q_OK : Q_EUNAVAILABLE;
@@ -275,7 +275,7 @@ int masters_find(struct masters *masters, const char *id)
 {
     char first_error[IMPORT_ERROR_SIZE] = "";
     /* The server that the user has named, or the master that it replicates. */
-    size_t named = remember(masters, masters->options->address);
+    size_t named = add_known_server(masters, masters->options->address);
     for (size_t place = 0; place < masters->known_count; place++) {
         size_t leader = KNOWN_MAX;
         const int result = try_server(masters, place, &leader);

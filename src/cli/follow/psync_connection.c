@@ -10,18 +10,18 @@
 #include <stdio.h>
 
 #define READ_SIZE ((size_t)64 * 1024)
-/* Of one link_receive, so that a fast master does not hold up the others. */
+/* Of one psync_receive, so that a fast master does not hold up the others. */
 #define READS_MAX 256
 /* A master sends PING every 10 s by default, and drops a replica that is silent for as long. */
 #define SILENCE_MS 60000
 
-static int fail(struct link *link, int result, const char *problem)
+static int set_error(struct psync_connection *link, int result, const char *problem)
 {
     (void)snprintf(link->error, IMPORT_ERROR_SIZE, "%.300s: %s", link->redis->address, problem);
     return result;
 }
 
-static int fail_in_file(struct link *link)
+static int fail_in_file(struct psync_connection *link)
 {
     (void)snprintf(link->error, IMPORT_ERROR_SIZE,
                    "the temporary file for the source's snapshot and writes failed: %s. Set TMPDIR "
@@ -30,10 +30,10 @@ static int fail_in_file(struct link *link)
     return Q_EIO;
 }
 
-int link_open(struct link *link,
-              const struct import_redis_options *options,
-              const char *id,
-              uint64_t offset)
+int psync_open(struct psync_connection *link,
+               const struct import_redis_options *options,
+               const char *id,
+               uint64_t offset)
 {
     link->redis = redis_connect(options, link->error);
     if (link->redis == NULL) {
@@ -67,21 +67,21 @@ int link_open(struct link *link,
     return Q_OK;
 }
 
-void link_close(struct link *link)
+void psync_close(struct psync_connection *link)
 {
     redis_free(link->redis);
     heap_free(link->args);
     buf_deinit(&link->in);
     spool_deinit(&link->spool);
-    *link = (struct link){0};
+    *link = (struct psync_connection){0};
 }
 
-int link_fd(const struct link *link)
+int psync_fd(const struct psync_connection *link)
 {
     return link->failure == Q_OK ? link->redis->connection->transport.fd : -1;
 }
 
-void link_receive(struct link *link)
+void psync_receive(struct psync_connection *link)
 {
     struct resp_connection *connection = link->redis->connection;
     struct buf *received = &connection->in; /* Sending appends to it, too. */
@@ -95,16 +95,16 @@ void link_receive(struct link *link)
                 spool_append(&link->spool, buf_bytes(received)) ? Q_OK : fail_in_file(link);
             buf_clear(received);
         } else if (size < 0) {
-            link->failure = fail(link, Q_EUNAVAILABLE, "the replication link was closed");
+            link->failure = set_error(link, Q_EUNAVAILABLE, "the replication link was closed");
         } else if (clock_monotonic_ms() > link->heard_at_ms + SILENCE_MS) {
-            link->failure = fail(link, Q_EUNAVAILABLE, "the replication link is silent");
+            link->failure = set_error(link, Q_EUNAVAILABLE, "the replication link is silent");
         } else {
             return;
         }
     }
 }
 
-void link_acknowledge(struct link *link, uint64_t offset)
+void psync_acknowledge(struct psync_connection *link, uint64_t offset)
 {
     uint8_t text[20];
     const struct bytes words[] = {
@@ -123,13 +123,13 @@ void link_acknowledge(struct link *link, uint64_t offset)
     buf_clear(&redis->commands);
 }
 
-uint64_t link_backlog(const struct link *link)
+uint64_t psync_backlog(const struct psync_connection *link)
 {
     return buf_size(&link->in) - link->consumed + spool_size(&link->spool) - link->spool_read;
 }
 
 /* Moves the next bytes from the spool to `in`. Q_OK, Q_EAGAIN or Q_EIO. */
-static int refill(struct link *link)
+static int refill(struct psync_connection *link)
 {
     struct spool *spool = &link->spool;
     const uint64_t end = link->spool_read < spool->file_size ? spool->file_size : spool_size(spool);
@@ -150,7 +150,7 @@ static int refill(struct link *link)
     return Q_OK;
 }
 
-static int parse(struct link *link, struct replication_event *out_event)
+static int parse(struct psync_connection *link, struct replication_event *out_event)
 {
     for (;;) {
         const int result =
@@ -166,7 +166,7 @@ static int parse(struct link *link, struct replication_event *out_event)
     }
 }
 
-static int find_event(struct link *link, struct replication_event *out_event)
+static int find_event(struct psync_connection *link, struct replication_event *out_event)
 {
     buf_trim(&link->in, link->consumed);
     link->consumed = 0;
@@ -179,15 +179,15 @@ static int find_event(struct link *link, struct replication_event *out_event)
         result = parse(link, out_event);
     }
     if (result != Q_OK) {
-        return fail(link, result,
-                    result == Q_ETOOBIG ? "a command in the replication stream is too large"
-                                        : "the replication stream is malformed");
+        return set_error(link, result,
+                         result == Q_ETOOBIG ? "a command in the replication stream is too large"
+                                             : "the replication stream is malformed");
     }
     link->consumed = out_event->consumed;
     return Q_OK;
 }
 
-int link_next(struct link *link, struct replication_event *out_event)
+int psync_next(struct psync_connection *link, struct replication_event *out_event)
 {
     const int result = link->ending != Q_OK ? link->ending : find_event(link, out_event);
     link->is_drained = result != Q_OK;

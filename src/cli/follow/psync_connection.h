@@ -9,14 +9,14 @@
 #include "cli/follow/masters.h"
 #include "cli/spool.h"
 
-struct link {
+struct psync_connection {
     struct redis *redis; /* Owned; NULL = it is not open. */
     struct replication_parser parser;
     struct bytes *args; /* Owned: the words of the last command, until the next call. */
     uint64_t heard_at_ms;
     uint64_t acknowledged_at_ms;
-    bool is_drained; /* The last link_next found no event. */
-    int ending;      /* Q_OK, or the error with which link_next has failed. */
+    bool is_drained; /* The last psync_next found no event. */
+    int ending;      /* Q_OK, or the error with which psync_next has failed. */
     char error[IMPORT_ERROR_SIZE];
     /* Private. */
     int failure; /* Q_OK, or why nothing more is received. */
@@ -29,28 +29,28 @@ struct link {
 
 /* Asks for the history `id` after `offset`, or for a snapshot if `id` is empty; the answer is the
  * first event. `link` is all zero. Q_OK, or Q_EUNAVAILABLE with `error`. Either way call
- * link_close.
+ * psync_close.
  */
-int link_open(struct link *link,
-              const struct import_redis_options *options,
-              const char *id,
-              uint64_t offset);
+int psync_open(struct psync_connection *link,
+               const struct import_redis_options *options,
+               const char *id,
+               uint64_t offset);
 /* Leaves it all zero. */
-void link_close(struct link *link);
+void psync_close(struct psync_connection *link);
 
 /* Receives what has arrived, without waiting. It does not invalidate the last event. */
-void link_receive(struct link *link);
+void psync_receive(struct psync_connection *link);
 /* For poll(2); -1 after a failure. */
-int link_fd(const struct link *link);
+int psync_fd(const struct psync_connection *link);
 /* Tells the master which offset is safe here, less one byte: FAILOVER promotes the first replica
  * that has acknowledged everything. WAIT still counts the importer, because its GETACK follows. */
-void link_acknowledge(struct link *link, uint64_t offset);
+void psync_acknowledge(struct psync_connection *link, uint64_t offset);
 /* Bytes that were received and not parsed yet. */
-uint64_t link_backlog(const struct link *link);
+uint64_t psync_backlog(const struct psync_connection *link);
 
 /* The next event among the received bytes; it is borrowed until the next call. Q_OK; Q_EAGAIN: none
  * is complete. With `error`: Q_EUNAVAILABLE, the connection has ended; Q_EIO, the temporary file
  * has failed; Q_EPROTO or Q_ETOOBIG from the parser. */
-int link_next(struct link *link, struct replication_event *out_event);
+int psync_next(struct psync_connection *link, struct replication_event *out_event);
 
 #endif

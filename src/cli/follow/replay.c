@@ -10,7 +10,7 @@
 
 struct replay {
     struct follower *follower;
-    struct stream *stream;
+    struct replication_feed *stream;
     struct origin origin;
     struct bytes *words;
     size_t count;
@@ -48,11 +48,11 @@ static void drop_words(struct replay *replay, size_t index, size_t count)
 
 /* ---- commands on keys of one database ---- */
 
-static void add(const struct replay *replay,
-                struct space *space,
-                struct bytes key,
-                const struct bytes *words,
-                size_t count)
+static void add_command(const struct replay *replay,
+                        struct space *space,
+                        struct bytes key,
+                        const struct bytes *words,
+                        size_t count)
 {
     lanes_add(&replay->follower->lanes, lane_of(space, &replay->origin, key), &replay->origin,
               words, count);
@@ -73,7 +73,7 @@ static void add_by_slot(const struct replay *replay)
     for (size_t i = 1; (deletes || sets) && i + step <= replay->count; i += step) {
         const struct bytes words[] = {bytes_of_text(sets ? "SET" : "DEL"), replay->words[i],
                                       replay->words[i + step - 1]};
-        add(replay, replay->space, words[1], words, step + 1);
+        add_command(replay, replay->space, words[1], words, step + 1);
     }
     if (deletes || sets) {
         return;
@@ -83,7 +83,7 @@ static void add_by_slot(const struct replay *replay)
     if (command != NULL && command_arity_fits(command, replay->count)) {
         (void)command_each_key(command, replay->words, replay->count, take_first_key, &key);
     }
-    add(replay, replay->space, key, replay->words, replay->count);
+    add_command(replay, replay->space, key, replay->words, replay->count);
 }
 
 static int repeat(struct replay *replay)
@@ -91,7 +91,7 @@ static int repeat(struct replay *replay)
     if (replay->space != NULL && replay->space->is_sharded) {
         add_by_slot(replay);
     } else if (replay->space != NULL) {
-        add(replay, replay->space, bytes_of_text(""), replay->words, replay->count);
+        add_command(replay, replay->space, bytes_of_text(""), replay->words, replay->count);
     }
     return Q_OK;
 }
@@ -108,7 +108,7 @@ static void warn_once(const struct replay *replay, enum newer_form form)
                                         [FORM_ORDER] = "options after the FIELDS of a hash"};
     if ((replay->follower->warned_forms & 1U << form) == 0) {
         replay->follower->warned_forms |= 1U << form;
-        follower_say(
+        follower_print(
             replay->follower,
             "warning: a client sends %s, which Quorate refuses. Change it before the cut-over",
             TEXTS[form]);
@@ -199,7 +199,7 @@ static int flush_database(struct replay *replay)
 
 static int flush_all(struct replay *replay)
 {
-    struct lanes *lanes = &replay->follower->lanes;
+    struct import_lanes *lanes = &replay->follower->lanes;
     int result = Q_OK;
     for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
         result = flush_space(replay, &lanes->spaces[i]);
@@ -253,7 +253,7 @@ static int add_restore(const struct replay *replay, struct space *to, struct byt
         reader->connection->items[0].bytes,
         bytes_of_text("REPLACE"),
         bytes_of_text("ABSTTL")};
-    add(replay, to, name, words, 6);
+    add_command(replay, to, name, words, 6);
     return Q_OK;
 }
 
@@ -261,7 +261,7 @@ static int add_restore(const struct replay *replay, struct space *to, struct byt
  * on, so a replay finds either the copy done or the original unchanged. */
 static int transfer(struct replay *replay, unsigned database, struct bytes name)
 {
-    struct lanes *lanes = &replay->follower->lanes;
+    struct import_lanes *lanes = &replay->follower->lanes;
     struct space *to = NULL;
     int result = attach_database(replay->follower, database, &to);
     if (result != Q_OK || to == NULL ||
@@ -388,7 +388,7 @@ static const struct {
     {"COPY", copy_key, 3, true},
 };
 
-int replay_command(struct follower *follower, struct stream *stream, size_t count)
+int replay_command(struct follower *follower, struct replication_feed *stream, size_t count)
 {
     struct replay replay = {.follower = follower,
                             .stream = stream,

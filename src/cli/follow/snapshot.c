@@ -9,20 +9,20 @@
 
 struct snapshot {
     struct follower *follower;
-    struct stream *stream;
+    struct replication_feed *stream;
     struct rdb_loader loader;
     struct bytes piece; /* What is unread of the last event. */
     bool has_ended;
     int result; /* An error of this file's callbacks, which the loader only passes on. */
 };
 
-static void report(const struct snapshot *snapshot)
+static void report_progress(const struct snapshot *snapshot)
 {
-    const struct link *link = &snapshot->stream->link;
+    const struct psync_connection *link = &snapshot->stream->link;
     const uint64_t done = link->parser.snapshot_done;
     /* Without an announced size, what has arrived is the best estimate. */
     const uint64_t size =
-        link->parser.snapshot_size > 0 ? link->parser.snapshot_size : done + link_backlog(link);
+        link->parser.snapshot_size > 0 ? link->parser.snapshot_size : done + psync_backlog(link);
     char text[160];
     (void)snprintf(text, sizeof text, "loading: %llu keys, %.1f of %.1f MiB",
                    (unsigned long long)snapshot->loader.keys, (double)done / MEBIBYTE,
@@ -48,7 +48,7 @@ static int next_piece(struct snapshot *snapshot)
     snapshot->piece = event.bytes;
     snapshot->has_ended = event.kind == REPLICATION_SNAPSHOT_END;
     if (follower_should_report(follower)) {
-        report(snapshot);
+        report_progress(snapshot);
     }
     return Q_OK;
 }
@@ -111,9 +111,9 @@ static void delete_renamed_library(void *context, struct bytes code)
         } else if (bytes_equal_word(field, "LIBRARY_CODE") &&
                    is_renamed(code, reply->items[i].bytes)) {
             struct buf command = {0};
-            follower_say(follower,
-                         "deleting the library %.*s, which the source has under another name",
-                         (int)words[2].size, (const char *)words[2].data);
+            follower_print(follower,
+                           "deleting the library %.*s, which the source has under another name",
+                           (int)words[2].size, (const char *)words[2].data);
             resp_command(&command, words, 3);
             (void)target_ask(target, &target->first, buf_bytes(&command), 1);
             buf_deinit(&command);
@@ -122,7 +122,7 @@ static void delete_renamed_library(void *context, struct bytes code)
     }
 }
 
-int snapshot_load(struct follower *follower, struct stream *stream)
+int snapshot_load(struct follower *follower, struct replication_feed *stream)
 {
     const struct cluster_client *client = follower->request->client;
     const char *address = stream->link.redis->address;
@@ -133,7 +133,7 @@ int snapshot_load(struct follower *follower, struct stream *stream)
                                           .context = &snapshot,
                                           .locator = client->locator,
                                           .keeps_expired = true};
-    follower_say(follower, "loading a snapshot of %s", address);
+    follower_print(follower, "loading a snapshot of %s", address);
     follower->reported_at_ms = clock_monotonic_ms();
     const int result = rdb_loader_run(&snapshot.loader);
     if (result != Q_OK && snapshot.result == Q_OK) {
@@ -145,8 +145,8 @@ int snapshot_load(struct follower *follower, struct stream *stream)
         snapshot.result = next_piece(&snapshot);
     }
     if (snapshot.result == Q_OK) {
-        follower_say(follower, "loaded %llu %s of %s", (unsigned long long)snapshot.loader.keys,
-                     plural(snapshot.loader.keys, "key", "keys"), address);
+        follower_print(follower, "loaded %llu %s of %s", (unsigned long long)snapshot.loader.keys,
+                       plural(snapshot.loader.keys, "key", "keys"), address);
     }
     return snapshot.result;
 }

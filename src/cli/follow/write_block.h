@@ -11,16 +11,16 @@
 
 #include "cli/follow/masters.h"
 
-#define CLOSING_ERROR_SIZE 1100
+#define WRITE_BLOCK_ERROR_SIZE 1100
 
 struct import_lock;
 
-enum closing_method { CLOSING_UNPLANNED, CLOSING_PAUSE, CLOSING_REFUSE };
+enum write_block_method { WRITE_BLOCK_UNPLANNED, WRITE_BLOCK_PAUSE, WRITE_BLOCK_REFUSE };
 
-struct closing_server {
+struct write_block_server {
     struct master link;
     size_t master; /* The index of the server that it replicates, or its own. */
-    enum closing_method method;
+    enum write_block_method method;
     bool is_read_only;
     bool lets_scripts_write; /* Its scripts ignore min-replicas-to-write. */
     bool has_min_replicas;   /* INFO shows that min-replicas-to-write is in effect. */
@@ -30,29 +30,29 @@ struct closing_server {
 
 /* The caller sets the first three members and zeroes the rest. Functions return false with
  * `error`. */
-struct closing {
+struct write_block {
     struct masters *masters;  /* Borrowed; found by the caller. */
     struct import_lock *lock; /* Borrowed. If set, commands are sent only while it is held. */
     bool skips_replicas;
-    struct closing_server *servers; /* Owned: the masters in their order, then the replicas. */
+    struct write_block_server *servers; /* Owned: the masters in their order, then the replicas. */
     size_t count;
     bool lacks_lease; /* The last command was not sent, because the lock was not held. */
-    char error[CLOSING_ERROR_SIZE];
+    char error[WRITE_BLOCK_ERROR_SIZE];
 };
 
-void closing_deinit(struct closing *closing);
+void write_block_deinit(struct write_block *write_block);
 /* Finds the replicas and chooses each server's method. Closes nothing. */
-bool closing_plan(struct closing *closing);
+bool write_block_plan(struct write_block *write_block);
 /* Closes the masters. Those that are paused reopen by themselves after `pause_ms`. */
-bool closing_begin(struct closing *closing, uint64_t pause_ms);
+bool write_block_begin(struct write_block *write_block, uint64_t pause_ms);
 /* Closes all servers for good. */
-bool closing_complete(struct closing *closing);
+bool write_block_complete(struct write_block *write_block);
 /* Whether a master refuses writes instead of pausing. */
-bool closing_refuses(const struct closing *closing);
+bool write_block_refuses(const struct write_block *write_block);
 /* Whether a script could still write, although none has run so far. */
-bool closing_leaves_scripts(const struct closing *closing);
+bool write_block_leaves_scripts(const struct write_block *write_block);
 /* Reopens every server that it can reach. Without a plan, it undoes both methods. A master's pause
  * is lifted only with `unpauses_masters`, because the writes that it holds then run. */
-bool closing_undo(struct closing *closing, bool unpauses_masters);
+bool write_block_undo(struct write_block *write_block, bool unpauses_masters);
 
 #endif

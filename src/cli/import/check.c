@@ -86,7 +86,7 @@ static void begin_key(struct import_check *check, struct bytes name, uint64_t ex
 
 /* ---- answers ---- */
 
-static enum verdict judge_time(const struct import_check *check,
+static enum verdict check_time(const struct import_check *check,
                                const struct import_question *question,
                                const struct resp_reply_item *item)
 {
@@ -141,9 +141,9 @@ static bool has_same_scores(const struct resp_connection *connection, struct byt
     return is_same;
 }
 
-static enum verdict judge(struct import_check *check,
-                          const struct import_question *question,
-                          const struct resp_connection *connection)
+static enum verdict compare_key(struct import_check *check,
+                                const struct import_question *question,
+                                const struct resp_connection *connection)
 {
     if (question->is_of_stream) {
         struct stream_sum sum = {.check = check, .digest = question->digest};
@@ -152,7 +152,7 @@ static enum verdict judge(struct import_check *check,
         return result == Q_OK && sum.digest == 0 ? SAME : DIFFERENT;
     }
     if (question->answer_size == 0) {
-        return judge_time(check, question, &connection->items[0]);
+        return check_time(check, question, &connection->items[0]);
     }
     const struct bytes got = bytes_of(buf_bytes(&connection->in).data, connection->reply_size);
     const struct bytes wanted =
@@ -172,7 +172,7 @@ static bool take_answer(void *context, size_t place, const struct resp_connectio
         check->keys[i].verdict = check->keys[i].before; /* Perhaps all are asked again. */
     }
     if (key->verdict == SAME) {
-        key->verdict = judge(check, question, connection);
+        key->verdict = compare_key(check, question, connection);
     }
     return true; /* An error is the answer of a key that is not as it should be. */
 }

@@ -35,7 +35,7 @@ struct etcd {
 };
 
 /* What was read goes to the sink. */
-static int hand_over(struct etcd *etcd)
+static int flush_page(struct etcd *etcd)
 {
     const struct import_sink *sink = etcd->sink;
     const uint8_t *bytes = buf_bytes(&etcd->bytes).data;
@@ -72,7 +72,7 @@ static int visit(void *context, struct bytes key, struct bytes value)
     buf_append(&etcd->bytes, key);
     buf_append(&etcd->bytes, value);
     const bool is_full = etcd->count == PAGE_COUNT || buf_size(&etcd->bytes) >= PAGE_SIZE;
-    return is_full ? hand_over(etcd) : Q_OK;
+    return is_full ? flush_page(etcd) : Q_OK;
 }
 
 static int read_all(struct import_source *source, const struct import_sink *sink)
@@ -85,7 +85,7 @@ static int read_all(struct import_source *source, const struct import_sink *sink
     buf_clear(&etcd->bytes);
     rewind(etcd->in);
     const int result = etcd_dump_read(&dump, etcd->in, source->error, IMPORT_ERROR_SIZE);
-    return result == Q_OK ? hand_over(etcd) : result;
+    return result == Q_OK ? flush_page(etcd) : result;
 }
 
 static void close_source(struct import_source *source)
@@ -134,7 +134,9 @@ static int count_only(void *context, struct bytes key, struct bytes value)
 }
 
 /* Is it whole, and what is there to know? */
-static bool look_over(struct etcd *etcd, bool allows_empty_values, char error[IMPORT_ERROR_SIZE])
+static bool validate_dump(struct etcd *etcd,
+                          bool allows_empty_values,
+                          char error[IMPORT_ERROR_SIZE])
 {
     struct etcd_dump dump = {.visit = count_only};
     char reason[IMPORT_ERROR_SIZE - 200];
@@ -206,7 +208,7 @@ struct import_source *import_etcd_open(const char *path,
     etcd->source.close = close_source;
     (void)snprintf(etcd->source.name, IMPORT_NAME_SIZE, "%.300s", is_stdin ? "etcd" : path);
     etcd->in = open_dump(path, error);
-    if (etcd->in == NULL || !look_over(etcd, allows_empty_values, error)) {
+    if (etcd->in == NULL || !validate_dump(etcd, allows_empty_values, error)) {
         close_source(&etcd->source);
         return NULL;
     }

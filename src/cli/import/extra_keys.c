@@ -7,7 +7,7 @@
 #include "cli/import/import.h"
 #include "cli/text/plural.h"
 
-struct page {
+struct scan_page {
     char cursor[24];
     struct import_found names;
     struct bytes *keys;              /* Owned; they borrow from `names`. */
@@ -19,7 +19,7 @@ struct page {
 static bool take_page(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
-    struct page *page = context;
+    struct scan_page *page = context;
     const struct resp_reply_item *items = connection->items;
     if (connection->item_count < 3) {
         return false;
@@ -35,7 +35,7 @@ static bool take_page(void *context, size_t place, const struct resp_connection 
     return true;
 }
 
-static int scan(struct import *import, struct page *page)
+static int scan(struct import *import, struct scan_page *page)
 {
     char command[64];
     (void)snprintf(command, sizeof command, "SCAN %s COUNT 1000\r\n", page->cursor);
@@ -62,7 +62,9 @@ static bool is_number(void *context, size_t place, const struct resp_connection 
 
 /* Counts, lists or deletes the keys of the page that are this source's to have, and that it lacks.
  */
-static int settle_page(struct import *import, struct page *page, enum extra_action action)
+static int handle_extra_keys(struct import *import,
+                             struct scan_page *page,
+                             enum extra_action action)
 {
     struct import_source *source = import->source;
     struct buf commands = {0};
@@ -92,7 +94,7 @@ static int settle_page(struct import *import, struct page *page, enum extra_acti
 
 bool import_find_extra(struct import *imports, size_t count, enum extra_action action)
 {
-    struct page page = {.cursor = "0"};
+    struct scan_page page = {.cursor = "0"};
     struct import *failed = imports;
     uint64_t foreign = 0;
     int result = Q_OK;
@@ -104,7 +106,7 @@ bool import_find_extra(struct import *imports, size_t count, enum extra_action a
         for (size_t i = 0; i < count && result == Q_OK; i++) {
             if (imports[i].keyspace == imports->keyspace) {
                 failed = &imports[i];
-                result = settle_page(&imports[i], &page, action);
+                result = handle_extra_keys(&imports[i], &page, action);
             }
         }
         for (size_t i = 0; i < page.names.count; i++) {
@@ -118,7 +120,7 @@ bool import_find_extra(struct import *imports, size_t count, enum extra_action a
         }
     }
     if (result != Q_OK) {
-        import_complain(failed, failed->reader.error);
+        import_print_error(failed, failed->reader.error);
     }
     import_found_deinit(&page.names);
     heap_free(page.keys);
@@ -132,19 +134,19 @@ bool import_announce_pruning(const struct import *import, bool is_forced)
         return true;
     }
     if (is_forced || import->absent <= import->scanned / 2) {
-        cluster_complain(&import->request->client,
-                         "--prune will delete %llu of the %llu %s of keyspace %s at %s",
-                         (unsigned long long)import->absent, (unsigned long long)import->scanned,
-                         plural(import->scanned, "key", "keys"), import->reader.label,
-                         import->reader.locator->address);
+        cluster_error(&import->request->client,
+                      "--prune will delete %llu of the %llu %s of keyspace %s at %s",
+                      (unsigned long long)import->absent, (unsigned long long)import->scanned,
+                      plural(import->scanned, "key", "keys"), import->reader.label,
+                      import->reader.locator->address);
         return true;
     }
-    cluster_complain(&import->request->client,
-                     "--prune would delete %llu of the %llu %s of keyspace %s, which %s lacks, "
-                     "and nothing was done. If that is the right source, and not just one master "
-                     "of a Redis Cluster, add --force",
-                     (unsigned long long)import->absent, (unsigned long long)import->scanned,
-                     plural(import->scanned, "key", "keys"), import->reader.label,
-                     import->source->name);
+    cluster_error(&import->request->client,
+                  "--prune would delete %llu of the %llu %s of keyspace %s, which %s lacks, "
+                  "and nothing was done. If that is the right source, and not just one master "
+                  "of a Redis Cluster, add --force",
+                  (unsigned long long)import->absent, (unsigned long long)import->scanned,
+                  plural(import->scanned, "key", "keys"), import->reader.label,
+                  import->source->name);
     return false;
 }

@@ -7,13 +7,13 @@
 #include "cli/shell/shell.h"
 #include "cli/text/plural.h"
 
-void import_complain(const struct import *import, const char *error)
+void import_print_error(const struct import *import, const char *error)
 {
     const struct import_request *request = import->request;
     if (import->source->error[0] != '\0') {
-        cluster_complain(&request->client, "%s", import->source->error);
+        cluster_error(&request->client, "%s", import->source->error);
     } else {
-        cluster_complain(&request->client, "%s: %s", request->resp, error);
+        cluster_error(&request->client, "%s: %s", request->resp, error);
     }
 }
 
@@ -29,7 +29,7 @@ static bool pass(struct import *import,
     const int result = source->read(source, sink);
     progress_end(&import->progress);
     if (result != Q_OK) {
-        import_complain(import, error);
+        import_print_error(import, error);
     }
     return result == Q_OK;
 }
@@ -42,8 +42,8 @@ static bool ask_size(struct import *import, uint64_t *out_count)
     const int result = import_state_count_keys(&import->reader, &count);
     *out_count = (uint64_t)count;
     if (result != Q_OK) {
-        cluster_complain(&import->request->client, "%s: %s", import->request->resp,
-                         import->reader.error);
+        cluster_error(&import->request->client, "%s: %s", import->request->resp,
+                      import->reader.error);
     }
     return result == Q_OK;
 }
@@ -68,17 +68,17 @@ static bool is_source_distinct(struct import *import)
         return true;
     }
     if (id[0] == '\0') {
-        cluster_complain(&request->client, "%s does not tell its cluster id: the user needs +info",
-                         request->resp);
+        cluster_error(&request->client, "%s does not tell its cluster id: the user needs +info",
+                      request->resp);
         return false;
     }
     if (strcmp(id, source->cluster_id) != 0) {
         return true;
     }
-    cluster_complain(&request->client,
-                     "source and target are both keyspace %u of cluster %s, and nothing was done. "
-                     "--url and --keyspace name the target",
-                     import->keyspace, id);
+    cluster_error(&request->client,
+                  "source and target are both keyspace %u of cluster %s, and nothing was done. "
+                  "--url and --keyspace name the target",
+                  import->keyspace, id);
     return false;
 }
 
@@ -88,7 +88,7 @@ static enum cli_exit may_begin(struct import *import)
     const struct import_request *request = import->request;
     uint64_t count = 0;
     if (cluster_session_open(&import->reader) != Q_OK) {
-        cluster_complain(&request->client, "%s: %s", request->resp, import->reader.error);
+        cluster_error(&request->client, "%s: %s", request->resp, import->reader.error);
         return CLI_ERROR;
     }
     if (request->verify_only) {
@@ -106,13 +106,13 @@ static enum cli_exit may_begin(struct import *import)
     if (count == 0) {
         return CLI_OK;
     }
-    cluster_complain(&request->client,
-                     "keyspace %s has %llu %s, and nothing was done. To keep the source's keys "
-                     "apart from them, name an empty one with --keyspace. --replace lets the "
-                     "source's keys take the place of those of the same name, also to go on after "
-                     "an import that broke off, and --prune then deletes the others; --skip leaves "
-                     "every key that is there as it is",
-                     import->reader.label, (unsigned long long)count, plural(count, "key", "keys"));
+    cluster_error(&request->client,
+                  "keyspace %s has %llu %s, and nothing was done. To keep the source's keys "
+                  "apart from them, name an empty one with --keyspace. --replace lets the "
+                  "source's keys take the place of those of the same name, also to go on after "
+                  "an import that broke off, and --prune then deletes the others; --skip leaves "
+                  "every key that is there as it is",
+                  import->reader.label, (unsigned long long)count, plural(count, "key", "keys"));
     return CLI_CONDITION_FAILED;
 }
 
@@ -132,9 +132,9 @@ static bool write_all(struct import *import)
     if (pass(import, "import", &sink, import->reader.error)) {
         return true;
     }
-    cluster_complain(&request->client,
-                     "a part of the keys is there. Repeat the command with --replace: it begins "
-                     "anew, and nothing will be there twice");
+    cluster_error(&request->client,
+                  "a part of the keys is there. Repeat the command with --replace: it begins "
+                  "anew, and nothing will be there twice");
     return false;
 }
 
@@ -221,7 +221,7 @@ static bool find_follower(const struct import *first, struct observer **out_obse
     const bool may_go_on = result == Q_OK || buf_size(&observer->checkpoint.stored) > 0 ||
                            strstr(observer->target.error, "NOPERM") != NULL;
     if (!may_go_on) {
-        cluster_complain(&request->client, "%s", observer->target.error);
+        cluster_error(&request->client, "%s", observer->target.error);
     }
     observer_free(observer);
     return may_go_on;
@@ -250,7 +250,7 @@ static bool record_state(struct import *imports, size_t count, enum import_state
                                              .state = (uint8_t)state,
                                              .is_all = request->is_of_many};
         if (import_state_set(&request->client, &imports[i].reader, record) != Q_OK) {
-            import_complain(&imports[i], imports[i].reader.error);
+            import_print_error(&imports[i], imports[i].reader.error);
             return false;
         }
     }
@@ -276,11 +276,10 @@ static enum cli_exit write_and_compare(struct import *imports, size_t count)
     struct observer *follower = NULL;
     enum cli_exit code = find_follower(imports, &follower) ? CLI_OK : CLI_ERROR;
     if (follower != NULL && !request->verify_only) {
-        cluster_complain(
-            &request->client,
-            "keyspace %s belongs to an import with --follow, and nothing was done. End "
-            "that with --cut-over, or with FLUSHDB in each of its keyspaces",
-            imports->reader.label);
+        cluster_error(&request->client,
+                      "keyspace %s belongs to an import with --follow, and nothing was done. End "
+                      "that with --cut-over, or with FLUSHDB in each of its keyspaces",
+                      imports->reader.label);
         code = CLI_CONDITION_FAILED;
     }
     if (code == CLI_OK && request->prunes) {
@@ -332,7 +331,7 @@ static bool ask_keyspaces(const struct cluster_client *client, struct cluster_se
         return true;
     }
     cluster_session_close(out_session);
-    cluster_complain(client, "%s: %s", client->locator->address, out_session->error);
+    cluster_error(client, "%s: %s", client->locator->address, out_session->error);
     return false;
 }
 
@@ -343,7 +342,7 @@ bool import_keyspace_number(const struct cluster_client *client,
     int64_t number = IMPORT_UNNUMBERED;
     if (bytes_to_int64(bytes_of_text(text), &number)) {
         if (number >= IMPORT_UNNUMBERED) {
-            cluster_complain(client, "no keyspace has the number %s", text);
+            cluster_error(client, "no keyspace has the number %s", text);
         }
         *out_number = (uint16_t)number;
         return number < IMPORT_UNNUMBERED;

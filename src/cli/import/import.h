@@ -71,7 +71,7 @@ struct import {
 };
 
 /* Says which side has failed: the source, or else the keyspace with `error`. */
-void import_complain(const struct import *import, const char *error);
+void import_print_error(const struct import *import, const char *error);
 
 enum extra_action { EXTRA_COUNT, EXTRA_LIST, EXTRA_DELETE };
 

@@ -56,7 +56,7 @@ static struct suspect *find(const struct recheck *recheck, struct bytes key)
 }
 
 /* Takes the import's findings as suspects, each key once. */
-static void begin(struct recheck *recheck, struct import *import)
+static void load_suspects(struct recheck *recheck, struct import *import)
 {
     struct import_found *lists[] = {&import->check.different, &import->check.missing,
                                     &import->extra};
@@ -192,13 +192,13 @@ static bool run_round(struct recheck *recheck, bool is_first)
     }
     recheck->count = kept;
     if (result != Q_OK) {
-        import_complain(import, import->reader.error);
+        import_print_error(import, import->reader.error);
     }
     return result == Q_OK;
 }
 
 /* Gives the import those suspects back that are settled: all, or those that have not changed. */
-static void settle(struct recheck *recheck, bool is_last, bool was_paused)
+static void report_stable_suspects(struct recheck *recheck, bool is_last, bool was_paused)
 {
     struct import *import = recheck->import;
     struct import_found *lists[] = {[FINDING_DIFFERENT] = &import->check.different,
@@ -242,8 +242,8 @@ static bool catch_up(const struct import_request *request, struct observer *obse
 {
     const int result = observer_catch_up(observer, clock_monotonic_ms() + (uint64_t)limit_ms);
     if (result != Q_OK) {
-        cluster_complain(&request->client, "keys differ, and could not be compared again: %s",
-                         observer->target.error);
+        cluster_error(&request->client, "keys differ, and could not be compared again: %s",
+                      observer->target.error);
     }
     return result == Q_OK;
 }
@@ -257,22 +257,21 @@ static bool run_paused_round(struct recheck *rechecks,
     const struct import_request *request = rechecks->import->request;
     const int result = observer_lock(observer);
     if (result == Q_EBUSY) {
-        cluster_complain(&request->client, "the source was not paused: %s", observer->target.error);
+        cluster_error(&request->client, "the source was not paused: %s", observer->target.error);
         return true;
     }
     if (observer->checkpoint.phase != PHASE_FOLLOWING) {
-        cluster_complain(&request->client,
-                         "the import has stopped following during the comparison");
+        cluster_error(&request->client, "the import has stopped following during the comparison");
         return false;
     }
     if (result != Q_OK) {
-        cluster_complain(&request->client, "warning: the pause will last all of --pause-ms: %s",
-                         observer->target.error);
+        cluster_error(&request->client, "warning: the pause will last all of --pause-ms: %s",
+                      observer->target.error);
     }
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)request->pause_ms;
     bool is_sound = observer_pause(observer, (uint64_t)request->pause_ms) == Q_OK;
     if (!is_sound) {
-        cluster_complain(&request->client, "%s", observer->target.error);
+        cluster_error(&request->client, "%s", observer->target.error);
     }
     is_sound = is_sound && catch_up(request, observer, request->client.timeout_ms) &&
                run_rounds(rechecks, count, false);
@@ -293,7 +292,7 @@ bool import_recheck(struct import *imports, size_t count, struct observer *obser
     bool is_sound = true;
     bool was_paused = false;
     for (size_t i = 0; i < count; i++) {
-        begin(&rechecks[i], &imports[i]);
+        load_suspects(&rechecks[i], &imports[i]);
     }
     for (size_t round = 0; round < ROUNDS && is_sound && suspect_count(rechecks, count) > 0;
          round++) {
@@ -301,14 +300,14 @@ bool import_recheck(struct import *imports, size_t count, struct observer *obser
                    run_rounds(rechecks, count, round == 0);
     }
     for (size_t i = 0; i < count && is_sound; i++) {
-        settle(&rechecks[i], false, false);
+        report_stable_suspects(&rechecks[i], false, false);
     }
     if (is_sound && request->pause_ms > 0 && suspect_count(rechecks, count) > 0) {
         is_sound = run_paused_round(rechecks, count, observer, &was_paused);
     }
     for (size_t i = 0; i < count; i++) {
         if (is_sound) {
-            settle(&rechecks[i], true, was_paused);
+            report_stable_suspects(&rechecks[i], true, was_paused);
         }
         heap_free(rechecks[i].suspects);
         buf_deinit(&rechecks[i].names);

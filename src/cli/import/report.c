@@ -188,33 +188,32 @@ static void print_notes(const struct import *import)
     const struct cluster_client *client = &import->request->client;
     const struct import_writer *writer = &import->writer;
     if (writer->kept > 0) {
-        cluster_complain(client, "%llu %s there before, and %s", (wide)writer->kept,
-                         plural(writer->kept, "key was", "keys were"),
-                         plural(writer->kept, "is as it was", "are as they were"));
+        cluster_error(client, "%llu %s there before, and %s", (wide)writer->kept,
+                      plural(writer->kept, "key was", "keys were"),
+                      plural(writer->kept, "is as it was", "are as they were"));
     }
     if (writer->refused > 0) {
-        cluster_complain(
+        cluster_error(
             client, "%llu %s %s, with: %s", (wide)writer->refused,
             plural(writer->refused, "key was refused,", "keys were refused, the first one,"),
             writer->refused_key, writer->refusal);
     }
     if (import->extra.count > 0 && import->request->replaces) {
-        cluster_complain(client, "--prune deletes the keys that the source lacks");
+        cluster_error(client, "--prune deletes the keys that the source lacks");
     }
     if (import->changing.count > 0 && import->request->pause_ms == 0) {
-        cluster_complain(client,
-                         "--pause-ms lets the comparison pause the source for changing keys");
+        cluster_error(client, "--pause-ms lets the comparison pause the source for changing keys");
     } else if (import->changing.count > 0) {
-        cluster_complain(client, "the changing keys take longer to compare than --pause-ms. Raise "
-                                 "it, or cut over and compare again before you switch the clients");
+        cluster_error(client, "the changing keys take longer to compare than --pause-ms. Raise "
+                              "it, or cut over and compare again before you switch the clients");
     }
     const uint64_t found =
         import->check.different.count + import->check.missing.count + import->extra.count;
     if (found > IMPORT_EXAMPLES_MAX && client->output == CLI_TABLE) {
-        cluster_complain(client, "-o plain lists every key that differs");
+        cluster_error(client, "-o plain lists every key that differs");
     }
     if (import->source->note[0] != '\0') {
-        cluster_complain(client, "%s", import->source->note);
+        cluster_error(client, "%s", import->source->note);
     }
 }
 

@@ -14,7 +14,7 @@ void import_source_begin(struct import_source *source)
 int import_source_end_page(struct import_source *source, const struct import_sink *sink)
 {
     const int result = sink->end_page(sink->context);
-    progress_tell(sink->progress, source->part, source->bytes);
+    progress_update(sink->progress, source->part, source->bytes);
     return result;
 }
 

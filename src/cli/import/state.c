@@ -30,9 +30,9 @@ static int set_marker(const struct cluster_client *client, struct cluster_sessio
         result = try_command(reader, "SET " IMPORT_MARKER " 1\r\n", &is_denied);
     }
     if (result == Q_OK && is_denied) {
-        cluster_complain(
-            client, "warning: this user can neither run Q.IMPORT nor write the key " IMPORT_MARKER
-                    ", so `export --flush` cannot tell whether the import was finished");
+        cluster_error(client,
+                      "warning: this user can neither run Q.IMPORT nor write the key " IMPORT_MARKER
+                      ", so `export --flush` cannot tell whether the import was finished");
     }
     return result;
 }

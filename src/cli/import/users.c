@@ -197,14 +197,14 @@ static json_t *read_users(const struct cluster_client *client,
     for (size_t number = 1; text.size > 0; number++) {
         const char *problem = read_line(resp_info_take(&text, '\n'), users);
         if (problem != NULL) {
-            cluster_complain(client, "%s, line %zu: %s; nothing was imported", source, number,
-                             problem);
+            cluster_error(client, "%s, line %zu: %s; nothing was imported", source, number,
+                          problem);
             json_decref(users);
             return NULL;
         }
     }
     if (json_object_size(users) == 0) {
-        cluster_complain(client, "%s has no users", source);
+        cluster_error(client, "%s has no users", source);
         json_decref(users);
         return NULL;
     }
@@ -269,7 +269,7 @@ static int send_rules(const struct cluster_client *client,
         return 400;
     }
     if (json_object_del(body, "loses") == 0) {
-        cluster_complain(
+        cluster_error(
             client,
             "warning: the selectors of user %s had all databases, and now have only the user's",
             name);
@@ -283,7 +283,7 @@ static int send_rules(const struct cluster_client *client,
     (void)json_array_remove(rules, last);
     status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
     if (status == 200) {
-        cluster_complain(
+        cluster_error(
             client,
             "warning: before cluster version 4, user %s cannot run @admin commands, FLUSHALL, "
             "SWAPDB or changes of functions. Import it again after `quorate upgrade finalize`",
@@ -315,8 +315,7 @@ static bool set_user(const struct cluster_client *client, const char *name, json
             credentials_hint(status));
         terminal_write(client->errors, buf_bytes(&line), TERMINAL_MESSAGE);
     } else if (!names_channels(json_object_get(body, "rules"))) {
-        cluster_complain(client, "note: user %s has no rule for channels, and so gets none",
-                         printed);
+        cluster_error(client, "note: user %s has no rule for channels, and so gets none", printed);
     }
     json_decref(answer);
     buf_deinit(&path);
@@ -330,8 +329,7 @@ static void import_one(const struct importing *importing, const char *name, json
     if (importing->replaces || !exists(importing->existing, name)) {
         outcome = set_user(importing->client, name, body) ? "imported" : "refused";
     } else {
-        cluster_complain(importing->client, "user %s exists here, and is kept; see --replace",
-                         name);
+        cluster_error(importing->client, "user %s exists here, and is kept; see --replace", name);
     }
     (void)json_array_append_new(json_object_get(importing->result, outcome), json_string(name));
 }
@@ -362,8 +360,8 @@ static enum cli_exit report(const struct cluster_client *client, const json_t *r
                       plural(kept, "was", "were"), refused, plural(refused, "was", "were"));
     }
     if (user_default_is_open(client)) {
-        cluster_complain(client, "warning: the cluster is open to all: the user default needs no "
-                                 "password");
+        cluster_error(client, "warning: the cluster is open to all: the user default needs no "
+                              "password");
     }
     return refused == 0 ? CLI_OK : CLI_ERROR;
 }
@@ -407,9 +405,8 @@ enum cli_exit import_users_of_file(const struct cluster_client *client,
     if (text_file_read(path, FILE_SIZE_MAX, &text, error, sizeof error)) {
         code = import_text(client, path, buf_bytes(&text), replaces);
     } else {
-        cluster_complain(client, "%s%s", error,
-                         strchr(path, ':') != NULL ? "; a server is named as redis://HOST:PORT"
-                                                   : "");
+        cluster_error(client, "%s%s", error,
+                      strchr(path, ':') != NULL ? "; a server is named as redis://HOST:PORT" : "");
     }
     buf_deinit(&text);
     return code;
@@ -449,7 +446,7 @@ enum cli_exit import_users_of_server(const struct cluster_client *client,
     if (redis != NULL && list_users(redis, &text)) {
         code = import_text(client, server->address, buf_bytes(&text), replaces);
     } else {
-        cluster_complain(client, "%s", redis != NULL ? redis->source.error : error);
+        cluster_error(client, "%s", redis != NULL ? redis->source.error : error);
     }
     redis_free(redis);
     buf_deinit(&text);

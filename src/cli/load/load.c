@@ -21,12 +21,12 @@
 #define TICK_US    100000 /* How often silence is looked for, unless the plan has intervals. */
 #define NEVER      (UINT64_MAX / 2)
 
-struct connection {
+struct load_connection {
     struct load_link link;
     size_t client;
     bool awaits_room; /* In its socket. */
     bool is_dirty;
-    struct connection *next_dirty;
+    struct load_connection *next_dirty;
 };
 
 struct run {
@@ -37,12 +37,12 @@ struct run {
     struct schedule schedule;
     struct targets targets;
 
-    struct connection *connections; /* Owned. Those of a client lie together. */
-    size_t connection_count;        /* That are open. */
+    struct load_connection *connections; /* Owned. Those of a client lie together. */
+    size_t connection_count;             /* That are open. */
     size_t connections_per_client;
-    struct connection *dirty; /* A list of those that may have something to send. */
-    struct buf places;        /* A queue of the free ones: the size_t of their client. */
-    uint64_t place_since_us;  /* Since when there has been a free one. */
+    struct load_connection *dirty; /* A list of those that may have something to send. */
+    struct buf places;             /* A queue of the free ones: the size_t of their client. */
+    uint64_t place_since_us;       /* Since when there has been a free one. */
     size_t in_flight;
 
     int poll;
@@ -56,7 +56,7 @@ struct run {
     struct latencies interval; /* Since then. */
 };
 
-static void fail(struct run *run, const char *what, const char *why)
+static void fail_run(struct run *run, const char *what, const char *why)
 {
     if (!run->has_failed) {
         (void)snprintf(run->result->error, LOAD_ERROR_SIZE, "%.280s: %.100s", what, why);
@@ -64,17 +64,17 @@ static void fail(struct run *run, const char *what, const char *why)
     run->has_failed = true;
 }
 
-static void watch(struct run *run, int change, int fd, uint32_t events, void *owner)
+static void update_epoll(struct run *run, int change, int fd, uint32_t events, void *owner)
 {
     struct epoll_event event = {.events = events, .data.ptr = owner};
     if (fd < 0 || epoll_ctl(run->poll, change, fd, &event) != 0) {
-        fail(run, "cannot wait for events", strerror(errno));
+        fail_run(run, "cannot wait for events", strerror(errno));
     }
 }
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-static void mark_dirty(struct run *run, struct connection *connection)
+static void mark_dirty(struct run *run, struct load_connection *connection)
 {
     if (!connection->is_dirty) {
         connection->is_dirty = true;
@@ -83,19 +83,19 @@ static void mark_dirty(struct run *run, struct connection *connection)
     }
 }
 
-static void flush(struct run *run, struct connection *connection)
+static void flush(struct run *run, struct load_connection *connection)
 {
     struct load_link *link = &connection->link;
     const ssize_t sent = transport_write(&link->transport, buf_bytes(&link->out));
     if (sent < 0) {
-        fail(run, link->address, strerror(errno));
+        fail_run(run, link->address, strerror(errno));
     }
     buf_trim(&link->out, sent > 0 ? (size_t)sent : 0);
     const bool awaits_room = buf_size(&link->out) > 0;
     if (awaits_room != connection->awaits_room) {
         connection->awaits_room = awaits_room;
-        watch(run, EPOLL_CTL_MOD, link->transport.fd, awaits_room ? EPOLLIN | EPOLLOUT : EPOLLIN,
-              connection);
+        update_epoll(run, EPOLL_CTL_MOD, link->transport.fd,
+                     awaits_room ? EPOLLIN | EPOLLOUT : EPOLLIN, connection);
     }
 }
 
@@ -115,7 +115,7 @@ static void append_request(struct run *run, uint64_t due_us, uint64_t now_us)
     size_t client = 0;
     memcpy(&client, buf_bytes(&run->places).data, sizeof client);
     buf_trim(&run->places, sizeof client);
-    struct connection *connection = &run->connections[client * run->connections_per_client];
+    struct load_connection *connection = &run->connections[client * run->connections_per_client];
     if (plan->slot_of != NULL) {
         connection += run->targets.of_slot[plan->slot_of(bytes_of(request.key, LOAD_KEY_SIZE))];
     }
@@ -180,13 +180,14 @@ static void count_reply(struct run *run, const struct load_reply *reply, uint64_
     }
 }
 
-static void serve(struct run *run, struct connection *connection)
+static void serve_connection(struct run *run, struct load_connection *connection)
 {
     struct load_link *link = &connection->link;
     const ssize_t size =
         transport_read(&link->transport, buf_reserve(&link->in, READ_SIZE), READ_SIZE);
     if (size < 0) {
-        fail(run, link->address, errno == 0 ? "the node closed the connection" : strerror(errno));
+        fail_run(run, link->address,
+                 errno == 0 ? "the node closed the connection" : strerror(errno));
         return;
     }
     buf_added(&link->in, (size_t)size);
@@ -198,7 +199,8 @@ static void serve(struct run *run, struct connection *connection)
         free_place(run, connection->client, now_us);
     }
     if (err != Q_EAGAIN) {
-        fail(run, link->address, "its answer is not a valid reply; is this the port for clients?");
+        fail_run(run, link->address,
+                 "its answer is not a valid reply; is this the port for clients?");
     }
     mark_dirty(run, connection);
     send_due(run, now_us);
@@ -220,7 +222,7 @@ static void tick(struct run *run, uint64_t now_us)
     run->ticked_us = now_us;
     if (run->in_flight > 0 &&
         now_us - run->silent_since_us > (uint64_t)run->plan->timeout_ms * 1000) {
-        fail(run, run->plan->nodes, "no reply within --timeout-ms");
+        fail_run(run, run->plan->nodes, "no reply within --timeout-ms");
     }
 }
 
@@ -230,7 +232,7 @@ static void set_timer(struct run *run, uint64_t at_us)
                                                  .tv_nsec = (long)(at_us % 1000000 * 1000)}};
     if (at_us != run->timer_us &&
         timerfd_settime(run->timer, TFD_TIMER_ABSTIME, &when, NULL) != 0) {
-        fail(run, "cannot set a timer", strerror(errno));
+        fail_run(run, "cannot set a timer", strerror(errno));
     }
     run->timer_us = at_us;
 }
@@ -241,7 +243,7 @@ static void interrupt(struct run *run)
     struct signalfd_siginfo taken;
     const uint64_t now_us = clock_monotonic_us();
     if (read(run->signals, &taken, sizeof taken) < 0 || now_us >= run->end_us) {
-        fail(run, "interrupted", "requests were still in flight");
+        fail_run(run, "interrupted", "requests were still in flight");
     }
     run->end_us = min_u64(run->end_us, now_us);
 }
@@ -255,12 +257,12 @@ static void wait_and_serve(struct run *run, uint64_t until_us)
         if (events[i].data.ptr == &run->signals) {
             interrupt(run);
         } else if (events[i].data.ptr != &run->timer) {
-            serve(run, events[i].data.ptr);
+            serve_connection(run, events[i].data.ptr);
         }
     }
 }
 
-static void drive(struct run *run)
+static void run_loop(struct run *run)
 {
     const struct load_plan *plan = run->plan;
     uint64_t now_us = clock_monotonic_us();
@@ -296,14 +298,14 @@ static bool connect_clients(struct run *run)
     const size_t count = plan->client_count * run->connections_per_client;
     run->connections = heap_alloc(count * sizeof *run->connections);
     for (size_t i = 0; i < count; i++) {
-        struct connection *connection = &run->connections[i];
+        struct load_connection *connection = &run->connections[i];
         connection->client = i / run->connections_per_client;
         connection->link.address = run->targets.addresses[i % run->targets.count];
         if (!plan->protocol->open(&connection->link, plan, run->result->error)) {
             return false;
         }
         run->connection_count++;
-        watch(run, EPOLL_CTL_ADD, connection->link.transport.fd, EPOLLIN, connection);
+        update_epoll(run, EPOLL_CTL_ADD, connection->link.transport.fd, EPOLLIN, connection);
     }
     for (size_t i = 0; i < plan->client_count * plan->pipeline; i++) {
         free_place(run, i % plan->client_count, 0);
@@ -341,13 +343,14 @@ bool load_run(const struct load_plan *plan, struct load_result *result)
     run->poll = epoll_create1(EPOLL_CLOEXEC);
     run->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     run->signals = signalfd(-1, &interrupts, SFD_CLOEXEC | SFD_NONBLOCK);
-    watch(run, EPOLL_CTL_ADD, run->timer, EPOLLIN, &run->timer); /* Setting it anew clears it. */
-    watch(run, EPOLL_CTL_ADD, run->signals, EPOLLIN, &run->signals);
+    update_epoll(run, EPOLL_CTL_ADD, run->timer, EPOLLIN,
+                 &run->timer); /* Setting it anew clears it. */
+    update_epoll(run, EPOLL_CTL_ADD, run->signals, EPOLLIN, &run->signals);
     bool is_good = targets_find(&run->targets, plan, result->error) && connect_clients(run);
     if (is_good) {
         sigset_t before;
         (void)sigprocmask(SIG_BLOCK, &interrupts, &before);
-        drive(run);
+        run_loop(run);
         (void)sigprocmask(SIG_SETMASK, &before, NULL);
         is_good = !run->has_failed;
     }

@@ -43,16 +43,16 @@ static int read_file(void *context, uint8_t *out, size_t size)
         if (ferror(importing->file) == 0) {
             return Q_EAGAIN;
         }
-        cluster_complain(&importing->request->client, "%s cannot be read: %s",
-                         importing->request->path, strerror(errno));
+        cluster_error(&importing->request->client, "%s cannot be read: %s",
+                      importing->request->path, strerror(errno));
         importing->refusal = CLI_ERROR;
         return Q_EIO;
     }
     importing->offset += size;
     if (importing->offset % PROGRESS_BYTES < size) {
         const double total = (double)importing->file_size;
-        progress_tell(&importing->progress, total > 0 ? (double)importing->offset / total : 0,
-                      importing->offset);
+        progress_update(&importing->progress, total > 0 ? (double)importing->offset / total : 0,
+                        importing->offset);
     }
     return Q_OK;
 }
@@ -78,9 +78,8 @@ static enum cli_exit check_keyspace(const struct importing *importing,
     const struct rdb_import_request *request = importing->request;
     const struct cluster_client *client = &request->client;
     if (database != request->database && database == importing->first_number) {
-        cluster_complain(client,
-                         "databases %" PRIu64 " and %" PRIu64 " would both fill keyspace %s",
-                         request->database, database, keyspace);
+        cluster_error(client, "databases %" PRIu64 " and %" PRIu64 " would both fill keyspace %s",
+                      request->database, database, keyspace);
         return CLI_USAGE;
     }
     struct cluster_session session = cluster_session_for(client->locator, keyspace);
@@ -91,15 +90,15 @@ static enum cli_exit check_keyspace(const struct importing *importing,
     }
     cluster_session_close(&session);
     if (err != Q_OK) {
-        cluster_complain(client, "keyspace %s cannot take database %" PRIu64 ": %s", keyspace,
-                         database, session.error);
+        cluster_error(client, "keyspace %s cannot take database %" PRIu64 ": %s", keyspace,
+                      database, session.error);
         return CLI_ERROR;
     }
     if (count > 0) {
-        cluster_complain(client,
-                         "keyspace %s has %" PRId64 " %s. Name an empty one with --keyspace, or "
-                         "let --replace overwrite the keys that the file has too",
-                         keyspace, count, plural((uint64_t)count, "key", "keys"));
+        cluster_error(client,
+                      "keyspace %s has %" PRId64 " %s. Name an empty one with --keyspace, or "
+                      "let --replace overwrite the keys that the file has too",
+                      keyspace, count, plural((uint64_t)count, "key", "keys"));
         return CLI_CONDITION_FAILED;
     }
     return CLI_OK;
@@ -121,7 +120,7 @@ static enum cli_exit record_state(const struct importing *importing, enum import
             .database = (uint16_t)database, .state = (uint8_t)state, .is_all = request->is_all};
         err = import_state_set(&request->client, &reader, record);
         if (err != Q_OK) {
-            cluster_complain(&request->client, "keyspace %s: %s", reader.label, reader.error);
+            cluster_error(&request->client, "keyspace %s: %s", reader.label, reader.error);
         }
         cluster_session_close(&reader);
     }
@@ -179,13 +178,13 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
     }
     if (importing->refusal == CLI_OK) {
         const bool is_module = loader->module_keys > 0 && !request->skips_modules;
-        cluster_complain(&request->client, "%s: %s%s", request->path, loader->error,
-                         is_module ? "; --skip-modules leaves such keys out" : "");
+        cluster_error(&request->client, "%s: %s%s", request->path, loader->error,
+                      is_module ? "; --skip-modules leaves such keys out" : "");
     }
-    cluster_complain(&request->client, "%s",
-                     is_dry || loader->keys + loader->functions == 0
-                         ? "nothing was imported"
-                         : "the import is incomplete; --replace repeats it from the beginning");
+    cluster_error(&request->client, "%s",
+                  is_dry || loader->keys + loader->functions == 0
+                      ? "nothing was imported"
+                      : "the import is incomplete; --replace repeats it from the beginning");
     return importing->refusal != CLI_OK ? importing->refusal : CLI_ERROR;
 }
 
@@ -225,15 +224,14 @@ static void print_result(const struct importing *importing)
     const struct rdb_loader *loader = &importing->loader;
     const uint64_t functions = loader->skips_functions ? 0 : loader->functions;
     if (!loader->has_checksum) {
-        cluster_complain(client, "warning: %s has no checksum, so damage may have gone unnoticed",
-                         importing->request->path);
+        cluster_error(client, "warning: %s has no checksum, so damage may have gone unnoticed",
+                      importing->request->path);
     }
     if (importing->is_aof_base) {
-        cluster_complain(
-            client,
-            "warning: %s is the base of an append-only file, and lacks the writes since "
-            "its last rewrite",
-            importing->request->path);
+        cluster_error(client,
+                      "warning: %s is the base of an append-only file, and lacks the writes since "
+                      "its last rewrite",
+                      importing->request->path);
     }
     if (client->output == CLI_TABLE) {
         print_sentence(importing);
@@ -262,7 +260,7 @@ static enum cli_exit import_file(struct importing *importing)
     const int err = cluster_session_open(&session);
     cluster_session_close(&session);
     if (err != Q_OK) {
-        cluster_complain(client, "%s", session.error);
+        cluster_error(client, "%s", session.error);
         return CLI_ERROR;
     }
     if (!import_keyspace_number(client, request->keyspace, &importing->first_number)) {
@@ -280,12 +278,12 @@ static enum cli_exit import_file(struct importing *importing)
             return code;
         }
         if (fseeko(importing->file, start, SEEK_SET) != 0) {
-            cluster_complain(client, "%s cannot be read again: %s", request->path, strerror(errno));
+            cluster_error(client, "%s cannot be read again: %s", request->path, strerror(errno));
             return CLI_ERROR;
         }
     } else if (request->prunes && !request->is_forced) {
-        cluster_complain(client, "a pipe is read only once, so --prune cannot first check how much "
-                                 "it would delete. Name a file, or add --force");
+        cluster_error(client, "a pipe is read only once, so --prune cannot first check how much "
+                              "it would delete. Name a file, or add --force");
         return CLI_USAGE;
     }
     const enum cli_exit code = run_pass(importing, false);
@@ -299,8 +297,7 @@ enum cli_exit rdb_import_run(const struct rdb_import_request *request)
     const bool is_stdin = strcmp(request->path, "-") == 0;
     FILE *file = is_stdin ? stdin : fopen(request->path, "rbe");
     if (file == NULL) {
-        cluster_complain(&request->client, "%s cannot be opened: %s", request->path,
-                         strerror(errno));
+        cluster_error(&request->client, "%s cannot be opened: %s", request->path, strerror(errno));
         return CLI_ERROR;
     }
     struct importing importing = {

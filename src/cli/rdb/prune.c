@@ -89,10 +89,9 @@ static bool choose_slots(struct rdb_pruning *pruning)
     }
     for (size_t slot = 0; slot < SLOT_COUNT; slot++) {
         if (pruning->keys.slots[slot] && !request->slots[slot]) {
-            cluster_complain(
-                &request->client,
-                "%s has a key in slot %zu, which --slots lacks, and nothing was deleted",
-                request->path, slot);
+            cluster_error(&request->client,
+                          "%s has a key in slot %zu, which --slots lacks, and nothing was deleted",
+                          request->path, slot);
             return false;
         }
         pruning->slots[slot] = request->slots[slot];
@@ -150,20 +149,20 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
     }
     enum cli_exit code = CLI_OK;
     if (cluster_session_open(&import.reader) != Q_OK) {
-        import_complain(&import, import.reader.error);
+        import_print_error(&import, import.reader.error);
         code = CLI_ERROR;
     } else if (!scan_keyspace(pruning, &import, is_dry)) {
         code = CLI_ERROR;
     } else if (request->slots == NULL && import.others > 0) {
-        cluster_complain(&request->client,
-                         "%s may be the file of one master of a Redis Cluster: %llu %s of keyspace "
-                         "%s %s in slots for which it has no keys, and %s. Name the master's slots "
-                         "as CLUSTER NODES does, or give --slots 0-16383 for a stand-alone server",
-                         request->path, (unsigned long long)import.others,
-                         plural(import.others, "key", "keys"), import.reader.label,
-                         plural(import.others, "is", "are"),
-                         is_dry ? "nothing was done"
-                                : plural(import.others, "was not deleted", "were not deleted"));
+        cluster_error(&request->client,
+                      "%s may be the file of one master of a Redis Cluster: %llu %s of keyspace "
+                      "%s %s in slots for which it has no keys, and %s. Name the master's slots "
+                      "as CLUSTER NODES does, or give --slots 0-16383 for a stand-alone server",
+                      request->path, (unsigned long long)import.others,
+                      plural(import.others, "key", "keys"), import.reader.label,
+                      plural(import.others, "is", "are"),
+                      is_dry ? "nothing was done"
+                             : plural(import.others, "was not deleted", "were not deleted"));
         code = CLI_CONDITION_FAILED;
     } else if (is_dry) {
         import.scanned -= import.others;

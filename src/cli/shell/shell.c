@@ -48,7 +48,7 @@ static void name_line(const struct talk *talk, struct bytes reason)
     }
 }
 
-static void complain(const struct talk *talk, const char *reason)
+static void print_error(const struct talk *talk, const char *reason)
 {
     (void)fprintf(talk->shell->out, "%s\n", reason);
     name_line(talk, bytes_of_text(reason));
@@ -76,7 +76,7 @@ static bool open_session(struct talk *talk)
     if (talk->is_in_multi || cluster_session_open(&talk->session) == Q_OK) {
         return true;
     }
-    complain(talk, talk->session.error);
+    print_error(talk, talk->session.error);
     return false;
 }
 
@@ -156,20 +156,20 @@ static enum cli_exit listen_until_interrupted(struct talk *talk)
     const bool was_interrupted = shell_listen(talk->shell, talk->session.connection);
     cluster_session_close(&talk->session);
     if (!was_interrupted) {
-        complain(talk, "the connection broke, and the subscription has ended");
+        print_error(talk, "the connection broke, and the subscription has ended");
     }
     return was_interrupted ? CLI_OK : CLI_ERROR;
 }
 
-static enum cli_exit ask(struct talk *talk)
+static enum cli_exit run_command(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
     if (talk->session.connection == NULL && talk->is_in_multi) {
         /* What was queued went with the connection; the rest must not be done alone. */
         talk->is_in_multi =
             !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
-        complain(talk, "nothing was done: the connection broke after MULTI, which is over with "
-                       "EXEC or DISCARD");
+        print_error(talk, "nothing was done: the connection broke after MULTI, which is over with "
+                          "EXEC or DISCARD");
         return CLI_ERROR;
     }
     if (!open_session(talk)) {
@@ -183,7 +183,7 @@ static enum cli_exit ask(struct talk *talk)
         (void)snprintf(reason, sizeof reason,
                        "no answer (%s): if that was a write, it may have been done",
                        err_text(result));
-        complain(talk, reason);
+        print_error(talk, reason);
         return CLI_OUTCOME_UNKNOWN;
     }
     const uint64_t took_us = clock_monotonic_us() - began_us;
@@ -246,7 +246,7 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
             return true;
         }
     }
-    complain(talk, "no keyspace of that name was found: `quorate keyspace list` shows them");
+    print_error(talk, "no keyspace of that name was found: `quorate keyspace list` shows them");
     return false;
 }
 
@@ -301,7 +301,7 @@ static bool serve_here(struct talk *talk, enum cli_exit *out_code)
         } else if (!shell->explain(name, shell->out)) {
             char reason[64];
             (void)snprintf(reason, sizeof reason, "there is no command '%s'", name);
-            complain(talk, reason);
+            print_error(talk, reason);
             *out_code = CLI_ERROR;
         }
         return true;
@@ -414,13 +414,13 @@ static bool chooses_context(const struct shell_words *words)
 }
 
 /* Reads and runs one command. False: the shell ends. */
-static bool step(struct talk *talk, enum cli_exit *code)
+static bool read_and_run(struct talk *talk, enum cli_exit *code)
 {
     const struct shell *shell = talk->shell;
     const struct shell_words *words = &talk->words;
     const bool is_there = read_command(talk);
     if (talk->mistake != NULL) {
-        complain(talk, talk->mistake);
+        print_error(talk, talk->mistake);
         *code = CLI_ERROR;
         return is_there;
     }
@@ -432,7 +432,7 @@ static bool step(struct talk *talk, enum cli_exit *code)
     }
     enum cli_exit result = CLI_OK;
     if (!serve_here(talk, &result)) {
-        result = ask(talk);
+        result = run_command(talk);
     }
     (void)fflush(shell->out);
     if (shell->is_terminal || result != CLI_OK) {
@@ -459,7 +459,7 @@ enum cli_exit shell_run(const struct shell *shell)
     }
     bool goes_on = true;
     while (goes_on) {
-        goes_on = step(&talk, &code);
+        goes_on = read_and_run(&talk, &code);
     }
     if (shell->is_terminal) {
         shell_line_end();

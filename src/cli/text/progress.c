@@ -20,7 +20,7 @@ uint64_t progress_ms(const struct progress *progress)
     return now_ms > progress->began_ms ? now_ms - progress->began_ms : 1;
 }
 
-void progress_tell(struct progress *progress, double part, uint64_t bytes)
+void progress_update(struct progress *progress, double part, uint64_t bytes)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     if (progress->out == NULL || now_ms < progress->told_ms + EVERY_MS) {

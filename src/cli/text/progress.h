@@ -16,7 +16,7 @@ struct progress {
 /* `out` gets something only if it is a terminal. */
 void progress_begin(struct progress *progress, FILE *out, const char *what);
 /* Now and then it says so; `part` is from 0 to 1. */
-void progress_tell(struct progress *progress, double part, uint64_t bytes);
+void progress_update(struct progress *progress, double part, uint64_t bytes);
 /* The line goes; what comes next stands in its place. */
 void progress_end(struct progress *progress);
 /* Since progress_begin, at least 1. */

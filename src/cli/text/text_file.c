@@ -98,7 +98,7 @@ bool text_reader_secret(struct text_reader *reader, struct buf *out_secret)
     return false;
 }
 
-const char *text_secret_doubt(struct bytes secret)
+const char *text_secret_warning(struct bytes secret)
 {
     if (text_trim(secret).size < secret.size) {
         return "the password begins or ends with a blank, which is a part of it";

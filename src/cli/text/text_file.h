@@ -37,7 +37,7 @@ bool text_reader_line(struct text_reader *reader, size_t size_max, struct buf *o
 bool text_reader_secret(struct text_reader *reader, struct buf *out_secret);
 
 /* NULL, or a warning: the secret has something in it that its writer may not have seen. */
-const char *text_secret_doubt(struct bytes secret);
+const char *text_secret_warning(struct bytes secret);
 
 /* Appends the whole file as UTF-8, with every line ended by LF. False: `error` names the file and
  * the cause, which may be a NUL byte or more than `size_max` bytes. */

@@ -9,7 +9,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-static void *ask(void *context)
+static void *fetch_page(void *context)
 {
     struct top_page *page = context;
     struct http_answer answer;
@@ -45,7 +45,7 @@ bool top_fetch_begin(struct top_fetch *fetch,
     }
     for (size_t i = 0; i < count; i++) {
         pages[i].fetch = fetch;
-        pages[i].has_thread = pthread_create(&pages[i].thread, NULL, ask, &pages[i]) == 0;
+        pages[i].has_thread = pthread_create(&pages[i].thread, NULL, fetch_page, &pages[i]) == 0;
         if (!pages[i].has_thread) {
             (void)snprintf(pages[i].error, sizeof pages[i].error, "no thread can be started");
             (void)eventfd_write(fetch->done_fd, 1);

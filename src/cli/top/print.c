@@ -29,7 +29,7 @@ static const char *short_number(double number, char out[CELL_SIZE])
     return out;
 }
 
-static const char *whole(double number, char out[CELL_SIZE])
+static const char *format_integer(double number, char out[CELL_SIZE])
 {
     (void)snprintf(out, CELL_SIZE, number < 0 ? "-" : "%.0f", number);
     return out;
@@ -96,7 +96,7 @@ static void draw_total(struct screen *screen, const struct top_picture *picture)
     } else {
         (void)snprintf(line, sizeof line,
                        "%s requests a second, half of them within %s ms, 99 of 100 within %s ms",
-                       whole(picture->requests, a), milliseconds(picture->half_s, b),
+                       format_integer(picture->requests, a), milliseconds(picture->half_s, b),
                        milliseconds(picture->most_s, c));
     }
     add_line(screen, "", line);
@@ -113,11 +113,12 @@ static void draw_node(struct screen *screen, const struct top_node *node)
     }
     (void)snprintf(
         line, sizeof line, "%4u %-8s %8s %7s %7s %5s %6s %7s %6s %5s %7s", node->number,
-        node->state, whole(node->requests, cells[0]), milliseconds(node->half_s, cells[1]),
-        milliseconds(node->most_s, cells[2]), whole(node->leads, cells[3]),
-        whole(node->lag, cells[4]), milliseconds(node->log_s, cells[5]),
-        whole(node->memory_bytes < 0 ? -1 : node->memory_bytes / 1048576, cells[6]),
-        whole(node->cpu < 0 ? -1 : node->cpu * 100, cells[7]), whole(node->clients, cells[8]));
+        node->state, format_integer(node->requests, cells[0]), milliseconds(node->half_s, cells[1]),
+        milliseconds(node->most_s, cells[2]), format_integer(node->leads, cells[3]),
+        format_integer(node->lag, cells[4]), milliseconds(node->log_s, cells[5]),
+        format_integer(node->memory_bytes < 0 ? -1 : node->memory_bytes / 1048576, cells[6]),
+        format_integer(node->cpu < 0 ? -1 : node->cpu * 100, cells[7]),
+        format_integer(node->clients, cells[8]));
     add_line(screen, strcmp(node->state, "up") == 0 ? "" : BOLD, line);
 }
 
@@ -138,8 +139,8 @@ static void draw_shards(struct screen *screen, const struct top_picture *picture
             break;
         }
         (void)snprintf(line, sizeof line, "%5u %-20.20s %8s %8s %10s", shard->id, shard->keyspace,
-                       whole(shard->leader == 0 ? -1 : (double)shard->leader, leader),
-                       whole(shard->requests, a), whole(shard->entries, b));
+                       format_integer(shard->leader == 0 ? -1 : (double)shard->leader, leader),
+                       format_integer(shard->requests, a), format_integer(shard->entries, b));
         add_line(screen, "", line);
     }
 }
@@ -261,7 +262,7 @@ void top_picture_plain(const struct top_picture *picture, struct buf *out)
         buf_append_format(out, "node\t%u\t%s", node->number, node->state);
         for (size_t k = 0; k < sizeof numbers / sizeof numbers[0]; k++) {
             char text[CELL_SIZE];
-            buf_append_format(out, "\t%s", whole(numbers[k], text));
+            buf_append_format(out, "\t%s", format_integer(numbers[k], text));
         }
         buf_append_text(out, "\n");
     }

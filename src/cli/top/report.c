@@ -221,7 +221,7 @@ static void append_readable(struct buf *out, const char *field, int64_t number)
     }
 }
 
-static void append_cell(struct buf *out, const json_t *row, const char *field, bool is_plain)
+static void append_column(struct buf *out, const json_t *row, const char *field, bool is_plain)
 {
     const json_t *value = json_object_get(row, field);
     if (json_is_integer(value) && is_plain) {
@@ -248,7 +248,7 @@ static void append_row(struct buf *out, const struct section *section, const jso
     for (const struct column *column = section->columns; column->field != NULL; column++) {
         buf_clear(&cell);
         if (row != NULL) {
-            append_cell(&cell, row, column->field, false);
+            append_column(&cell, row, column->field, false);
         }
         buf_append(&cell, bytes_of("", 1));
         buf_append_format(out, "%*s%c", column->width,
@@ -338,7 +338,7 @@ void top_report_plain(const json_t *report, struct buf *out)
             buf_append_text(out, section->name);
             for (const struct column *column = section->columns; column->field != NULL; column++) {
                 buf_append_text(out, "\t");
-                append_cell(out, json_array_get(rows, i), column->field, true);
+                append_column(out, json_array_get(rows, i), column->field, true);
             }
             buf_append_text(out, "\n");
         }

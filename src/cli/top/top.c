@@ -237,7 +237,7 @@ static bool report_once(struct top *top)
         (void)ask_all(top);
     }
     if (json_array_size(json_object_get(top->report, "errors")) >= top->source_count) {
-        cluster_complain(client, "%s", top->sources[0].error);
+        cluster_error(client, "%s", top->sources[0].error);
         return false;
     }
     if (client->output == CLI_JSON) {
@@ -293,7 +293,7 @@ enum cli_exit top_run(const struct top_request *request)
     follow_members(&top);
     bool is_there = ask_all(&top);
     if (!is_there) {
-        cluster_complain(client, "no file descriptor is left");
+        cluster_error(client, "no file descriptor is left");
     } else if (request->once || client->output != CLI_TABLE || !top_terminal_open(&terminal)) {
         is_there = run_once(&top);
     } else {

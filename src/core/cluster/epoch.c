@@ -101,7 +101,7 @@ bool cluster_shard_is_renewable(const struct cluster_map *map,
            keyspace->next_count == 0 && (with_data & cluster_keyspace_bit(map, shard)) == 0;
 }
 
-static bool stays(const struct cluster_node *node, const struct node_set *lost)
+static bool node_stays(const struct cluster_node *node, const struct node_set *lost)
 {
     return node->state != CLUSTER_NODE_REMOVING && !node_set_has(lost, node->id);
 }
@@ -109,7 +109,7 @@ static bool stays(const struct cluster_node *node, const struct node_set *lost)
 node_id cluster_rebuilder(const struct cluster_map *map, const struct node_set *lost)
 {
     for (size_t i = 0; i < map->node_count; i++) {
-        if (stays(&map->nodes[i], lost)) {
+        if (node_stays(&map->nodes[i], lost)) {
             return map->nodes[i].id;
         }
     }
@@ -124,7 +124,7 @@ static struct cluster_members choose_voters(struct cluster_map *map, const struc
     struct cluster_members voters = {0};
     for (size_t i = 0; i < map->node_count && voters.count < CLUSTER_REPLICAS_MAX; i++) {
         const struct cluster_node *node = &map->nodes[i];
-        if (stays(node, lost) && !cluster_members_have_process(map, &voters, node->id)) {
+        if (node_stays(node, lost) && !cluster_members_have_process(map, &voters, node->id)) {
             voters.nodes[voters.count++] = node->id;
         }
     }

@@ -31,7 +31,7 @@ static bool parse_port(struct bytes text, uint32_t *out_port)
     return true;
 }
 
-static bool split(struct bytes text, struct address_parts *out_parts)
+static bool split_address(struct bytes text, struct address_parts *out_parts)
 {
     size_t colon = text.size;
     for (size_t i = text.size; i > 0; i--) {
@@ -55,7 +55,7 @@ static bool split(struct bytes text, struct address_parts *out_parts)
 int cluster_address_set(struct cluster_address *address, struct bytes text)
 {
     struct address_parts parts;
-    if (text.size >= sizeof address->text || !split(text, &parts)) {
+    if (text.size >= sizeof address->text || !split_address(text, &parts)) {
         return Q_EINVAL;
     }
     /* The rest is zeroed so that addresses may be compared and hashed as memory. */
@@ -68,8 +68,8 @@ int cluster_address_compare(const struct cluster_address *a, const struct cluste
 {
     struct address_parts left;
     struct address_parts right;
-    const bool valid =
-        split(cluster_address_bytes(a), &left) && split(cluster_address_bytes(b), &right);
+    const bool valid = split_address(cluster_address_bytes(a), &left) &&
+                       split_address(cluster_address_bytes(b), &right);
     Q_CHECK(valid);
     const int order = bytes_compare(left.host, right.host);
     if (order != 0) {

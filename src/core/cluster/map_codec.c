@@ -184,7 +184,7 @@ static void write_gone(struct writer *w, const struct cluster_gone *gone)
     write_u64(w, gone->nonce);
 }
 
-static bool tells_users(const struct cluster_map *map, uint64_t since)
+static bool delta_has_users(const struct cluster_map *map, uint64_t since)
 {
     return map->users_changed > since;
 }
@@ -200,7 +200,7 @@ static void write_users(struct writer *w, const struct cluster_map *map)
 
 static void write_head(struct writer *w, const struct cluster_map *map, uint64_t since)
 {
-    const uint16_t format = tells_users(map, since) ? DELTA_FORMAT_USERS : DELTA_FORMAT;
+    const uint16_t format = delta_has_users(map, since) ? DELTA_FORMAT_USERS : DELTA_FORMAT;
     if (map->cluster_version > CLUSTER_VERSION_1) {
         write_u16(w, format | HAS_CLUSTER_VERSION);
         write_u16(w, map->cluster_version);
@@ -273,7 +273,7 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
         }
     }
     end_list(w, begin, count);
-    if (tells_users(map, from)) {
+    if (delta_has_users(map, from)) {
         write_users(w, map);
     }
 }

@@ -402,9 +402,9 @@ static bool find_shards(struct build *build, const struct cluster_map *map)
 }
 
 /* Divides the lent memory. */
-static struct build begin(struct placement *placement,
-                          const struct cluster_keyspace *keyspace,
-                          void *memory)
+static struct build divide_memory(struct placement *placement,
+                                  const struct cluster_keyspace *keyspace,
+                                  void *memory)
 {
     const struct layout layout = layout_of(keyspace);
     uint8_t *parts = memory;
@@ -452,7 +452,7 @@ bool placement_build(struct placement *placement,
     if (!placement_fits(keyspace)) {
         return false;
     }
-    struct build build = begin(placement, keyspace, memory);
+    struct build build = divide_memory(placement, keyspace, memory);
     if (!find_shards(&build, map)) {
         return false;
     }
@@ -466,7 +466,7 @@ void placement_build_alone(struct placement *placement,
                            void *memory)
 {
     Q_CHECK(placement_fits(keyspace));
-    struct build build = begin(placement, keyspace, memory);
+    struct build build = divide_memory(placement, keyspace, memory);
     if (placement->splits != NULL) {
         memcpy(placement->splits, splits, keyspace->shard_count * sizeof *splits);
     }

@@ -33,7 +33,8 @@ struct origin_stream *leaderless_add_origin(struct leaderless *leaderless,
     return &added->stream;
 }
 
-static void accept(struct leaderless_origin *origin, const struct origin_operation *operation)
+static void accept_operation(struct leaderless_origin *origin,
+                             const struct origin_operation *operation)
 {
     origin_stream_append(&origin->stream, operation);
     origin->accepted = operation->hlc;
@@ -45,7 +46,7 @@ void leaderless_recover(struct leaderless *leaderless,
                         origin_id origin,
                         const struct origin_operation *operation)
 {
-    accept(origin_of(leaderless, origin), operation);
+    accept_operation(origin_of(leaderless, origin), operation);
     leaderless_applied(leaderless, (struct dot){.hlc = operation->hlc, .origin = origin});
 }
 
@@ -97,50 +98,50 @@ void leaderless_write(struct leaderless *leaderless, const struct origin_operati
 {
     struct leaderless_origin *self = origin_of(leaderless, leaderless->self);
     Q_CHECK(operation->hlc > self->accepted);
-    accept(self, operation);
+    accept_operation(self, operation);
 }
 
 enum leaderless_taken leaderless_take(struct leaderless *leaderless,
                                       struct origin_clock *clock,
                                       uint64_t wall_ms,
-                                      const struct stretch *stretch,
+                                      const struct origin_range *range,
                                       const struct origin_operation *operations,
                                       size_t *out_new)
 {
-    const size_t place = vector_place(&leaderless->applied, stretch->origin);
+    const size_t place = vector_place(&leaderless->applied, range->origin);
     if (place == leaderless->applied.count) {
         return LEADERLESS_UNKNOWN_ORIGIN;
     }
     struct leaderless_origin *origin = &leaderless->origins[place];
-    if (stretch->until <= origin->accepted) {
+    if (range->until <= origin->accepted) {
         return LEADERLESS_KNOWN;
     }
-    if (stretch->prev > origin->accepted) {
+    if (range->prev > origin->accepted) {
         return LEADERLESS_GAP;
     }
     size_t new = 0;
-    while (new < stretch->count && operations[new].hlc <= origin->accepted) {
+    while (new < range->count && operations[new].hlc <= origin->accepted) {
         new ++;
     }
-    if (stretch->count - new > origin_stream_room(&origin->stream)) {
+    if (range->count - new > origin_stream_room(&origin->stream)) {
         return LEADERLESS_FULL;
     }
-    if (!origin_clock_take(clock, wall_ms, stretch->until)) {
+    if (!origin_clock_take(clock, wall_ms, range->until)) {
         return LEADERLESS_AHEAD;
     }
-    for (size_t i = new; i < stretch->count; i++) {
-        accept(origin, &operations[i]);
+    for (size_t i = new; i < range->count; i++) {
+        accept_operation(origin, &operations[i]);
     }
     const bool is_idle = origin->logged <= leaderless->applied.entries[place].hlc;
-    origin->accepted = stretch->until;
+    origin->accepted = range->until;
     if (is_idle) {
-        leaderless->applied.entries[place].hlc = stretch->until;
+        leaderless->applied.entries[place].hlc = range->until;
     }
     *out_new = new;
     return LEADERLESS_TAKEN;
 }
 
-static void jump(struct leaderless *leaderless, struct dot dot)
+static void skip_to_dot(struct leaderless *leaderless, struct dot dot)
 {
     const size_t place = vector_place(&leaderless->applied, dot.origin);
     if (place == leaderless->applied.count) {
@@ -179,10 +180,10 @@ void leaderless_jump(struct leaderless *leaderless, const struct vector *to)
 {
     skip_earlier_writes(leaderless, to);
     for (size_t i = 0; i < leaderless->applied.count; i++) {
-        jump(leaderless, (struct dot){to->floor, leaderless->applied.entries[i].origin});
+        skip_to_dot(leaderless, (struct dot){to->floor, leaderless->applied.entries[i].origin});
     }
     for (size_t i = 0; i < to->count; i++) {
-        jump(leaderless, to->entries[i]);
+        skip_to_dot(leaderless, to->entries[i]);
     }
     vector_raise_floor(&leaderless->applied, to->floor);
 }
@@ -221,7 +222,7 @@ void leaderless_applied(struct leaderless *leaderless, struct dot dot)
     (void)vector_raise(&leaderless->applied, (struct dot){time, dot.origin});
 }
 
-void leaderless_beat(struct leaderless *leaderless, hlc_time time)
+void leaderless_heartbeat(struct leaderless *leaderless, hlc_time time)
 {
     struct leaderless_origin *self = origin_of(leaderless, leaderless->self);
     if (self->logged > vector_time(&leaderless->applied, leaderless->self) ||
@@ -250,8 +251,8 @@ void leaderless_reported(struct leaderless *leaderless, node_id node, hlc_time h
             peer->under_way = 0;
             peer->sent_at_ms = now_ms;
             peer->resend_at_ms = now_ms + LEADERLESS_RESEND_MS;
-        } else if (peer->less_count >= LEADERLESS_ANEW &&
-                   now_ms >= peer->less_since_ms + LEADERLESS_ANEW_MS) {
+        } else if (peer->less_count >= LEADERLESS_RESET_REPORTS &&
+                   now_ms >= peer->less_since_ms + LEADERLESS_RESET_MS) {
             peer->has = has;
             peer->sent = has;
             peer->less_count = 0;
@@ -259,11 +260,11 @@ void leaderless_reported(struct leaderless *leaderless, node_id node, hlc_time h
     }
 }
 
-enum stream_found leaderless_push(struct leaderless *leaderless,
-                                  size_t place,
-                                  uint64_t now_ms,
-                                  size_t bytes_max,
-                                  struct stretch *out_stretch)
+enum origin_lookup leaderless_push(struct leaderless *leaderless,
+                                   size_t place,
+                                   uint64_t now_ms,
+                                   size_t bytes_max,
+                                   struct origin_range *out_range)
 {
     Q_CHECK(place < leaderless->peer_count);
     struct leaderless_peer *peer = &leaderless->peers[place];
@@ -272,35 +273,35 @@ enum stream_found leaderless_push(struct leaderless *leaderless,
         peer->under_way = 0;
     }
     if (!peer->is_heard || peer->under_way == LEADERLESS_WINDOW) {
-        return STREAM_NOTHING;
+        return ORIGIN_LOOKUP_NOTHING;
     }
-    const enum stream_found found =
-        leaderless_relay(leaderless, leaderless->self, peer->sent, bytes_max, out_stretch);
-    if (found == STREAM_STRETCH) {
+    const enum origin_lookup found =
+        leaderless_relay(leaderless, leaderless->self, peer->sent, bytes_max, out_range);
+    if (found == ORIGIN_LOOKUP_RANGE) {
         if (peer->under_way == 0) {
             peer->sent_at_ms = now_ms;
             peer->resend_at_ms = now_ms + LEADERLESS_RESEND_MS;
         }
-        peer->sent = out_stretch->until;
+        peer->sent = out_range->until;
         peer->under_way++;
     }
     return found;
 }
 
-enum stream_found leaderless_relay(const struct leaderless *leaderless,
-                                   origin_id origin,
-                                   hlc_time has,
-                                   size_t bytes_max,
-                                   struct stretch *out_stretch)
+enum origin_lookup leaderless_relay(const struct leaderless *leaderless,
+                                    origin_id origin,
+                                    hlc_time has,
+                                    size_t bytes_max,
+                                    struct origin_range *out_range)
 {
     const size_t place = vector_place(&leaderless->applied, origin);
     if (place == leaderless->applied.count) {
-        return STREAM_NOTHING;
+        return ORIGIN_LOOKUP_NOTHING;
     }
-    const enum stream_found found =
+    const enum origin_lookup found =
         origin_stream_after(&leaderless->origins[place].stream, has,
-                            leaderless->applied.entries[place].hlc, bytes_max, out_stretch);
-    out_stretch->origin = origin;
+                            leaderless->applied.entries[place].hlc, bytes_max, out_range);
+    out_range->origin = origin;
     return found;
 }
 

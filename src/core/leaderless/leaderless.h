@@ -38,8 +38,8 @@
 #define LEADERLESS_OVERDUE_MS 2000
 /* A peer may report less than before, because reports can be late and a restart forgets heartbeats.
  * The lower value is believed after so many reports in a row, over so long a time. */
-#define LEADERLESS_ANEW    3
-#define LEADERLESS_ANEW_MS 1000
+#define LEADERLESS_RESET_REPORTS 3
+#define LEADERLESS_RESET_MS      1000
 /* Stretches under way to a peer: 64 MiB of 1 MiB each, if it does not answer. */
 #define LEADERLESS_WINDOW 64
 
@@ -119,7 +119,7 @@ enum leaderless_taken {
 enum leaderless_taken leaderless_take(struct leaderless *leaderless,
                                       struct origin_clock *clock,
                                       uint64_t wall_ms,
-                                      const struct stretch *stretch,
+                                      const struct origin_range *range,
                                       const struct origin_operation *operations,
                                       size_t *out_new);
 
@@ -139,7 +139,7 @@ void leaderless_applied(struct leaderless *leaderless, struct dot dot);
 
 /* Nothing will be written here up to `time`, a stamp of the clock. Without effect while own
  * operations are under way: they tell the time themselves. */
-void leaderless_beat(struct leaderless *leaderless, hlc_time time);
+void leaderless_heartbeat(struct leaderless *leaderless, hlc_time time);
 
 /* A peer says how far it is in this replica's stream: its V[self]. */
 void leaderless_reported(struct leaderless *leaderless,
@@ -149,22 +149,22 @@ void leaderless_reported(struct leaderless *leaderless,
 
 /* ---- what is to be sent ---- */
 
-/* The next stretch of the own stream for peers[place]. Call it until it returns STREAM_NOTHING,
- * after each event and when time has moved. */
-enum stream_found leaderless_push(struct leaderless *leaderless,
-                                  size_t place,
-                                  uint64_t now_ms,
-                                  size_t bytes_max,
-                                  struct stretch *out_stretch);
+/* The next stretch of the own stream for peers[place]. Call it until it returns
+ * ORIGIN_LOOKUP_NOTHING, after each event and when time has moved. */
+enum origin_lookup leaderless_push(struct leaderless *leaderless,
+                                   size_t place,
+                                   uint64_t now_ms,
+                                   size_t bytes_max,
+                                   struct origin_range *out_range);
 /* Notes that a peer has `write`. True when its origin should have delivered it by now: a link can
  * fail in one direction, so that the origin still seems live. */
 bool leaderless_is_overdue(struct leaderless *leaderless, struct dot write, uint64_t now_ms);
 /* The next stretch of any origin's stream, for a peer that reported V[origin] = `has`. */
-enum stream_found leaderless_relay(const struct leaderless *leaderless,
-                                   origin_id origin,
-                                   hlc_time has,
-                                   size_t bytes_max,
-                                   struct stretch *out_stretch);
+enum origin_lookup leaderless_relay(const struct leaderless *leaderless,
+                                    origin_id origin,
+                                    hlc_time has,
+                                    size_t bytes_max,
+                                    struct origin_range *out_range);
 
 /* ---- the rest ---- */
 

@@ -27,9 +27,9 @@
 #include "base/check.h"
 #include "base/err.h"
 
-#define KIND_STRETCH_ASKS 14
-#define KIND_FETCH_SINCE  15
-#define KIND_STATE_SINCE  16
+#define KIND_RANGE_ASKS  14
+#define KIND_FETCH_SINCE 15
+#define KIND_STATE_SINCE 16
 
 enum receipt_flag { RECEIPT_NEWEST = 1, RECEIPT_PARTS = 2 };
 
@@ -113,8 +113,8 @@ static void write_comparison(const struct leaderless_message *message, struct wr
 static void write_head(const struct leaderless_message *message, struct writer *w)
 {
     if (message->since.size == 0) {
-        const bool is_asking_stretch = message->kind == LEADERLESS_MSG_STRETCH && message->asks;
-        write_u8(w, is_asking_stretch ? KIND_STRETCH_ASKS : (uint8_t)message->kind);
+        const bool is_asking_range = message->kind == LEADERLESS_MSG_RANGE && message->asks;
+        write_u8(w, is_asking_range ? KIND_RANGE_ASKS : (uint8_t)message->kind);
         write_u64(w, message->map_version);
         return;
     }
@@ -131,11 +131,11 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
 {
     write_head(message, w);
     switch (message->kind) {
-    case LEADERLESS_MSG_STRETCH:
-        write_u32(w, message->stretch.origin);
-        write_u64(w, message->stretch.prev);
-        write_u64(w, message->stretch.until);
-        write_u32(w, (uint32_t)message->stretch.count);
+    case LEADERLESS_MSG_RANGE:
+        write_u32(w, message->range.origin);
+        write_u64(w, message->range.prev);
+        write_u64(w, message->range.until);
+        write_u32(w, (uint32_t)message->range.count);
         return;
     case LEADERLESS_MSG_REPORT:
         write_u8(w, message->asks);
@@ -283,34 +283,34 @@ static struct origin_operation read_operation(struct reader *r)
 }
 
 /* Q_OK also when the reader has failed. */
-static int read_stretch(struct reader *r,
-                        struct stretch *out_stretch,
-                        struct origin_operation *out_operations,
-                        size_t operations_max)
+static int read_origin_range(struct reader *r,
+                             struct origin_range *out_range,
+                             struct origin_operation *out_operations,
+                             size_t operations_max)
 {
-    out_stretch->origin = read_u32(r);
-    out_stretch->prev = read_u64(r);
-    out_stretch->until = read_u64(r);
-    out_stretch->count = read_u32(r);
+    out_range->origin = read_u32(r);
+    out_range->prev = read_u64(r);
+    out_range->until = read_u64(r);
+    out_range->count = read_u32(r);
     if (r->failed) {
         return Q_OK;
     }
-    if (out_stretch->count > operations_max) {
+    if (out_range->count > operations_max) {
         return Q_ETOOBIG;
     }
-    for (size_t i = 0; i < out_stretch->count; i++) {
+    for (size_t i = 0; i < out_range->count; i++) {
         out_operations[i] = read_operation(r);
         if (r->failed ||
-            leaderless_record_dot(out_operations[i].payload).origin != out_stretch->origin) {
+            leaderless_record_dot(out_operations[i].payload).origin != out_range->origin) {
             r->failed = true;
             return Q_OK;
         }
     }
-    r->failed = !stretch_is_valid(out_stretch, out_operations);
+    r->failed = !origin_range_is_valid(out_range, out_operations);
     return Q_OK;
 }
 
-/* As read_stretch. */
+/* As read_origin_range. */
 static int read_records(struct reader *r,
                         size_t *out_count,
                         struct origin_operation *out_records,
@@ -341,7 +341,7 @@ static void read_question(struct reader *r, struct leaderless_message *message)
 static void read_fields(struct reader *r, struct leaderless_message *message)
 {
     switch (message->kind) {
-    case LEADERLESS_MSG_STRETCH: return;
+    case LEADERLESS_MSG_RANGE: return;
     case LEADERLESS_MSG_REPORT:
         message->asks = read_flag(r);
         message->is_done = read_flag(r);
@@ -430,11 +430,11 @@ static bool read_head(struct reader *r, struct leaderless_message *message)
         read_since(r, message);
         return true;
     }
-    if (kind < LEADERLESS_MSG_STRETCH || kind > KIND_STRETCH_ASKS) {
+    if (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS) {
         return false;
     }
-    message->asks = kind == KIND_STRETCH_ASKS;
-    message->kind = message->asks ? LEADERLESS_MSG_STRETCH : (enum leaderless_message_kind)kind;
+    message->asks = kind == KIND_RANGE_ASKS;
+    message->kind = message->asks ? LEADERLESS_MSG_RANGE : (enum leaderless_message_kind)kind;
     return true;
 }
 
@@ -462,8 +462,8 @@ int leaderless_message_decode(struct bytes in,
     if (!read_head(&r, &message)) {
         return Q_EPROTO;
     }
-    if (message.kind == LEADERLESS_MSG_STRETCH) {
-        const int err = read_stretch(&r, &message.stretch, out_operations, operations_max);
+    if (message.kind == LEADERLESS_MSG_RANGE) {
+        const int err = read_origin_range(&r, &message.range, out_operations, operations_max);
         if (err != Q_OK) {
             return err;
         }

@@ -12,7 +12,7 @@
 
 enum leaderless_message_kind {
     /* Operations of an origin, or a beat. `asks`: the sender is the origin, and wants APPLIED. */
-    LEADERLESS_MSG_STRETCH = 1,
+    LEADERLESS_MSG_RANGE = 1,
     LEADERLESS_MSG_REPORT = 2, /* The sender's V; `asks`: relay the writes that it lacks. */
     LEADERLESS_MSG_STABLE = 3, /* A node's `low` over all its shards, and its stable time. */
     /* Is the write `dot` to `key` in your state? With a record: if not, take that first, durably.
@@ -63,11 +63,11 @@ struct leaderless_message {
     /* REPORT: the sender accepts no more writes, and V covers all of its own. STATE: no replica
      * accepts any, and `applied` covers all of them. */
     bool is_done;
-    bool has_parts;    /* CONFIRMED: of the key (cells_have_parts). From cluster version 2 on. */
+    bool has_parts;    /* CONFIRMED: of the key (crdt_has_parts). From cluster version 2 on. */
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */
     group_id other; /* FETCH: of the shard that asks; STATE: of the one that answers; 0 = same. */
     uint32_t sequence; /* FETCH, STATE with `since`: the number of the page, from 0. */
-    struct stretch stretch;
+    struct origin_range range;
     struct vector applied; /* REPORT, ANSWER, FETCH, STATE. */
     uint64_t place;        /* FETCH, STATE: in the order of keys; the answer repeats it. */
     uint64_t next;

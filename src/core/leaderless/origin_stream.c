@@ -28,7 +28,7 @@ struct origin_operation *origin_stream_grow(struct origin_stream *stream,
     return old;
 }
 
-static hlc_time newest(const struct origin_stream *stream)
+static hlc_time newest_time(const struct origin_stream *stream)
 {
     return stream->count == 0 ? stream->start : origin_stream_at(stream, stream->count - 1)->hlc;
 }
@@ -36,7 +36,7 @@ static hlc_time newest(const struct origin_stream *stream)
 void origin_stream_append(struct origin_stream *stream, const struct origin_operation *operation)
 {
     Q_CHECK(origin_stream_room(stream) > 0);
-    Q_CHECK(operation->hlc > newest(stream));
+    Q_CHECK(operation->hlc > newest_time(stream));
     const size_t place = (stream->first + stream->count) & (stream->capacity - 1);
     stream->slots[place] = *operation;
     stream->count++;
@@ -70,43 +70,43 @@ static size_t count_upto(const struct origin_stream *stream, hlc_time time)
     return low;
 }
 
-enum stream_found origin_stream_after(const struct origin_stream *stream,
-                                      hlc_time cursor,
-                                      hlc_time applied,
-                                      size_t bytes_max,
-                                      struct stretch *out_stretch)
+enum origin_lookup origin_stream_after(const struct origin_stream *stream,
+                                       hlc_time cursor,
+                                       hlc_time applied,
+                                       size_t bytes_max,
+                                       struct origin_range *out_range)
 {
     if (cursor >= applied) {
-        return STREAM_NOTHING;
+        return ORIGIN_LOOKUP_NOTHING;
     }
     if (cursor < stream->start) {
-        return STREAM_GONE;
+        return ORIGIN_LOOKUP_GONE;
     }
-    struct stretch stretch = {.first = count_upto(stream, cursor), .until = applied};
-    stretch.prev =
-        stretch.first == 0 ? stream->start : origin_stream_at(stream, stretch.first - 1)->hlc;
+    struct origin_range range = {.first = count_upto(stream, cursor), .until = applied};
+    range.prev = range.first == 0 ? stream->start : origin_stream_at(stream, range.first - 1)->hlc;
     const size_t end = count_upto(stream, applied);
     size_t bytes = 0;
-    for (size_t i = stretch.first; i < end; i++) {
+    for (size_t i = range.first; i < end; i++) {
         bytes += origin_operation_size(origin_stream_at(stream, i));
-        if (stretch.count > 0 && bytes > bytes_max) {
-            stretch.until = origin_stream_at(stream, i - 1)->hlc;
+        if (range.count > 0 && bytes > bytes_max) {
+            range.until = origin_stream_at(stream, i - 1)->hlc;
             break;
         }
-        stretch.count++;
+        range.count++;
     }
-    *out_stretch = stretch;
-    return STREAM_STRETCH;
+    *out_range = range;
+    return ORIGIN_LOOKUP_RANGE;
 }
 
-bool stretch_is_valid(const struct stretch *stretch, const struct origin_operation *operations)
+bool origin_range_is_valid(const struct origin_range *range,
+                           const struct origin_operation *operations)
 {
-    hlc_time last = stretch->prev;
-    for (size_t i = 0; i < stretch->count; i++) {
+    hlc_time last = range->prev;
+    for (size_t i = 0; i < range->count; i++) {
         if (operations[i].hlc <= last) {
             return false;
         }
         last = operations[i].hlc;
     }
-    return stretch->until >= last && stretch->until > stretch->prev;
+    return range->until >= last && range->until > range->prev;
 }

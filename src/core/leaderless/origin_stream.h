@@ -47,7 +47,7 @@ struct origin_stream {
 
 /* On the way out the operations are origin_stream_at(first ... first + count - 1); on the way in
  * they are an array beside it. */
-struct stretch {
+struct origin_range {
     origin_id origin;
     hlc_time prev;
     hlc_time until;
@@ -67,22 +67,23 @@ const struct origin_operation *origin_stream_at(const struct origin_stream *stre
 /* Forgets operations up to a time. */
 void origin_stream_trim(struct origin_stream *stream, hlc_time upto);
 
-enum stream_found {
-    STREAM_NOTHING, /* The peer has it all. */
-    STREAM_STRETCH,
-    STREAM_GONE /* The operations are trimmed: the peer needs a state transfer. */
+enum origin_lookup {
+    ORIGIN_LOOKUP_NOTHING, /* The peer has it all. */
+    ORIGIN_LOOKUP_RANGE,
+    ORIGIN_LOOKUP_GONE /* The operations are trimmed: the peer needs a state transfer. */
 };
 
 /* What follows for a peer that has everything up to `cursor`, out of what is applied here up to
  * `applied`: at most `bytes_max`, or one operation. `origin` of the stretch is left to
  * the caller. */
-enum stream_found origin_stream_after(const struct origin_stream *stream,
-                                      hlc_time cursor,
-                                      hlc_time applied,
-                                      size_t bytes_max,
-                                      struct stretch *out_stretch);
+enum origin_lookup origin_stream_after(const struct origin_stream *stream,
+                                       hlc_time cursor,
+                                       hlc_time applied,
+                                       size_t bytes_max,
+                                       struct origin_range *out_range);
 
 /* Whether the times ascend within (prev, until]. Decoders must check it. */
-bool stretch_is_valid(const struct stretch *stretch, const struct origin_operation *operations);
+bool origin_range_is_valid(const struct origin_range *range,
+                           const struct origin_operation *operations);
 
 #endif

@@ -62,12 +62,12 @@ void leaderless_record_encode(const struct leaderless_record *record, struct wri
 /* A plain value, or sound cells; in a head none. */
 static bool is_value(const struct leaderless_record *record)
 {
-    struct cells cells;
+    struct crdt crdt;
     if (!record->is_merged) {
         return record->value.size == 0 || (!record->is_head && !record->version.is_tombstone);
     }
-    return record->value.size > 0 && cells_read(record->value, &cells) &&
-           (cells.bytes.size == 0 || !record->is_head);
+    return record->value.size > 0 && crdt_read(record->value, &crdt) &&
+           (crdt.bytes.size == 0 || !record->is_head);
 }
 
 int leaderless_record_decode(struct bytes in, struct leaderless_record *out_record)
@@ -106,20 +106,20 @@ int leaderless_record_decode(struct bytes in, struct leaderless_record *out_reco
 
 struct bytes leaderless_record_head(const struct leaderless_record *record)
 {
-    struct cells cells;
-    const bool is_sound = !record->is_merged || cells_read(record->value, &cells);
+    struct crdt crdt;
+    const bool is_sound = !record->is_merged || crdt_read(record->value, &crdt);
     Q_CHECK(is_sound);
     return bytes_of(record->value.data,
-                    record->is_merged ? record->value.size - cells.bytes.size : 0);
+                    record->is_merged ? record->value.size - crdt.bytes.size : 0);
 }
 
 bool leaderless_record_is_covered(const struct leaderless_record *record,
                                   const struct vector *known)
 {
-    struct cells cells;
+    struct crdt crdt;
     return vector_covers(known, record->version.dot) &&
            (!record->is_merged ||
-            (cells_read(record->value, &cells) && vector_dominates(known, &cells.seen)));
+            (crdt_read(record->value, &crdt) && vector_dominates(known, &crdt.seen)));
 }
 
 struct dot leaderless_record_dot(struct bytes in)

@@ -35,7 +35,7 @@ static void drop_other(struct token *token, size_t at)
             (token->others_count - at) * sizeof token->others[0]);
 }
 
-Q_NOINLINE void token_settle(struct token *token, hlc_time stable)
+Q_NOINLINE void token_drop_stable(struct token *token, hlc_time stable)
 {
     raise_to(&token->floor, stable);
     raise_to(&token->seen, stable);
@@ -77,7 +77,7 @@ Q_NOINLINE static void need_other(struct token *token, struct dot dot)
         smallest = !is_of_raft(other) && other.hlc < smallest ? other.hlc : smallest;
     }
     if (token->others_count == TOKEN_OTHERS_MAX) {
-        token_settle(token, smallest);
+        token_drop_stable(token, smallest);
     }
     if (!is_settled(token, dot)) {
         insert_other(token, dot);
@@ -136,7 +136,7 @@ Q_NOINLINE void token_merge(struct token *token, const struct token *other)
     token->map_version =
         other->map_version > token->map_version ? other->map_version : token->map_version;
     raise_to(&token->seen, other->seen);
-    token_settle(token, other->floor);
+    token_drop_stable(token, other->floor);
     for (size_t i = 0; i < other->exact_count; i++) {
         token_need(token, other->exact[i].shard, other->exact[i].dot);
     }
@@ -237,10 +237,10 @@ hlc_time token_newest(const struct token *token)
     return token->seen;
 }
 
-static void want(const struct vector *applied,
-                 struct dot dot,
-                 hlc_time limit,
-                 struct vector *missing)
+static void note_missing(const struct vector *applied,
+                         struct dot dot,
+                         hlc_time limit,
+                         struct vector *missing)
 {
     dot.hlc = dot.hlc < limit ? dot.hlc : limit;
     if (!vector_covers(applied, dot)) {
@@ -273,7 +273,7 @@ void token_find_missing(const struct token *token,
     out_missing->count = 0;
     for (size_t i = 0; i < token->exact_count; i++) {
         if (token->exact[i].shard == shard) {
-            want(applied, token->exact[i].dot, limit, out_missing);
+            note_missing(applied, token->exact[i].dot, limit, out_missing);
         }
     }
     for (size_t i = 0; i < token->others_count; i++) {
@@ -281,13 +281,13 @@ void token_find_missing(const struct token *token,
         const struct dot dot = token->others[i];
         if (holders_has_origin(holders, dot.origin) ||
             vector_place(applied, dot.origin) < applied->count) {
-            want(applied, dot, limit, out_missing);
+            note_missing(applied, dot, limit, out_missing);
         }
     }
     for (size_t i = 0; i < holders->count; i++) {
         if (must_reach_floor(token, holders, &holders->members[i])) {
-            want(applied, (struct dot){token->floor, holders->members[i].origin}, limit,
-                 out_missing);
+            note_missing(applied, (struct dot){token->floor, holders->members[i].origin}, limit,
+                         out_missing);
         }
     }
 }

@@ -80,7 +80,7 @@ hlc_time token_merged_time(const struct token *token);
  * the version is stable. */
 void token_saw(struct token *token, group_id shard, struct dot dot, const struct token *deps);
 /* Everything up to `stable` is everywhere: entries below it go. */
-void token_settle(struct token *token, hlc_time stable);
+void token_drop_stable(struct token *token, hlc_time stable);
 /* Something is left of it though everything up to `stable` is everywhere; it was settled so. */
 bool token_is_kept(const struct token *token, hlc_time stable);
 /* Forgets what it asks of this raft shard alone; TOKEN_ALL_SHARDS: of all. */

@@ -17,7 +17,7 @@ static bool has_room(const struct collector *out)
     return out->count < out->max;
 }
 
-static struct raft_effect *add(struct collector *out, enum raft_effect_kind kind)
+static struct raft_effect *add_effect(struct collector *out, enum raft_effect_kind kind)
 {
     Q_CHECK(has_room(out));
     struct raft_effect *effect = &out->effects[out->count++];
@@ -46,7 +46,7 @@ static bool save_lingers(const struct raft *raft)
         const struct raft_progress *progress = &raft->progress[i];
         lingers =
             progress->id == raft->config.self ||
-            (progress->next_index <= raft->saving_index + 1 && raft_append_lingers(raft, progress));
+            (progress->next_index <= raft->saving_index + 1 && raft_append_delayed(raft, progress));
     }
     return lingers;
 }
@@ -58,7 +58,7 @@ static void collect_save(struct raft *raft, struct collector *out)
         return;
     }
     Q_MARK_IF(RAFT_SAVES_OVERLAP, raft->save_count > 0);
-    struct raft_effect *effect = add(out, RAFT_EFFECT_SAVE);
+    struct raft_effect *effect = add_effect(out, RAFT_EFFECT_SAVE);
     effect->save = ++raft->save_number;
     effect->has_hard = hard_is_dirty(raft);
     effect->hard = raft->hard;
@@ -84,7 +84,7 @@ static uint64_t newest_save(const struct raft *raft)
 
 static struct raft_effect *add_send(struct collector *out, const struct raft_message *message)
 {
-    struct raft_effect *effect = add(out, RAFT_EFFECT_SEND);
+    struct raft_effect *effect = add_effect(out, RAFT_EFFECT_SEND);
     effect->to = message->to;
     effect->message = *message;
     return effect;
@@ -150,7 +150,7 @@ static raft_index batch_end(
 
 /* Followers apply what they know to be committed: news of it does not wait for the next heartbeat.
  * What is told beyond what was sent would not be believed. */
-static bool has_news(const struct raft *raft, const struct raft_progress *progress)
+static bool has_unsent_commit(const struct raft *raft, const struct raft_progress *progress)
 {
     const raft_index sent = progress->next_index - 1;
     const raft_index commit = raft->commit_index < sent ? raft->commit_index : sent;
@@ -158,15 +158,15 @@ static bool has_news(const struct raft *raft, const struct raft_progress *progre
 }
 
 /* A leader that is about to leave its group has no later chance to send. */
-bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress)
+bool raft_append_delayed(const struct raft *raft, const struct raft_progress *progress)
 {
     return raft->config.linger_ms > 0 && raft->role == RAFT_LEADER &&
            progress->id != raft->config.self && progress->state == RAFT_REPLICATE &&
-           !progress->is_released && has_news(raft, progress) &&
+           !progress->is_released && has_unsent_commit(raft, progress) &&
            raft_configuration_has_voter(&raft->configuration, raft->config.self);
 }
 
-void raft_stop_lingering(struct raft *raft, node_id follower)
+void raft_send_delayed(struct raft *raft, node_id follower)
 {
     struct raft_progress *progress = raft_progress_mutable(raft, follower);
     if (progress != NULL) {
@@ -183,7 +183,7 @@ static bool append_is_due(const struct raft *raft, const struct raft_progress *p
             Q_MARK(RAFT_WINDOW_FULL);
             return false;
         }
-        return has_news(raft, progress) && !raft_append_lingers(raft, progress);
+        return has_unsent_commit(raft, progress) && !raft_append_delayed(raft, progress);
     case RAFT_SNAPSHOT: return false;
     }
     return false;
@@ -271,7 +271,7 @@ static void collect_replication(struct raft *raft, struct collector *out)
         collect_heartbeat(raft, progress, out);
         collect_append(raft, progress, out);
         if (progress->snapshot_due && has_room(out)) {
-            struct raft_effect *effect = add(out, RAFT_EFFECT_SNAPSHOT);
+            struct raft_effect *effect = add_effect(out, RAFT_EFFECT_SNAPSHOT);
             effect->to = progress->id;
             effect->index = progress->snapshot_index;
             progress->snapshot_due = false;
@@ -291,7 +291,7 @@ static void collect_apply(struct raft *raft, struct collector *out)
         return;
     }
     size_t bytes = 0;
-    struct raft_effect *effect = add(out, RAFT_EFFECT_APPLY);
+    struct raft_effect *effect = add_effect(out, RAFT_EFFECT_APPLY);
     effect->first = raft->applying_index + 1;
     effect->last = batch_end(raft, effect->first, end, raft->config.apply_bytes_max, &bytes);
     raft->applying_index = effect->last;
@@ -300,13 +300,13 @@ static void collect_apply(struct raft *raft, struct collector *out)
 static void collect_read_and_role(struct raft *raft, struct collector *out)
 {
     if (raft->read_ready_pending && has_room(out)) {
-        struct raft_effect *effect = add(out, RAFT_EFFECT_READ);
+        struct raft_effect *effect = add_effect(out, RAFT_EFFECT_READ);
         effect->context = raft->read_confirmed;
         effect->index = raft->read_ready_index;
         raft->read_ready_pending = false;
     }
     if (raft->role_changed && has_room(out)) {
-        (void)add(out, RAFT_EFFECT_ROLE);
+        (void)add_effect(out, RAFT_EFFECT_ROLE);
         raft->role_changed = false;
     }
 }

@@ -97,7 +97,7 @@ bool raft_storage_is_stuck(const struct raft *raft)
            raft->saves[raft->save_first].emitted_at_ms + raft->config.election_max_ms;
 }
 
-static void complete(struct raft *raft, const struct raft_save *save)
+static void complete_save(struct raft *raft, const struct raft_save *save)
 {
     raft_index durable = save->last_index;
     raft_term term = 0;
@@ -126,7 +126,7 @@ void raft_persisted(struct raft *raft, uint64_t now_ms, uint64_t number)
         raft->save_first = (raft->save_first + 1) % RAFT_SAVES_MAX;
         raft->save_count--;
         raft->save_done++;
-        complete(raft, &save);
+        complete_save(raft, &save);
     }
     raft_redeem_promise(raft);
     if (raft->role == RAFT_LEADER) {

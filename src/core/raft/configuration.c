@@ -9,7 +9,7 @@
 /* In the byte that counts the voters. */
 #define HAS_LEASE 0x80U
 
-static bool contains(const node_id *ids, size_t count, node_id id)
+static bool contains_id(const node_id *ids, size_t count, node_id id)
 {
     for (size_t i = 0; i < count; i++) {
         if (ids[i] == id) {
@@ -20,7 +20,7 @@ static bool contains(const node_id *ids, size_t count, node_id id)
 }
 
 /* Adds to a sorted list of distinct ids and returns how many there are then. */
-static size_t insert(node_id *ids, size_t count, node_id id)
+static size_t insert_id(node_id *ids, size_t count, node_id id)
 {
     size_t at = 0;
     while (at < count && ids[at] < id) {
@@ -46,10 +46,10 @@ static size_t union_of(const struct raft_configuration *c, node_id out[NAMES_MAX
     size_t count = c->voter_count;
     memcpy(out, c->voters, sizeof c->voters); /* Sorted and distinct already. */
     for (size_t i = 0; i < c->old_voter_count; i++) {
-        count = insert(out, count, c->old_voters[i]);
+        count = insert_id(out, count, c->old_voters[i]);
     }
     for (size_t i = 0; i < c->learner_count; i++) {
-        count = insert(out, count, c->learners[i]);
+        count = insert_id(out, count, c->learners[i]);
     }
     return count;
 }
@@ -68,19 +68,19 @@ bool raft_configuration_is_joint(const struct raft_configuration *configuration)
 
 bool raft_configuration_has_voter(const struct raft_configuration *configuration, node_id id)
 {
-    return contains(configuration->voters, configuration->voter_count, id) ||
-           contains(configuration->old_voters, configuration->old_voter_count, id);
+    return contains_id(configuration->voters, configuration->voter_count, id) ||
+           contains_id(configuration->old_voters, configuration->old_voter_count, id);
 }
 
 bool raft_configuration_keeps_voter(const struct raft_configuration *configuration, node_id id)
 {
-    return contains(configuration->voters, configuration->voter_count, id);
+    return contains_id(configuration->voters, configuration->voter_count, id);
 }
 
 bool raft_configuration_has_member(const struct raft_configuration *configuration, node_id id)
 {
     return raft_configuration_has_voter(configuration, id) ||
-           contains(configuration->learners, configuration->learner_count, id);
+           contains_id(configuration->learners, configuration->learner_count, id);
 }
 
 size_t raft_configuration_members(const struct raft_configuration *configuration,
@@ -131,8 +131,8 @@ bool raft_configuration_is_valid(const struct raft_configuration *configuration)
         }
     }
     for (size_t i = 0; i < c->learner_next_count; i++) {
-        if (!contains(c->old_voters, c->old_voter_count, c->learners_next[i]) ||
-            contains(c->voters, c->voter_count, c->learners_next[i])) {
+        if (!contains_id(c->old_voters, c->old_voter_count, c->learners_next[i]) ||
+            contains_id(c->voters, c->voter_count, c->learners_next[i])) {
             return false;
         }
     }
@@ -153,21 +153,21 @@ void raft_configuration_first(struct raft_configuration *out, size_t count)
 
 /* ---- quorums ---- */
 
-static size_t majority(size_t voters)
+static size_t majority_of(size_t voters)
 {
     return voters / 2 + 1;
 }
 
 /* The value that a majority of `ids` has reached. */
-static uint64_t reached(const node_id *ids,
-                        size_t id_count,
-                        const struct raft_tally *tallies,
-                        size_t count)
+static uint64_t majority_value(const node_id *ids,
+                               size_t id_count,
+                               const struct raft_tally *tallies,
+                               size_t count)
 {
     uint64_t sorted[REPLICAS_MAX] = {0};
     size_t filled = 0;
     for (size_t i = 0; i < count && filled < REPLICAS_MAX; i++) {
-        if (!contains(ids, id_count, tallies[i].id)) {
+        if (!contains_id(ids, id_count, tallies[i].id)) {
             continue;
         }
         size_t at = filled++;
@@ -177,7 +177,7 @@ static uint64_t reached(const node_id *ids,
         }
         sorted[at] = tallies[i].value;
     }
-    const size_t rank = majority(id_count);
+    const size_t rank = majority_of(id_count);
     return rank <= filled ? sorted[rank - 1] : 0;
 }
 
@@ -189,12 +189,12 @@ uint64_t raft_configuration_agreed(const struct raft_configuration *configuratio
         return 0;
     }
     const uint64_t agreed =
-        reached(configuration->voters, configuration->voter_count, tallies, count);
+        majority_value(configuration->voters, configuration->voter_count, tallies, count);
     if (configuration->old_voter_count == 0) {
         return agreed;
     }
     const uint64_t old =
-        reached(configuration->old_voters, configuration->old_voter_count, tallies, count);
+        majority_value(configuration->old_voters, configuration->old_voter_count, tallies, count);
     return old < agreed ? old : agreed;
 }
 
@@ -219,7 +219,7 @@ int raft_configuration_change(const struct raft_configuration *from,
         next.learner_count = 0;
         for (size_t i = 0; i < target->learner_count; i++) {
             const node_id id = target->learners[i];
-            if (contains(from->voters, from->voter_count, id)) {
+            if (contains_id(from->voters, from->voter_count, id)) {
                 next.learners_next[next.learner_next_count++] = id;
             } else {
                 next.learners[next.learner_count++] = id;
@@ -238,7 +238,7 @@ void raft_configuration_leave(struct raft_configuration *configuration)
     size_t count = configuration->learner_count;
     for (size_t i = 0; i < configuration->learner_next_count; i++) {
         Q_CHECK(count < REPLICAS_MAX);
-        count = insert(configuration->learners, count, configuration->learners_next[i]);
+        count = insert_id(configuration->learners, count, configuration->learners_next[i]);
     }
     configuration->learner_count = (uint8_t)count;
     configuration->learner_next_count = 0;

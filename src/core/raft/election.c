@@ -93,9 +93,9 @@ static void become_leader(struct raft *raft)
     raft->role_changed = true;
     reset_progress(raft);
     raft_transfer_clear(raft);
-    raft_reads_void(raft);
+    raft_reads_cancel(raft);
     raft_lease_elected(raft);
-    raft->heartbeat_deadline_ms = raft_next_beat(raft);
+    raft->heartbeat_deadline_ms = raft_next_heartbeat(raft);
     raft->check_quorum_deadline_ms = raft->now_ms + raft->config.election_max_ms;
 
     /* Entries of earlier terms commit only with one of this term after them (section 3.6.2), and

@@ -104,7 +104,7 @@ uint64_t raft_agreed(const struct raft *raft, const uint64_t *values)
 
 /* ---- changes ---- */
 
-static void append(struct raft *raft, const struct raft_entry *entry)
+static void append_and_commit(struct raft *raft, const struct raft_entry *entry)
 {
     raft_note_busy(raft);
     raft_append_entry(raft, entry);
@@ -197,7 +197,7 @@ int raft_propose_configuration(struct raft *raft,
         .kind = RAFT_ENTRY_CONFIG,
         .payload = bytes_of(start, (size_t)(payload->at - start)),
     };
-    append(raft, &entry);
+    append_and_commit(raft, &entry);
     *out_index = raft->log.last_index;
     return Q_OK;
 }
@@ -216,7 +216,7 @@ void raft_leave_joint(struct raft *raft)
         .hlc = raft->last_hlc + 1,
         .kind = RAFT_ENTRY_LEAVE,
     };
-    append(raft, &entry);
+    append_and_commit(raft, &entry);
 }
 
 void raft_step_down_if_removed(struct raft *raft)

@@ -21,7 +21,7 @@ static bool log_is_settled(const struct raft *raft)
            raft->stable_index == raft->log.last_index;
 }
 
-bool raft_may_be_quiet(const struct raft *raft)
+bool raft_may_quiesce(const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER || !log_is_settled(raft) ||
         raft->applied_index != raft->commit_index || raft->commit_index < raft->term_start_index ||
@@ -39,10 +39,10 @@ bool raft_may_be_quiet(const struct raft *raft)
     return true;
 }
 
-bool raft_go_quiet(struct raft *raft)
+bool raft_try_quiesce(struct raft *raft)
 {
     if (raft->config.quiet_after_ms == 0 ||
-        raft->now_ms < raft->busy_at_ms + raft->config.quiet_after_ms || !raft_may_be_quiet(raft)) {
+        raft->now_ms < raft->busy_at_ms + raft->config.quiet_after_ms || !raft_may_quiesce(raft)) {
         return false;
     }
     raft->quiet = true;
@@ -50,7 +50,7 @@ bool raft_go_quiet(struct raft *raft)
     return true;
 }
 
-bool raft_follow_quietly(struct raft *raft, const struct raft_message *message)
+bool raft_quiesce_follower(struct raft *raft, const struct raft_message *message)
 {
     const bool has_all = message->commit == raft->log.last_index && log_is_settled(raft);
     if (!message->quiet || !has_all) {
@@ -102,7 +102,7 @@ void raft_note_busy(struct raft *raft)
 /* Late answers to what was asked before the group went quiet are no news, and neither is a late
  * copy of what brought it there: its sender is quiet, and a follower that it woke would wait in
  * vain for heartbeats, and campaign. */
-static bool is_news(const struct raft *raft, const struct raft_message *message)
+static bool message_wakes_group(const struct raft *raft, const struct raft_message *message)
 {
     switch (message->kind) {
     case RAFT_MSG_APPEND:
@@ -120,10 +120,10 @@ static bool is_news(const struct raft *raft, const struct raft_message *message)
     return true;
 }
 
-void raft_stir_by(struct raft *raft, const struct raft_message *message)
+void raft_wake_on_message(struct raft *raft, const struct raft_message *message)
 {
     /* Removed replicas that do not know it ask for votes for ever: that wakes nobody. */
-    if (!is_news(raft, message) || raft_progress_of(raft, message->from) == NULL) {
+    if (!message_wakes_group(raft, message) || raft_progress_of(raft, message->from) == NULL) {
         return;
     }
     if (raft->quiet && raft->role != RAFT_LEADER && message->from != raft->leader) {

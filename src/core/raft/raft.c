@@ -58,7 +58,7 @@ void raft_become_follower(struct raft *raft, raft_term term, node_id leader)
     raft->leader_session = 0;
     raft->quiet = false;
     raft_transfer_clear(raft);
-    raft_reads_void(raft);
+    raft_reads_cancel(raft);
     raft_draw_election_timeout(raft);
     raft_restart_election_timer(raft);
 }
@@ -195,8 +195,8 @@ static void leader_tick(struct raft *raft)
         raft_reads_tick(raft);
     }
     if (raft->role == RAFT_LEADER && raft->now_ms >= raft->heartbeat_deadline_ms) {
-        raft->heartbeat_deadline_ms = raft_next_beat(raft);
-        if (raft_go_quiet(raft)) {
+        raft->heartbeat_deadline_ms = raft_next_heartbeat(raft);
+        if (raft_try_quiesce(raft)) {
             return;
         }
         raft_reads_retry(raft);
@@ -310,10 +310,10 @@ static bool follow_sender(struct raft *raft, const struct raft_message *message)
     return true;
 }
 
-static void dispatch(struct raft *raft,
-                     const struct raft_message *message,
-                     const struct raft_entry *entries,
-                     bool was_quiet)
+static void dispatch_message(struct raft *raft,
+                             const struct raft_message *message,
+                             const struct raft_entry *entries,
+                             bool was_quiet)
 {
     switch (message->kind) {
     case RAFT_MSG_PRE_VOTE:
@@ -359,7 +359,7 @@ void raft_receive(struct raft *raft,
         progress->heard_at_ms = raft->now_ms;
     }
     const bool was_quiet = raft->quiet;
-    raft_stir_by(raft, message);
+    raft_wake_on_message(raft, message);
     if (message->term > raft->hard.term && !enter_higher_term(raft, message)) {
         return;
     }
@@ -367,7 +367,7 @@ void raft_receive(struct raft *raft,
         answer_lower_term(raft, message);
         return;
     }
-    dispatch(raft, message, entries, was_quiet);
+    dispatch_message(raft, message, entries, was_quiet);
 }
 
 /* ---- the rest of the interface that is one step ---- */

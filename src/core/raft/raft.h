@@ -146,7 +146,7 @@ struct raft {
     bool was_voter;       /* Of the configuration before the entry at configuration_index. */
     bool quiet;           /* Timers stand still until something wakes it. */
     bool forced_election; /* The election under way was asked for by TIMEOUT_NOW. */
-    bool is_fenced;       /* raft_fence. */
+    bool is_fenced;       /* raft_quarantine. */
 
     struct raft_outgoing outbox[RAFT_OUTBOX_MAX];
     size_t outbox_count;
@@ -186,7 +186,7 @@ uint64_t raft_next_deadline(const struct raft *raft);
 
 /* Leader: all members hold, know and have lately confirmed all there is, nothing is asked and
  * nothing is under way. With quiet_after_ms raft goes quiet by itself after that time. */
-bool raft_may_be_quiet(const struct raft *raft);
+bool raft_may_quiesce(const struct raft *raft);
 /* Ends the quiet of this replica, if any: its timers start. The caller must do so when the node of
  * a quiet follower's leader, or that of a quiet leader's follower, falls silent or is a new
  * process, and before raft_propose, raft_propose_configuration and raft_read_index, which do not
@@ -267,7 +267,7 @@ bool raft_restore(struct raft *raft,
 /* The state here is not to be trusted, or is again: a fenced replica does not campaign, not even
  * when it is told to, and one that leads hands over, or steps down when nobody takes it. It votes
  * and holds entries as any other: its log is sound. */
-void raft_fence(struct raft *raft, bool is_fenced);
+void raft_quarantine(struct raft *raft, bool is_fenced);
 
 /* The state was replaced, durably, by that as of `index`, an entry that the log holds: applied <
  * index <= committed, durable here. Log, term and vote stay as they are. */

@@ -18,7 +18,7 @@ void raft_observe_time(struct raft *raft, uint64_t now_ms);
 
 /* When the next heartbeats leave: at multiples of their interval, so that those of all groups a
  * node leads leave together, in one frame to each peer. The first one may come early. */
-static inline uint64_t raft_next_beat(const struct raft *raft)
+static inline uint64_t raft_next_heartbeat(const struct raft *raft)
 {
     return raft->now_ms - raft->now_ms % raft->config.heartbeat_ms + raft->config.heartbeat_ms;
 }
@@ -102,7 +102,7 @@ void raft_step_down_if_removed(struct raft *raft);
 
 /* ---- read_index.c ---- */
 
-void raft_reads_void(struct raft *raft);
+void raft_reads_cancel(struct raft *raft);
 /* Starts a round when reads wait and none is in flight. */
 void raft_reads_start(struct raft *raft);
 /* The heartbeat timer fired: a round still in flight may have been lost. */
@@ -144,13 +144,13 @@ void raft_on_timeout_now(struct raft *raft, const struct raft_message *message);
 /* ---- quiescence.c ---- */
 
 /* Leader, when heartbeats are due: true when these are the last. */
-bool raft_go_quiet(struct raft *raft);
+bool raft_try_quiesce(struct raft *raft);
 /* A heartbeat of the leader was taken: true when it was the last and need not be answered. */
-bool raft_follow_quietly(struct raft *raft, const struct raft_message *message);
+bool raft_quiesce_follower(struct raft *raft, const struct raft_message *message);
 /* Something is asked for here: not quiet too soon. */
 void raft_note_busy(struct raft *raft);
 /* A message arrived that may be such a thing. */
-void raft_stir_by(struct raft *raft, const struct raft_message *message);
+void raft_wake_on_message(struct raft *raft, const struct raft_message *message);
 
 /* ---- snapshot.c ---- */
 

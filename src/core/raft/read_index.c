@@ -17,7 +17,7 @@ static bool term_has_committed(const struct raft *raft)
     return raft->commit_index >= raft->term_start_index;
 }
 
-void raft_reads_void(struct raft *raft)
+void raft_reads_cancel(struct raft *raft)
 {
     Q_MARK_IF(RAFT_READ_VOIDED, round_in_flight(raft));
     raft->read_ready_pending = false;
@@ -29,7 +29,7 @@ void raft_reads_void(struct raft *raft)
     raft->read_confirmed = raft->read_round_context;
 }
 
-static void evaluate(struct raft *raft)
+static void confirm_reads(struct raft *raft)
 {
     uint64_t acked[REPLICAS_MAX];
     for (size_t i = 0; i < raft->progress_count; i++) {
@@ -73,7 +73,7 @@ static void start_round(struct raft *raft, bool is_narrow)
     }
     raft->read_round_at_ms = raft->now_ms;
     ask_followers(raft, is_narrow);
-    evaluate(raft);
+    confirm_reads(raft);
 }
 
 void raft_reads_start(struct raft *raft)
@@ -121,7 +121,7 @@ void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_
         return;
     }
     progress->read_acked = context;
-    evaluate(raft);
+    confirm_reads(raft);
 }
 
 int raft_read_index(struct raft *raft, uint64_t *out_context)

@@ -53,7 +53,7 @@ void raft_want_heartbeats(struct raft *raft)
 /* Acknowledgements are cumulative within a term: while one waits in the outbox (its save cannot be
  * emitted yet), the next only raises it. Otherwise a slow disk would fill the outbox, and the drop
  * of the newest would stall the leader until a heartbeat. */
-static void acknowledge(struct raft *raft, node_id leader, raft_index index)
+static void acknowledge_append(struct raft *raft, node_id leader, raft_index index)
 {
     const raft_index session = raft->leader_session;
     for (size_t i = raft->outbox_count; i > 0; i--) {
@@ -117,7 +117,7 @@ void raft_on_append(struct raft *raft,
     if (message->prev_index < raft->commit_index) {
         /* Late or doubled. All that is committed here is the leader's too. */
         Q_MARK(RAFT_APPEND_BELOW_COMMIT);
-        acknowledge(raft, message->from, raft->commit_index);
+        acknowledge_append(raft, message->from, raft->commit_index);
         return;
     }
     raft_term term = 0;
@@ -145,7 +145,7 @@ void raft_on_append(struct raft *raft,
     }
     store_entries(raft, message->prev_index, entries, message->entry_count);
     raft_commit_to(raft, message->commit < last_new ? message->commit : last_new);
-    acknowledge(raft, message->from, last_new);
+    acknowledge_append(raft, message->from, last_new);
 }
 
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bool was_quiet)
@@ -156,7 +156,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bo
     if (message->replicated > raft->replicated_index) {
         raft->replicated_index = message->replicated;
     }
-    if (raft_follow_quietly(raft, message)) {
+    if (raft_quiesce_follower(raft, message)) {
         return;
     }
     const struct raft_message reply = {

@@ -6,9 +6,9 @@
 
 /* With linger_ms, an append to a replicating follower waits until the caller releases it, and the
  * leader's save waits for the first such append. True if one waits for this member. */
-bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress);
+bool raft_append_delayed(const struct raft *raft, const struct raft_progress *progress);
 /* Releases the next append to that follower, with all entries that there are then. */
-void raft_stop_lingering(struct raft *raft, node_id follower);
+void raft_send_delayed(struct raft *raft, node_id follower);
 
 /* The follower was in `term` after a read had arrived there, which is all that its answer to a
  * ReadIndex round would say. True if it and this leader are a quorum: the read needs no round, and

@@ -33,7 +33,7 @@ void raft_snapshot_done(struct raft *raft, node_id to, bool ok, raft_index index
 }
 
 /* The entries up to `index` are in the durable snapshot, hence committed, durable and applied. */
-static void settle(struct raft *raft, raft_index index)
+static void advance_to_snapshot(struct raft *raft, raft_index index)
 {
     raft_commit_to(raft, index);
     raft->applied_index = index;
@@ -63,7 +63,7 @@ static void start_over(struct raft *raft, raft_index index, raft_term term)
 }
 
 /* What the snapshot says holds as of its index; a tail kept behind it may say newer things. */
-static void rebase(struct raft *raft, const struct raft_configuration *configuration)
+static void rebase_configuration(struct raft *raft, const struct raft_configuration *configuration)
 {
     const bool could_campaign = raft_may_campaign(raft);
     raft->base = *configuration;
@@ -92,16 +92,16 @@ bool raft_restore(struct raft *raft,
     raft->lease.received_at_ms = UINT64_MAX; /* Nobody has told it the time meanwhile. */
     raft_term held_term = 0;
     if (raft_log_term(&raft->log, index, &held_term) && held_term == term) {
-        settle(raft, index);
+        advance_to_snapshot(raft, index);
         raft_log_compact(&raft->log, index);
     } else {
         Q_MARK(RAFT_RESTORE_RESETS);
         start_over(raft, index, term);
-        settle(raft, index);
+        advance_to_snapshot(raft, index);
     }
     raft_redeem_promise(raft);
     raft_wake(raft, raft->now_ms);
-    rebase(raft, configuration);
+    rebase_configuration(raft, configuration);
     if (raft->role == RAFT_LEADER) {
         struct raft_progress *self = raft_progress_mutable(raft, raft->config.self);
         if (self != NULL) {

@@ -35,7 +35,7 @@ void raft_transfer_advance(struct raft *raft)
     }
 }
 
-static void start(struct raft *raft, node_id to)
+static void begin_transfer(struct raft *raft, node_id to)
 {
     raft->transfer_target = to;
     raft->transfer_deadline_ms = raft->now_ms + raft->config.election_max_ms;
@@ -54,7 +54,7 @@ int raft_transfer(struct raft *raft, uint64_t now_ms, node_id to)
     }
     if (to != raft->config.self && to != raft->transfer_target) {
         raft_wake(raft, now_ms);
-        start(raft, to);
+        begin_transfer(raft, to);
     }
     return Q_OK;
 }
@@ -142,12 +142,12 @@ void raft_transfer_tick(struct raft *raft)
         } else {
             Q_MARK_IF(RAFT_TRANSFER_DISK_STUCK, !raft->is_fenced);
             Q_MARK_IF(RAFT_TRANSFER_FENCED, raft->is_fenced);
-            start(raft, successor);
+            begin_transfer(raft, successor);
         }
     }
 }
 
-void raft_fence(struct raft *raft, bool is_fenced)
+void raft_quarantine(struct raft *raft, bool is_fenced)
 {
     if (is_fenced && (raft->role == RAFT_PRE_CANDIDATE || raft->role == RAFT_CANDIDATE)) {
         raft_become_follower(raft, raft->hard.term, NODE_NONE);

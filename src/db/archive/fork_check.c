@@ -41,9 +41,9 @@ static bool is_too_late(const struct fork_check *check,
 }
 
 /* The answer to an overlapping request has no entry. */
-static enum fork_verdict judge_empty(struct fork_check *check,
-                                     size_t place,
-                                     struct log_section *section)
+static enum fork_verdict check_empty_answer(struct fork_check *check,
+                                            size_t place,
+                                            struct log_section *section)
 {
     if (section->problem == LOG_PROBLEM_GONE ||
         (section->problem == LOG_PROBLEM_DIVERGED && check->term_before == 0)) {
@@ -66,7 +66,7 @@ static void note_answer(struct fork_check *check,
     check->has_delivered = section->count > 0;
 }
 
-static enum fork_verdict judge_overlap(struct fork_check *check,
+static enum fork_verdict check_overlap(struct fork_check *check,
                                        const struct archive_position *position,
                                        const struct log_page_head *head,
                                        struct log_section *section)
@@ -118,19 +118,19 @@ struct archive_position fork_check_ask(struct fork_check *check,
     return position;
 }
 
-enum fork_verdict fork_check_judge(struct fork_check *check,
-                                   const struct archive_position *position,
-                                   const struct log_page_head *head,
-                                   size_t place,
-                                   struct log_section *section)
+enum fork_verdict fork_check_verify(struct fork_check *check,
+                                    const struct archive_position *position,
+                                    const struct log_page_head *head,
+                                    size_t place,
+                                    struct log_section *section)
 {
     if (position->index != LOG_INDEX_NOW && section->source == LOG_SOURCE_LEADER &&
         section->end_index < position->index) {
         return FORK_FOUND;
     }
     if (check->overlaps) {
-        return section->count > 0 ? judge_overlap(check, position, head, section)
-                                  : judge_empty(check, place, section);
+        return section->count > 0 ? check_overlap(check, position, head, section)
+                                  : check_empty_answer(check, place, section);
     }
     const bool can_overlap =
         position->index > 0 && position->index != LOG_INDEX_NOW && !check->lacks_last[place];

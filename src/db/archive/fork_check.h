@@ -44,11 +44,11 @@ struct archive_position fork_check_ask(struct fork_check *check,
                                        node_id node,
                                        size_t place);
 /* Judges the answer to that request, and takes the overlap off it. */
-enum fork_verdict fork_check_judge(struct fork_check *check,
-                                   const struct archive_position *position,
-                                   const struct log_page_head *head,
-                                   size_t place,
-                                   struct log_section *section);
+enum fork_verdict fork_check_verify(struct fork_check *check,
+                                    const struct archive_position *position,
+                                    const struct log_page_head *head,
+                                    size_t place,
+                                    struct log_section *section);
 /* The node at that place has not answered, or is another one now. */
 void fork_check_forget(struct fork_check *check, node_id node, size_t place);
 

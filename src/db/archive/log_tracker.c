@@ -198,7 +198,9 @@ static void load_founders(struct tracked *tracked, struct reader *saved)
 /* ---- answers ---- */
 
 /* May add groups, which moves them all. */
-static void deliver(struct log_tracker *tracker, size_t place, const struct log_section *section)
+static void deliver_section(struct log_tracker *tracker,
+                            size_t place,
+                            const struct log_section *section)
 {
     const struct archive_position position = tracker->groups[place].position;
     const struct log_batch batch = {.group = position.group,
@@ -293,7 +295,8 @@ static void set_source(struct log_tracker *tracker, struct tracked *tracked, nod
 }
 
 /* Terms never fall within a log; the remains of an earlier epoch of group 0 may have lower ones. */
-static bool continues(const struct archive_position *position, const struct log_section *section)
+static bool section_continues(const struct archive_position *position,
+                              const struct log_section *section)
 {
     struct bytes entries = section->data;
     struct raft_entry first;
@@ -308,8 +311,8 @@ static void take_section(struct log_tracker *tracker,
     const struct archive_position before = tracker->groups[place].position;
     if (before.index == LOG_INDEX_NOW && section->source == LOG_SOURCE_LEADER) {
         start_at_end(tracker, place, section);
-    } else if (continues(&before, section)) {
-        deliver(tracker, place, section);
+    } else if (section_continues(&before, section)) {
+        deliver_section(tracker, place, section);
     }
     if (tracker->gap[0] != '\0') {
         return;
@@ -326,7 +329,8 @@ static void take_section(struct log_tracker *tracker,
         tracked->is_finished = before.is_final && tracked->position.index >= section->end_index;
     }
     /* A node whose page was full has entries to come, although it has sent none. */
-    const bool has_more = section->has_more && (section->count == 0 || continues(&before, section));
+    const bool has_more =
+        section->has_more && (section->count == 0 || section_continues(&before, section));
     const bool leads = section->source == LOG_SOURCE_LEADER && section->problem == LOG_PROBLEM_NONE;
     tracker->has_more |= has_more;
     set_source(tracker, tracked, leads || has_more ? tracker->head.node : NODE_NONE);
@@ -335,8 +339,8 @@ static void take_section(struct log_tracker *tracker,
 static void check_section(struct log_tracker *tracker, size_t place, struct log_section *section)
 {
     struct tracked *tracked = &tracker->groups[place];
-    switch (fork_check_judge(&tracked->fork, &tracked->position, &tracker->head,
-                             tracker->node_place, section)) {
+    switch (fork_check_verify(&tracked->fork, &tracked->position, &tracker->head,
+                              tracker->node_place, section)) {
     case FORK_NONE: take_section(tracker, place, section); break;
     case FORK_ASK_AGAIN:
         tracker->has_more = true;
@@ -438,7 +442,7 @@ static void note_missing(struct log_tracker *tracker, struct tracked *tracked)
     }
 }
 
-static void judge(struct log_tracker *tracker, struct tracked *tracked)
+static void check_group_log(struct log_tracker *tracker, struct tracked *tracked)
 {
     const struct search *search = &tracked->search;
     const bool is_removed = tracker->map->version > 0 &&
@@ -461,7 +465,7 @@ static void end_round(struct log_tracker *tracker)
 {
     size_t kept = 0;
     for (size_t i = 0; i < tracker->count; i++) {
-        judge(tracker, &tracker->groups[i]);
+        check_group_log(tracker, &tracker->groups[i]);
         if (!tracker->groups[i].is_finished) {
             tracker->groups[kept++] = tracker->groups[i];
         }
@@ -544,7 +548,7 @@ const struct cluster_map *log_tracker_map(const struct log_tracker *tracker)
     return tracker->map;
 }
 
-static const struct tracked *slowest(const struct log_tracker *tracker)
+static const struct tracked *find_slowest_group(const struct log_tracker *tracker)
 {
     const struct tracked *found = &tracker->groups[0];
     for (size_t i = 1; i < tracker->count; i++) {
@@ -555,12 +559,13 @@ static const struct tracked *slowest(const struct log_tracker *tracker)
 
 uint64_t log_tracker_complete_ms(const struct log_tracker *tracker)
 {
-    return slowest(tracker)->complete_ms;
+    return find_slowest_group(tracker)->complete_ms;
 }
 
 group_id log_tracker_slowest(const struct log_tracker *tracker)
 {
-    return tracker->gap[0] != '\0' ? tracker->gap_group : slowest(tracker)->position.group;
+    return tracker->gap[0] != '\0' ? tracker->gap_group
+                                   : find_slowest_group(tracker)->position.group;
 }
 
 const char *log_tracker_gap(const struct log_tracker *tracker)

@@ -18,14 +18,14 @@
 /* Collections this small are many, and quickly decoded, so they are not cached. */
 #define SMALL_ROOT_SIZE 160
 
-static void fail(struct collection *collection, int err)
+static void note_error(struct collection *collection, int err)
 {
     collection->err = collection->err == Q_OK ? err : collection->err;
 }
 
 /* ---- memory ---- */
 
-static struct page *adopt(struct collection *collection, struct page *page)
+static struct page *adopt_page(struct collection *collection, struct page *page)
 {
     list_init(&page->link);
     list_append(&collection->pages, &page->link);
@@ -36,7 +36,7 @@ static struct page *adopt(struct collection *collection, struct page *page)
 
 struct page *collection_new_page(struct collection *collection, uint8_t level)
 {
-    return adopt(collection, page_new(level));
+    return adopt_page(collection, page_new(level));
 }
 
 static void release_row(struct collection *collection, struct engine_value *row, bool is_pinned)
@@ -106,7 +106,9 @@ static uint64_t name_of(const struct collection *collection, uint64_t number)
 }
 
 /* As page_read. */
-static struct page *decode(const struct collection *collection, uint64_t number, struct bytes bytes)
+static struct page *decode_page(const struct collection *collection,
+                                uint64_t number,
+                                struct bytes bytes)
 {
     const struct machine *machine = collection->machine;
     if (machine == NULL || (collection->id == 0 && bytes.size <= SMALL_ROOT_SIZE)) {
@@ -120,8 +122,9 @@ static struct page *read_page(struct collection *collection, uint64_t number)
 {
     struct value row;
     struct overlay_mark mark = {0};
-    fail(collection, read_row(collection, number, &row, &mark));
-    struct page *page = collection->err == Q_OK ? decode(collection, number, row.contents) : NULL;
+    note_error(collection, read_row(collection, number, &row, &mark));
+    struct page *page =
+        collection->err == Q_OK ? decode_page(collection, number, row.contents) : NULL;
     if (page == NULL) {
         release_row(collection, &row.pinned, row.is_pinned);
         return NULL;
@@ -146,7 +149,7 @@ static struct page *load_page(struct collection *collection, uint64_t number)
         return NULL;
     }
     page->number = number;
-    return adopt(collection, page);
+    return adopt_page(collection, page);
 }
 
 Q_FLATTEN Q_NOINLINE struct page *collection_child(struct collection *collection,
@@ -161,7 +164,7 @@ Q_FLATTEN Q_NOINLINE struct page *collection_child(struct collection *collection
     collection->load_count++;
     struct page *page = load_page(collection, number);
     if (page == NULL || page->level + 1 != parent->level || page->entries != child->count) {
-        fail(collection, Q_ECORRUPT);
+        note_error(collection, Q_ECORRUPT);
         return NULL;
     }
     child->page = page;
@@ -184,16 +187,16 @@ Q_FLATTEN Q_NOINLINE static void load(struct collection *collection, struct byte
         struct tree *tree = &collection->trees[i];
         const struct bytes root = read_bytes(&r, varint_read(&r));
         if (root.size > 0) {
-            struct page *page = decode(collection, ~i, root);
+            struct page *page = decode_page(collection, ~i, root);
             tree->count = page != NULL ? page->entries : 0;
-            tree->root = page != NULL ? adopt(collection, page) : NULL;
+            tree->root = page != NULL ? adopt_page(collection, page) : NULL;
             r.failed = page == NULL || tree->count >> PAGE_NUMBER_BITS != 0;
         }
     }
-    fail(collection, reader_is_done(&r) ? Q_OK : Q_ECORRUPT);
+    note_error(collection, reader_is_done(&r) ? Q_OK : Q_ECORRUPT);
 }
 
-static void init(struct collection *collection, struct engine *engine, group_id group)
+static void init_collection(struct collection *collection, struct engine *engine, group_id group)
 {
     *collection = (struct collection){.engine = engine, .group = group};
     list_init(&collection->pages);
@@ -207,7 +210,7 @@ void collection_open_new(struct collection *collection,
                          struct bytes key,
                          uint8_t tag)
 {
-    init(collection, machine->engine, machine->group);
+    init_collection(collection, machine->engine, machine->group);
     collection->machine = machine;
     collection->meter = machine->meter.limit != 0 ? &machine->meter : NULL;
     collection->key = key;
@@ -249,7 +252,7 @@ bool collection_open(struct collection *collection,
         value_release(machine, &value);
     }
     collection_open_value(collection, machine, key, tag, &value);
-    fail(collection, err);
+    note_error(collection, err);
     return !is_other && collection->err == Q_OK;
 }
 
@@ -259,7 +262,7 @@ void collection_open_stored(struct collection *collection,
                             group_id group,
                             struct bytes contents)
 {
-    init(collection, engine, group);
+    init_collection(collection, engine, group);
     collection->snapshot = snapshot;
     collection->exists = true;
     load(collection, contents);
@@ -323,7 +326,7 @@ static void write_page(struct collection *collection, struct page *page)
         page->number = last == ONE_BYTE_NUMBER_MAX ? THREE_BYTE_NUMBER_MIN : last + 1;
         collection->last_page = page->number;
     }
-    Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
+    Q_CHECK(page->count > 0 && page->count <= PAGE_ITEMS_MAX);
     page->is_dirty = false;
     if (collection->spill_count == 0 && meter_fits(machine, page->bytes.size)) {
         put_page(collection, page);
@@ -465,7 +468,7 @@ void collection_save(struct collection *collection)
     struct machine *machine = collection->machine;
     if (collection->err == Q_OK && collection->replaces) {
         int64_t removed = 0;
-        fail(collection, key_delete_one(machine, collection->key, &removed));
+        note_error(collection, key_delete_one(machine, collection->key, &removed));
         collection->replaces = false;
     }
     if (collection->err != Q_OK) {

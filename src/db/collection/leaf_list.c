@@ -23,7 +23,7 @@ bool tree_list_leaves(struct tree *tree, uint64_t rank, struct leaf_list *out_li
             return false;
         }
     }
-    Q_CHECK(page->count <= PAGE_CELLS_MAX);
+    Q_CHECK(page->count <= PAGE_ITEMS_MAX);
     *out_list = (struct leaf_list){.end_rank = first, .last_key = page_key(page, page->count - 1)};
     for (; index < page->count; index++) {
         out_list->numbers[out_list->count++] = page_child_number(page, index);

@@ -6,7 +6,7 @@
 
 /* Consecutive leaves of one parent. */
 struct leaf_list {
-    uint64_t numbers[PAGE_CELLS_MAX + 1]; /* Of the leaves, and of the parent if it is no root. */
+    uint64_t numbers[PAGE_ITEMS_MAX + 1]; /* Of the leaves, and of the parent if it is no root. */
     size_t count;
     uint64_t end_rank;     /* Behind the last leaf. */
     struct bytes last_key; /* A lower bound of the last leaf's keys. Borrowed from the parent. */

@@ -8,10 +8,10 @@
 #include "db/machine/trial.h"
 
 /* A change to a leaf with at most so many entries is likely to merge it with a neighbour. */
-#define SMALL_LEAF_CELLS 8
+#define SMALL_LEAF_ITEMS 8
 
 /* Lifts the error for one lookup. */
-static bool begin(struct tree *tree)
+static bool begin_lookup(struct tree *tree)
 {
     struct collection *collection = tree->collection;
     if (tree->root == NULL || tree->count == 0 ||
@@ -34,7 +34,7 @@ Q_NOINLINE void tree_note_miss(const struct tree *tree, struct bytes key, uint64
 
 Q_NOINLINE bool tree_look_ahead_to_key(struct tree *tree, struct bytes key, struct path *out_path)
 {
-    if (!begin(tree)) {
+    if (!begin_lookup(tree)) {
         return false;
     }
     const bool has_path = path_to_key(out_path, tree, key);
@@ -44,7 +44,7 @@ Q_NOINLINE bool tree_look_ahead_to_key(struct tree *tree, struct bytes key, stru
 
 Q_NOINLINE bool tree_look_ahead(struct tree *tree, uint64_t rank, struct tree_entry *out_entry)
 {
-    if (rank >= tree->count || !begin(tree)) {
+    if (rank >= tree->count || !begin_lookup(tree)) {
         return false;
     }
     struct path path;
@@ -65,7 +65,7 @@ Q_NOINLINE bool tree_look_ahead_to_change(struct tree *tree, struct bytes key, s
         return false;
     }
     const struct step *last = &path.steps[path.depth - 1];
-    if (last->page->count <= SMALL_LEAF_CELLS &&
+    if (last->page->count <= SMALL_LEAF_ITEMS &&
         (value_size == 0 || value_size < page_value(last->page, last->index).size)) {
         const uint64_t first = path_rank(&path) - last->index;
         /* Only their misses matter. A rank beyond either end is ignored. */

@@ -8,8 +8,8 @@
 #include <endian.h>
 
 #define HEADER_SIZE       2 /* The level and the number of cells. */
-#define LEAF_CELL_WEIGHT  2
-#define INNER_CELL_WEIGHT 8
+#define LEAF_ITEM_WEIGHT  2
+#define INNER_ITEM_WEIGHT 8
 #define ROOM_SPARE        128
 
 typedef uint32_t four_starts __attribute__((vector_size(16)));
@@ -104,13 +104,13 @@ static inline size_t sized_size(struct bytes bytes)
 
 /* ---- reading ---- */
 
-static struct page *allocate(uint8_t level, size_t count, struct bytes bytes)
+static struct page *allocate_page(uint8_t level, size_t count, struct bytes bytes)
 {
-    const size_t children = level > 0 ? PAGE_CELLS_ROOM : 0;
+    const size_t children = level > 0 ? PAGE_ITEMS_ROOM : 0;
     struct page *page = heap_alloc_raw(sizeof *page + children * sizeof(struct child));
     memset(page, 0, offsetof(struct page, starts));
     page->level = level;
-    page->loaded_from = PAGE_CELLS_ROOM;
+    page->loaded_from = PAGE_ITEMS_ROOM;
     page->count = count;
     page->bytes = bytes;
     page->starts[count] = (uint32_t)bytes.size;
@@ -174,9 +174,9 @@ __attribute__((always_inline)) static inline void find_children_of_size(struct p
     const uint64_t lasts = UINT64_C(1) << 8 * (number_size - 1) | UINT64_C(1) << 8 * (size - 1);
     const uint8_t *data = page->bytes.data;
     const size_t end = page->bytes.size;
-    const size_t cells = page->count;
+    const size_t items = page->count;
     struct decoding now = *decoding;
-    while (now.index < cells && data[now.at] < 0x80 && now.at + data[now.at] + 8 < end) {
+    while (now.index < items && data[now.at] < 0x80 && now.at + data[now.at] + 8 < end) {
         const size_t key_size = data[now.at];
         uint64_t word = 0;
         memcpy(&word, data + now.at + 1 + key_size, sizeof word);
@@ -241,7 +241,7 @@ static uint64_t find_children(struct page *page)
 struct page *page_new(uint8_t level)
 {
     static const uint8_t header[HEADER_SIZE] = {0}; /* The first change fills in a copy. */
-    return allocate(level, 0, bytes_of(header, sizeof header));
+    return allocate_page(level, 0, bytes_of(header, sizeof header));
 }
 
 Q_NOINLINE struct page *page_read(struct bytes in)
@@ -249,10 +249,10 @@ Q_NOINLINE struct page *page_read(struct bytes in)
     struct reader r = reader_of(in);
     const uint8_t level = read_u8(&r);
     const size_t count = read_u8(&r);
-    if (level >= PAGE_LEVELS_MAX || count == 0 || count > PAGE_CELLS_MAX || in.size > INT32_MAX) {
+    if (level >= PAGE_LEVELS_MAX || count == 0 || count > PAGE_ITEMS_MAX || in.size > INT32_MAX) {
         return NULL;
     }
-    struct page *page = allocate(level, count, in);
+    struct page *page = allocate_page(level, count, in);
     const uint64_t entries = level > 0 ? find_children(page) : find_entries(page) ? count : 0;
     if (entries == 0) {
         page_free(page);
@@ -291,7 +291,7 @@ void page_end_use(struct page *page)
     for (size_t i = page->loaded_from; i < end; i++) {
         page->children[i].page = NULL;
     }
-    page->loaded_from = PAGE_CELLS_ROOM;
+    page->loaded_from = PAGE_ITEMS_ROOM;
     page->loaded_end = 0;
 }
 
@@ -357,11 +357,11 @@ static inline uint64_t prefix_of(struct bytes key)
 static inline bool read_prefix(const struct page *page, size_t index, uint64_t *out_prefix)
 {
     const size_t at = page->starts[index];
-    const uint8_t *cell = page->bytes.data + at;
-    if (__builtin_expect(at + sizeof *out_prefix >= page->bytes.size || *cell >= 0x80, 0)) {
+    const uint8_t *item = page->bytes.data + at;
+    if (__builtin_expect(at + sizeof *out_prefix >= page->bytes.size || *item >= 0x80, 0)) {
         return false;
     }
-    *out_prefix = prefix_at(cell + 1, *cell);
+    *out_prefix = prefix_at(item + 1, *item);
     return true;
 }
 
@@ -373,8 +373,8 @@ Q_NOINLINE static size_t search_whole_keys(const struct page *page,
 {
     while (left > 0) {
         const size_t half = left / 2;
-        const struct bytes cell_key = key_at(page, low + half);
-        const int order = short_bytes_equal(cell_key, key) ? 0 : bytes_compare(cell_key, key);
+        const struct bytes item_key = key_at(page, low + half);
+        const int order = short_bytes_equal(item_key, key) ? 0 : bytes_compare(item_key, key);
         if (order == 0 && key.size > 0) {
             return low + half + (page->level > 0);
         }
@@ -385,7 +385,7 @@ Q_NOINLINE static size_t search_whole_keys(const struct page *page,
 }
 
 /* The same, by prefixes for as long as they decide. */
-static size_t search(const struct page *page, struct bytes key, size_t low, size_t left)
+static size_t search_by_prefix(const struct page *page, struct bytes key, size_t low, size_t left)
 {
     const uint64_t wanted = prefix_of(key);
     while (left > 0) {
@@ -406,10 +406,10 @@ Q_FLATTEN Q_NOINLINE size_t page_search(struct page *page, struct bytes key)
     const size_t first = page->level > 0;
     const size_t count = page->count;
     /* Keys that come in order take one comparison, with the last cell. */
-    if (page->is_ascending && count > first && search(page, key, count - 1, 1) == count) {
+    if (page->is_ascending && count > first && search_by_prefix(page, key, count - 1, 1) == count) {
         return count - first;
     }
-    const size_t index = search(page, key, first, count - first);
+    const size_t index = search_by_prefix(page, key, first, count - first);
     page->is_ascending = index == count;
     return index - first;
 }
@@ -438,7 +438,8 @@ Q_NOINLINE static void move_to_new_room(struct page *page, size_t at, size_t rem
 }
 
 /* Replaces bytes by a gap, which it returns. The cells from `next` on are behind them. */
-static uint8_t *splice(struct page *page, size_t at, size_t removed, size_t added, size_t next)
+static uint8_t *splice_bytes(
+    struct page *page, size_t at, size_t removed, size_t added, size_t next)
 {
     const size_t size = page->bytes.size - removed + added;
     Q_CHECK(at + removed <= page->bytes.size && size <= INT32_MAX);
@@ -468,48 +469,49 @@ static uint8_t *splice(struct page *page, size_t at, size_t removed, size_t adde
 }
 
 /* After a splice: the cells from `from` on become those from `to` on. */
-static void renumber(struct page *page, size_t from, size_t to)
+static void renumber_items(struct page *page, size_t from, size_t to)
 {
     const size_t moved = page->count - from;
-    Q_CHECK(from <= page->count && to + moved <= PAGE_CELLS_ROOM);
+    Q_CHECK(from <= page->count && to + moved <= PAGE_ITEMS_ROOM);
     memmove(&page->starts[to], &page->starts[from], (moved + 1) * sizeof *page->starts);
     if (page->level > 0) {
         memmove(&page->children[to], &page->children[from], moved * sizeof *page->children);
         page->loaded_from = 0;
-        page->loaded_end = PAGE_CELLS_ROOM;
+        page->loaded_end = PAGE_ITEMS_ROOM;
     }
     page->count = to + moved;
     page->room[0] = page->level;
     page->room[1] = (uint8_t)page->count;
 }
 
-static uint8_t *insert_cell(struct page *page, size_t index, size_t size)
+static uint8_t *insert_item(struct page *page, size_t index, size_t size)
 {
     Q_CHECK(index <= page->count);
     const uint32_t at = page->starts[index];
-    uint8_t *cell = splice(page, at, 0, size, index);
-    renumber(page, index, index + 1);
+    uint8_t *item = splice_bytes(page, at, 0, size, index);
+    renumber_items(page, index, index + 1);
     page->starts[index] = at;
-    return cell;
+    return item;
 }
 
 /* Replaces what follows the key of a cell by a gap. */
 static uint8_t *replace_rest(struct page *page, size_t index, size_t size)
 {
     const size_t at = (size_t)(behind_key(page, index) - page->bytes.data);
-    return splice(page, at, page->starts[index + 1] - at, size, index + 1);
+    return splice_bytes(page, at, page->starts[index + 1] - at, size, index + 1);
 }
 
 static void set_key(struct page *page, size_t index, struct bytes key)
 {
     const size_t old_size = sized_size(key_at(page, index));
-    (void)put_sized(splice(page, page->starts[index], old_size, sized_size(key), index + 1), key);
+    (void)put_sized(splice_bytes(page, page->starts[index], old_size, sized_size(key), index + 1),
+                    key);
 }
 
 Q_FLATTEN void page_insert(struct page *leaf, size_t index, struct bytes key, struct bytes value)
 {
-    uint8_t *cell = insert_cell(leaf, index, sized_size(key) + sized_size(value));
-    (void)put_sized(put_sized(cell, key), value);
+    uint8_t *item = insert_item(leaf, index, sized_size(key) + sized_size(value));
+    (void)put_sized(put_sized(item, key), value);
 }
 
 void page_set_value(struct page *leaf, size_t index, struct bytes value)
@@ -520,7 +522,7 @@ void page_set_value(struct page *leaf, size_t index, struct bytes value)
 uint8_t *page_insert_child(struct page *page, size_t index, struct bytes key, struct child child)
 {
     /* The number and the count are left to page_update_child. */
-    uint8_t *key_end = put_sized(insert_cell(page, index, sized_size(key)), key);
+    uint8_t *key_end = put_sized(insert_item(page, index, sized_size(key)), key);
     page->children[index] = child;
     return key_end - key.size;
 }
@@ -533,8 +535,8 @@ void page_append(struct page *page, const struct page *other, size_t index, stru
     const uint32_t at = page->starts[first];
     const uint32_t from = other->starts[index];
     const size_t size = other->bytes.size - from;
-    memcpy(splice(page, at, 0, size, first), other->bytes.data + from, size);
-    renumber(page, first, first + count);
+    memcpy(splice_bytes(page, at, 0, size, first), other->bytes.data + from, size);
+    renumber_items(page, first, first + count);
     for (size_t i = 0; i < count; i++) {
         page->starts[first + i] = other->starts[index + i] - from + at;
     }
@@ -548,8 +550,8 @@ void page_remove(struct page *page, size_t index, size_t count)
 {
     const size_t end = index + count;
     Q_CHECK(end <= page->count);
-    (void)splice(page, page->starts[index], page->starts[end] - page->starts[index], 0, end);
-    renumber(page, end, index);
+    (void)splice_bytes(page, page->starts[index], page->starts[end] - page->starts[index], 0, end);
+    renumber_items(page, end, index);
     if (page->level > 0 && index == 0 && page->count > 0) {
         set_key(page, 0, bytes_of(NULL, 0));
     }
@@ -591,13 +593,13 @@ void page_update_child(struct page *page, size_t index)
 
 size_t entry_weight(struct bytes key, struct bytes value)
 {
-    return key.size + value.size + LEAF_CELL_WEIGHT;
+    return key.size + value.size + LEAF_ITEM_WEIGHT;
 }
 
-size_t cell_weight(const struct page *page, size_t index)
+size_t page_item_weight(const struct page *page, size_t index)
 {
     const struct bytes key = key_at(page, index);
-    return page->level > 0 ? key.size + INNER_CELL_WEIGHT
+    return page->level > 0 ? key.size + INNER_ITEM_WEIGHT
                            : entry_weight(key, get_sized(key.data + key.size));
 }
 
@@ -605,7 +607,7 @@ size_t page_weight(const struct page *page)
 {
     size_t weight = 0;
     for (size_t i = 0; i < page->count; i++) {
-        weight += cell_weight(page, i);
+        weight += page_item_weight(page, i);
     }
     return weight;
 }

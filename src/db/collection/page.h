@@ -14,10 +14,10 @@
 /* Every change rewrites a leaf, so pages are small. A page is heavier only when it cannot be split:
  * a leaf with one entry, or an inner page with at most three children. */
 #define PAGE_WEIGHT_MAX 1024
-#define PAGE_CELLS_MAX  64
+#define PAGE_ITEMS_MAX  64
 /* Until it is split: a full page, one of whose children was split into single cells. */
-#define PAGE_CELLS_ROOM (2 * PAGE_CELLS_MAX + 1)
-_Static_assert(PAGE_CELLS_ROOM <= UINT8_MAX, "an index fits into a byte");
+#define PAGE_ITEMS_ROOM (2 * PAGE_ITEMS_MAX + 1)
+_Static_assert(PAGE_ITEMS_ROOM <= UINT8_MAX, "an index fits into a byte");
 /* An inner page splits into halves of at least two children, so no tree reaches this height. */
 #define PAGE_LEVELS_MAX 64
 /* Page numbers and counts are below 2^56. */
@@ -58,7 +58,7 @@ struct page {
     bool is_dirty;
     bool is_lent;
     bool is_ascending;                    /* The last search ended behind all of its keys. */
-    uint32_t starts[PAGE_CELLS_ROOM + 1]; /* Of each cell in `bytes`, and then their size. */
+    uint32_t starts[PAGE_ITEMS_ROOM + 1]; /* Of each cell in `bytes`, and then their size. */
     struct child children[];              /* Of an inner page. */
 };
 
@@ -71,7 +71,7 @@ static inline uint64_t page_reference(uint8_t level, uint64_t number)
 static inline size_t page_memory(const struct page *page)
 {
     return sizeof *page + page->room_size +
-           (page->level > 0 ? PAGE_CELLS_ROOM * sizeof(struct child) : 0);
+           (page->level > 0 ? PAGE_ITEMS_ROOM * sizeof(struct child) : 0);
 }
 
 /* An empty one. The caller owns it. */
@@ -111,7 +111,7 @@ void page_update_child(struct page *page, size_t index);
 
 /* About the stored size. Splits go by it, so it is part of what a log entry does. */
 size_t entry_weight(struct bytes key, struct bytes value);
-size_t cell_weight(const struct page *page, size_t index);
+size_t page_item_weight(const struct page *page, size_t index);
 size_t page_weight(const struct page *page);
 /* Whether it would be within PAGE_WEIGHT_MAX with so much more. */
 bool page_has_room(const struct page *page, size_t weight);

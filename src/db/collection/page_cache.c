@@ -48,7 +48,7 @@ static struct slot *slot_of(struct page_cache *cache, uint32_t hash)
     return &cache->slots[hash * cache->slot_count >> 32];
 }
 
-static struct page *take(struct page_cache *cache, struct slot *slot)
+static struct page *take_page(struct page_cache *cache, struct slot *slot)
 {
     struct page *page = slot->page;
     cache->size -= page != NULL ? page_memory(page) : 0;
@@ -70,7 +70,7 @@ struct page *page_cache_read(struct machine_caches *caches, uint64_t name, struc
     slot->asked = hash;
     if (slot->page != NULL && slot->held == hash && bytes_equal(slot->page->bytes, row)) {
         slot->page->bytes = row;
-        return take(caches->pages, slot);
+        return take_page(caches->pages, slot);
     }
     struct page *page = page_read(row);
     /* Memory that is freed at once is reused while the processor still has it. So the pages of a
@@ -107,7 +107,7 @@ struct page *page_cache_take_current(struct machine *machine,
         return NULL;
     }
     Q_MARK(COLLECTION_SHARES_PAGE);
-    return take(cache, slot);
+    return take_page(cache, slot);
 }
 
 void page_cache_put(struct machine_caches *caches, struct page *page)
@@ -127,14 +127,14 @@ void page_cache_put(struct machine_caches *caches, struct page *page)
     struct page_cache *cache = caches->pages;
     struct slot *slot = slot_of(cache, page->cache_hash);
     if (slot->page != NULL) {
-        page_free(take(cache, slot));
+        page_free(take_page(cache, slot));
     }
     slot->page = page;
     slot->held = page->cache_hash;
     cache->size += page_memory(page);
     while (cache->size > caches->pages_size_max) {
         cache->hand = (cache->hand + 1) % cache->slot_count;
-        page_free(take(cache, &cache->slots[cache->hand]));
+        page_free(take_page(cache, &cache->slots[cache->hand]));
     }
 }
 

@@ -23,7 +23,7 @@ struct page_path page_path_read(struct reader *r)
 }
 
 /* False: the page does not fit, or would take `out` beyond `end`. */
-static bool append(struct page_export *export, const struct page *page, size_t end)
+static bool append_page(struct page_export *export, const struct page *page, size_t end)
 {
     const size_t cost = page->bytes.size + sizeof *page;
     if (buf_size(export->out) + page->bytes.size > end) {
@@ -51,10 +51,10 @@ static size_t choose_child(struct page *page, const struct page_path *path, uint
 }
 
 /* A page stays loaded once the reader has it. Returns the leaf; NULL = it was not reached. */
-static const struct page *descend(struct page_export *export,
-                                  struct tree *tree,
-                                  const struct page_path *path,
-                                  size_t end)
+static const struct page *descend_to_leaf(struct page_export *export,
+                                          struct tree *tree,
+                                          const struct page_path *path,
+                                          size_t end)
 {
     if (export->is_full || path->rank >= tree_count(tree)) {
         return NULL;
@@ -69,7 +69,7 @@ static const struct page *descend(struct page_export *export,
         if (page == NULL) {
             return NULL;
         }
-        if (is_new && page->level <= path->level && !append(export, page, end)) {
+        if (is_new && page->level <= path->level && !append_page(export, page, end)) {
             collection_drop_page(tree->collection, page);
             child->page = NULL;
             return NULL;
@@ -85,11 +85,12 @@ void page_export_path(struct page_export *export,
                       const struct page_path *path)
 {
     struct tree *tree = &collection->trees[path->tree];
-    const struct page *leaf = descend(export, tree, path, SIZE_MAX);
+    const struct page *leaf = descend_to_leaf(export, tree, path, SIZE_MAX);
     const int64_t ahead = path->read_ahead;
     const size_t end = buf_size(export->out) + (size_t)(ahead < 0 ? -ahead : ahead);
     while (leaf != NULL && buf_size(export->out) < end) {
         const uint64_t rank = ahead > 0 ? export->end_rank : export->end_rank - leaf->count - 1;
-        leaf = descend(export, tree, &(struct page_path){.rank = rank, .level = UINT8_MAX}, end);
+        leaf = descend_to_leaf(export, tree, &(struct page_path){.rank = rank, .level = UINT8_MAX},
+                               end);
     }
 }

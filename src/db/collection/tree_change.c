@@ -9,11 +9,11 @@
 #include "db/collection/private.h"
 
 /* With machine.purge_max set, so that tests reach deep trees. */
-#define TEST_CELLS_MAX 4
+#define TEST_ITEMS_MAX 4
 
-static size_t cells_max(const struct tree *tree)
+static size_t items_max(const struct tree *tree)
 {
-    return tree->collection->machine->purge_max > 0 ? TEST_CELLS_MAX : PAGE_CELLS_MAX;
+    return tree->collection->machine->purge_max > 0 ? TEST_ITEMS_MAX : PAGE_ITEMS_MAX;
 }
 
 /* False after an error. From here on the leaf that was read last stays loaded. */
@@ -60,7 +60,7 @@ static void insert_between(
 
 static bool is_overfull(const struct tree *tree, const struct page *page)
 {
-    return page->count > cells_max(tree) || !page_has_room(page, 0);
+    return page->count > items_max(tree) || !page_has_room(page, 0);
 }
 
 static size_t half_min(const struct page *page)
@@ -74,7 +74,7 @@ static size_t split_point(const struct page *page)
     size_t left = 0;
     size_t at = 0;
     for (; at < page->count - half_min(page); at++) {
-        const size_t weight = cell_weight(page, at);
+        const size_t weight = page_item_weight(page, at);
         if (at >= half_min(page) && 2 * left + weight >= total) {
             break;
         }
@@ -102,7 +102,7 @@ static void split_in_two(struct tree *tree, struct page *parent, size_t index)
 }
 
 /* Into as many pages as it takes. False: it was left whole. */
-static bool split(struct tree *tree, struct page *parent, size_t index)
+static bool split_child(struct tree *tree, struct page *parent, size_t index)
 {
     const size_t before = parent->count;
     for (size_t i = index; i <= index + parent->count - before;) {
@@ -120,7 +120,7 @@ static bool split(struct tree *tree, struct page *parent, size_t index)
 static void split_upwards(struct tree *tree, const struct path *path)
 {
     for (size_t i = path->depth - 1; i > 0; i--) {
-        if (!split(tree, path->steps[i - 1].page, path->steps[i - 1].index)) {
+        if (!split_child(tree, path->steps[i - 1].page, path->steps[i - 1].index)) {
             return;
         }
     }
@@ -130,7 +130,7 @@ static void split_upwards(struct tree *tree, const struct path *path)
         const struct child child = {tree->root, tree->count};
         tree->root = collection_new_page(tree->collection, (uint8_t)(child.page->level + 1));
         (void)page_insert_child(tree->root, 0, bytes_of(NULL, 0), child);
-        (void)split(tree, tree->root, 0);
+        (void)split_child(tree, tree->root, 0);
     }
 }
 
@@ -153,12 +153,12 @@ static void begin_leaf(struct tree *tree, struct path *path, struct bytes key, s
     collection_charge(tree->collection, page_key(parent.page, parent.index + 1).size);
 }
 
-static void insert(struct tree *tree, struct path *path, struct bytes key, struct bytes value)
+static void insert_entry(struct tree *tree, struct path *path, struct bytes key, struct bytes value)
 {
     const struct step *last = &path->steps[path->depth - 1];
     struct page *leaf = last->page;
     if (path->depth > 1 && (last->index == 0 || last->index == leaf->count) &&
-        (leaf->count >= cells_max(tree) || !page_has_room(leaf, entry_weight(key, value)))) {
+        (leaf->count >= items_max(tree) || !page_has_room(leaf, entry_weight(key, value)))) {
         begin_leaf(tree, path, key, value);
     } else {
         page_insert(leaf, last->index, key, value);
@@ -208,7 +208,7 @@ static void free_subtree(struct tree *tree, struct page *parent, size_t index)
 }
 
 /* Removes up to `most` entries, by removing cells where the path ends. Returns how many. */
-static uint64_t remove_cells(struct tree *tree, const struct path *path, uint64_t most)
+static uint64_t remove_items(struct tree *tree, const struct path *path, uint64_t most)
 {
     const struct step *last = &path->steps[path->depth - 1];
     struct page *page = last->page;
@@ -230,7 +230,7 @@ static uint64_t remove_cells(struct tree *tree, const struct path *path, uint64_
 }
 
 /* Moves the child behind `index` into the one at `index`, if it fits. */
-static bool merge(struct tree *tree, struct page *parent, size_t index)
+static bool merge_children(struct tree *tree, struct page *parent, size_t index)
 {
     if (index + 1 >= parent->count) {
         return false;
@@ -241,7 +241,7 @@ static bool merge(struct tree *tree, struct page *parent, size_t index)
         return false;
     }
     const struct bytes key = page_key(parent, index + 1);
-    if (left->count + right->count > cells_max(tree) ||
+    if (left->count + right->count > items_max(tree) ||
         !page_has_room(left, page_weight(right) + (left->level > 0 ? key.size : 0))) {
         return false;
     }
@@ -254,7 +254,7 @@ static bool merge(struct tree *tree, struct page *parent, size_t index)
 
 static bool is_underfull(const struct tree *tree, const struct page *page)
 {
-    return page->count <= cells_max(tree) / 4 && page_weight(page) <= PAGE_WEIGHT_MAX / 4;
+    return page->count <= items_max(tree) / 4 && page_weight(page) <= PAGE_WEIGHT_MAX / 4;
 }
 
 /* Whether it leads to the first leaf or the last. */
@@ -277,7 +277,7 @@ static bool needs_rebalance(const struct tree *tree, const struct path *path)
     if (page->level > 0 || page->count == 0) {
         return true;
     }
-    const bool is_exempt = tree->count > 2 * cells_max(tree) && is_at_edge(path);
+    const bool is_exempt = tree->count > 2 * items_max(tree) && is_at_edge(path);
     return path->depth > 1 && !is_exempt && is_underfull(tree, page);
 }
 
@@ -289,8 +289,8 @@ static bool merge_on_path(struct tree *tree, const struct path *path)
         if (!is_underfull(tree, path->steps[i].page)) {
             continue;
         }
-        if ((parent->index > 0 && merge(tree, parent->page, parent->index - 1)) ||
-            merge(tree, parent->page, parent->index)) {
+        if ((parent->index > 0 && merge_children(tree, parent->page, parent->index - 1)) ||
+            merge_children(tree, parent->page, parent->index)) {
             return true;
         }
     }
@@ -298,7 +298,7 @@ static bool merge_on_path(struct tree *tree, const struct path *path)
 }
 
 /* Entries before `rank` have gone or shrunk. */
-static void rebalance(struct tree *tree, uint64_t rank)
+static void rebalance_tree(struct tree *tree, uint64_t rank)
 {
     if (tree->count == 0) {
         tree->root = NULL;
@@ -324,7 +324,7 @@ static void rebalance(struct tree *tree, uint64_t rank)
     }
 }
 
-static void replace(struct tree *tree, const struct path *path, struct bytes value)
+static void replace_value(struct tree *tree, const struct path *path, struct bytes value)
 {
     const struct step *last = &path->steps[path->depth - 1];
     const struct bytes before = page_value(last->page, last->index);
@@ -337,7 +337,7 @@ static void replace(struct tree *tree, const struct path *path, struct bytes val
     if (value.size > before.size) {
         split_upwards(tree, path);
     } else if (value.size < before.size) {
-        rebalance(tree, path_rank(path) + 1);
+        rebalance_tree(tree, path_rank(path) + 1);
     }
 }
 
@@ -370,10 +370,10 @@ bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
         return false;
     }
     if (path_has_key(&path, key)) {
-        replace(tree, &path, value);
+        replace_value(tree, &path, value);
         return false;
     }
-    insert(tree, &path, key, value);
+    insert_entry(tree, &path, key, value);
     return true;
 }
 
@@ -391,9 +391,9 @@ bool tree_remove(struct tree *tree, struct bytes key)
         tree_remove_range(tree, rank, rank + 1);
         return true;
     }
-    (void)remove_cells(tree, &path, 1);
+    (void)remove_items(tree, &path, 1);
     if (needs_rebalance(tree, &path)) {
-        rebalance(tree, path_rank(&path));
+        rebalance_tree(tree, path_rank(&path));
     }
     return true;
 }
@@ -406,7 +406,7 @@ void tree_insert_at(struct tree *tree, uint64_t rank, struct bytes value)
     }
     Q_CHECK(rank <= tree->count);
     if (path_to_rank(&path, tree, rank, 0)) {
-        insert(tree, &path, bytes_of(NULL, 0), value);
+        insert_entry(tree, &path, bytes_of(NULL, 0), value);
     }
 }
 
@@ -418,7 +418,7 @@ void tree_set_at(struct tree *tree, uint64_t rank, struct bytes value)
     }
     Q_CHECK(rank < tree->count);
     if (path_to_rank(&path, tree, rank, 0)) {
-        replace(tree, &path, value);
+        replace_value(tree, &path, value);
     }
 }
 
@@ -431,11 +431,11 @@ void tree_remove_range(struct tree *tree, uint64_t from, uint64_t end)
     /* Without merges in between, each level is visited at most twice. */
     struct path path;
     for (uint64_t left = end - from; left > 0 && path_to_rank(&path, tree, from, left);) {
-        const uint64_t removed = remove_cells(tree, &path, left);
+        const uint64_t removed = remove_items(tree, &path, left);
         if (removed == end - from && !needs_rebalance(tree, &path)) {
             return;
         }
         left -= removed;
     }
-    rebalance(tree, from);
+    rebalance_tree(tree, from);
 }

@@ -7,7 +7,7 @@
 #define RANK_UNKNOWN (UINT64_C(1) << 62) /* Far above all ranks. */
 
 /* Follows the last step. */
-static struct page *descend(struct path *path, struct tree *tree)
+static struct page *descend_step(struct path *path, struct tree *tree)
 {
     const struct step *step = &path->steps[path->depth - 1];
     struct page *loaded = step->page->children[step->index].page;
@@ -40,7 +40,7 @@ bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t 
     path->depth = 0;
     path->has_loaded_leaf = false;
     uint64_t entries = tree->count;
-    for (struct page *page = tree->root; page != NULL; page = descend(path, tree)) {
+    for (struct page *page = tree->root; page != NULL; page = descend_step(path, tree)) {
         if (page->level == 0) {
             path->steps[path->depth++] = (struct step){page, (size_t)rank};
             return true;
@@ -60,7 +60,7 @@ bool path_to_key(struct path *path, struct tree *tree, struct bytes key)
 {
     path->depth = 0;
     path->has_loaded_leaf = false;
-    for (struct page *page = tree->root; page != NULL; page = descend(path, tree)) {
+    for (struct page *page = tree->root; page != NULL; page = descend_step(path, tree)) {
         path->steps[path->depth++] = (struct step){page, page_search(page, key)};
         if (page->level == 0) {
             return true;

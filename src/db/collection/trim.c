@@ -2,7 +2,7 @@
  * the leaves that it has only read. It goes by the limit that all replicas share. */
 #include "db/collection/private.h"
 
-static void keep(struct list *kept, struct page *page)
+static void keep_page(struct list *kept, struct page *page)
 {
     list_remove(&page->link);
     list_append(kept, &page->link);
@@ -15,7 +15,7 @@ static void keep_needed(struct tree *tree, struct list *kept)
     for (size_t depth = 1; depth > 0;) {
         struct step *step = &steps[depth - 1];
         if (step->page->level == 0 || step->index == step->page->count) {
-            keep(kept, step->page);
+            keep_page(kept, step->page);
             depth--;
             continue;
         }
@@ -49,7 +49,7 @@ void collection_trim(struct collection *collection)
             keep_needed(tree, &kept);
         }
         if (tree->lent != NULL) {
-            keep(&kept, tree->lent); /* It may have left the tree. */
+            keep_page(&kept, tree->lent); /* It may have left the tree. */
         }
     }
     for (struct list *link = collection->pages.next; link != &collection->pages;) {
@@ -58,7 +58,7 @@ void collection_trim(struct collection *collection)
         collection_drop_page(collection, page);
     }
     while (kept.next != &kept) {
-        keep(&collection->pages, LIST_ITEM(kept.next, struct page, link));
+        keep_page(&collection->pages, LIST_ITEM(kept.next, struct page, link));
     }
     collection->trimmed_to = collection->charged;
 }

@@ -42,8 +42,8 @@ int lock_owner_grant(struct machine *machine, struct lock_owner *owner)
 static bool is_still_here(const struct machine *machine, const struct lock_owner *owner)
 {
     for (const struct key_claim *claim = owner->claims;
-         machine->handover.tables != NULL && claim != NULL; claim = claim->next) {
-        if (!handover_may_change(machine, claim_key(claim))) {
+         machine->ownership.tables != NULL && claim != NULL; claim = claim->next) {
+        if (!slot_ownership_may_change(machine, claim_key(claim))) {
             return false;
         }
     }

@@ -68,7 +68,7 @@ static struct key_queue *queue_of(struct lock_table *table, struct bytes key)
     return queue;
 }
 
-static void enqueue(struct key_claim *claim, bool is_held)
+static void enqueue_claim(struct key_claim *claim, bool is_held)
 {
     struct list *all = is_held ? &claim->queue->holders : &claim->queue->waiters;
     struct list *before = all;
@@ -86,7 +86,7 @@ static struct key_claim *add_claim(struct lock_owner *owner,
 {
     struct key_claim *claim = heap_alloc_raw(sizeof *claim);
     *claim = (struct key_claim){.queue = queue, .owner = owner, .shared_until_ms = shared_until_ms};
-    enqueue(claim, false);
+    enqueue_claim(claim, false);
     *(owner->claims != NULL ? &owner->last_claim->next : &owner->claims) = claim;
     owner->last_claim = claim;
     return claim;
@@ -244,7 +244,7 @@ static void move_claims(const struct lock_owner *owner, bool is_held)
     for (struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
         if (claim->is_held != is_held) {
             list_remove(&claim->link);
-            enqueue(claim, is_held);
+            enqueue_claim(claim, is_held);
         }
         if (!is_held && claim->shared_until_ms != CLAIM_EXCLUSIVE) {
             claim->shared_until_ms = CLAIM_SHARED;

@@ -51,7 +51,7 @@ bool locks_hold_frozen_keys(const struct machine *machine)
             owner != NULL && owner->state == LOCK_HELD && owner->kind != OWNER_RESERVES;
         for (const struct key_claim *claim = holds ? owner->claims : NULL; claim != NULL;
              claim = claim->next) {
-            if (!handover_may_change(machine, claim_key(claim))) {
+            if (!slot_ownership_may_change(machine, claim_key(claim))) {
                 return true;
             }
         }
@@ -96,9 +96,9 @@ bool locks_admit(const struct machine *machine, const struct request *request, s
         return true;
     }
     const bool is_wide_lock = machine->locks->wide_holder != NULL;
-    reply_elsewhere(
-        reply, (struct reply_elsewhere){.cause = is_wide_lock ? ELSEWHERE_PAUSED : ELSEWHERE_LOCKED,
-                                        .key = visit.locked_key});
+    reply_redirect(
+        reply, (struct reply_redirect){.cause = is_wide_lock ? REDIRECT_PAUSED : REDIRECT_LOCKED,
+                                       .key = visit.locked_key});
     return false;
 }
 

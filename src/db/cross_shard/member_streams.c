@@ -50,7 +50,9 @@ static void add_entries(struct new_entries *known,
 }
 
 /* Takes the key's pending events. True if they have removed an entry of an earlier member. */
-static bool settle(struct new_entries *known, struct machine *machine, struct bytes key)
+static bool take_pending_events(struct new_entries *known,
+                                struct machine *machine,
+                                struct bytes key)
 {
     const struct stream_events events = known->pending;
     const bool adds = events.add_count > 0 || events.may_import;
@@ -84,7 +86,7 @@ bool member_hides_entries(struct workspace *workspace, struct machine *machine, 
         }
     }
     while (buf_size(streams) > 0 && notification_read(&records, &next)) {
-        if (settle(entries_of(workspace, next.key), machine, next.key)) {
+        if (take_pending_events(entries_of(workspace, next.key), machine, next.key)) {
             return true;
         }
     }

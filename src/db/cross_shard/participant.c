@@ -9,7 +9,7 @@
 /* Expired fields that one LOCK removes from a hash. */
 #define PURGE_FIELDS_MAX 4096
 
-static int answer(struct buf *reply, enum shard_answer what)
+static int reply_answer(struct buf *reply, enum shard_answer what)
 {
     return answer_with(reply, what, 0, 0);
 }
@@ -92,7 +92,7 @@ static int make_all_ready(struct machine *machine, const struct request *lock, b
 
 bool shard_has_scope(const struct machine *machine, const struct lock_head *head)
 {
-    if (head->scope != LOCK_KEYS && handover_job(&machine->handover) > head->map_version) {
+    if (head->scope != LOCK_KEYS && migration_job(&machine->ownership) > head->map_version) {
         return false;
     }
     return head->scope != LOCK_SHARD || machine_keys_are_in_place(machine);
@@ -148,7 +148,7 @@ static int apply_round(struct machine *machine,
     if (!reader_is_done(&r) || !key_list_is_sound(round.keys) || !machine_has_trees(machine) ||
         (reserves && (head->scope != LOCK_KEYS || round.shared.size > 0)) ||
         (owner != NULL && reserves != (owner->kind == OWNER_RESERVES))) {
-        return answer(reply, ANSWER_MALFORMED);
+        return reply_answer(reply, ANSWER_MALFORMED);
     }
     const bool may_be_aborted = !reserves && head->home == machine->group &&
                                 head->id.number <= machine->meta.layout.aborted_to;
@@ -174,7 +174,8 @@ static int apply_round(struct machine *machine,
     if (owner->state != LOCK_HELD || !is_current) {
         return answer_waiting(machine, owner, reply);
     }
-    return reserves ? answer(reply, ANSWER_OK) : answer_rows(machine, request, owner->stamp, reply);
+    return reserves ? reply_answer(reply, ANSWER_OK)
+                    : answer_rows(machine, request, owner->stamp, reply);
 }
 
 int cross_shard_lock(struct machine *machine, const struct request *request, struct buf *reply)
@@ -188,7 +189,7 @@ int cross_shard_acquire(struct machine *machine, const struct request *request, 
     struct reader r = reader_of(request->args[1]);
     const uint8_t flags = read_u8(&r);
     if (r.failed || flags > (ACQUIRE_YIELDS | ACQUIRE_RESERVES)) {
-        return answer(reply, ANSWER_MALFORMED);
+        return reply_answer(reply, ANSWER_MALFORMED);
     }
     const struct lock_round round = {.shared = read_bytes(&r, reader_left(&r)),
                                      .kind = (flags & ACQUIRE_RESERVES) != 0 ? OWNER_RESERVES
@@ -227,7 +228,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
 {
     struct outcome outcome;
     if (!outcome_read(request, &outcome) || !deliveries_are_sound(request->args[2])) {
-        return answer(reply, ANSWER_MALFORMED);
+        return reply_answer(reply, ANSWER_MALFORMED);
     }
     struct lock_owner *owner = lock_owner_find(machine, outcome.id);
     /* Messages are announced with a stamp by which they are in this log
@@ -238,7 +239,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
     }
     if (owner == NULL || owner->state != LOCK_HELD || owner->stamp != outcome.stamp) {
         return outcome.id.number <= machine->meta.layout.forgotten_to
-                   ? answer(reply, ANSWER_FORGOTTEN)
+                   ? reply_answer(reply, ANSWER_FORGOTTEN)
                    : answer_aborted(machine, reply);
     }
     owner->staged_id = 0; /* The write set refers to those pages. */
@@ -256,9 +257,9 @@ int cross_shard_commit(struct machine *machine, const struct request *request, s
 {
     struct outcome outcome;
     if (!outcome_read(request, &outcome)) {
-        return answer(reply, ANSWER_MALFORMED);
+        return reply_answer(reply, ANSWER_MALFORMED);
     }
-    (void)answer(reply, ANSWER_OK);
+    (void)reply_answer(reply, ANSWER_OK);
     struct lock_owner *owner = lock_owner_find(machine, outcome.id);
     if (owner == NULL || owner->state == LOCK_COMMITTED) {
         return Q_OK;
@@ -275,11 +276,11 @@ int cross_shard_abort(struct machine *machine, const struct request *request, st
     struct reader r = reader_of(request->args[0]);
     const struct attempt_id id = attempt_id_read(&r);
     if (!reader_is_done(&r) || !machine_has_trees(machine)) {
-        return answer(reply, ANSWER_MALFORMED);
+        return reply_answer(reply, ANSWER_MALFORMED);
     }
     struct lock_owner *owner = lock_owner_find(machine, id);
     if (owner != NULL && owner->state == LOCK_COMMITTED) {
-        return answer(reply, ANSWER_OK);
+        return reply_answer(reply, ANSWER_OK);
     }
     raise_to(&machine->meta.layout.aborted_to, id.number); /* Its LOCK may be on its way. */
     (void)answer_aborted(machine, reply);
@@ -306,5 +307,5 @@ int cross_shard_forget(struct machine *machine, const struct request *request, s
             raise_to(&machine->meta.layout.aborted_to, id.number);
         }
     }
-    return answer(reply, ANSWER_OK);
+    return reply_answer(reply, ANSWER_OK);
 }

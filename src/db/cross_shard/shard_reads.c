@@ -60,8 +60,8 @@ int answer_queued(struct buf *reply, uint32_t ahead, bool is_shard_locked)
 int answer_moved(const struct machine *machine, struct buf *reply)
 {
     const size_t start = answer_begin(reply, ANSWER_MOVED);
-    buf_append_uint(reply, handover_job(&machine->handover), 8);
-    buf_append_uint(reply, machine->handover.passed, 2);
+    buf_append_uint(reply, migration_job(&machine->ownership), 8);
+    buf_append_uint(reply, machine->ownership.passed, 2);
     answer_end(reply, start);
     return Q_OK;
 }
@@ -70,8 +70,8 @@ bool shard_has_keys(const struct machine *machine, struct bytes keys)
 {
     bool has_all = true;
     for (struct reader r = reader_of(keys);
-         machine->handover.tables != NULL && has_all && reader_left(&r) > 0;) {
-        has_all = handover_may_change(machine, read_sized(&r));
+         machine->ownership.tables != NULL && has_all && reader_left(&r) > 0;) {
+        has_all = slot_ownership_may_change(machine, read_sized(&r));
     }
     return has_all;
 }
@@ -281,7 +281,7 @@ int answer_rows(struct machine *machine,
     shard_state_write(reply, &(struct shard_state){.stamp = stamp,
                                                    .time = time_of(machine),
                                                    .applied_index = machine->meta.applied_index,
-                                                   .reshard = handover_job(&machine->handover),
+                                                   .reshard = migration_job(&machine->ownership),
                                                    .expiry_held_ms = layout->expiry_held_ms,
                                                    .key_count = layout->counted_to == KEY_PLACE_END
                                                                     ? layout->key_count
@@ -368,7 +368,7 @@ int cross_shard_validate(struct machine *machine, const struct request *request,
 {
     struct reader head = reader_of(request->args[0]);
     const struct attempt_id id = attempt_id_read(&head);
-    bool holds = read_u64(&head) == handover_job(&machine->handover) &&
+    bool holds = read_u64(&head) == migration_job(&machine->ownership) &&
                  !expiry_is_over(machine, (uint64_t)request->a);
     bool has_advanced = false;
     struct reader r = reader_of(request->args[1]);
@@ -378,8 +378,8 @@ int cross_shard_validate(struct machine *machine, const struct request *request,
         const struct lock_owner *holder = lock_holder_of(machine, key);
         holds = holder != NULL
                     ? attempt_id_equal(holder->head.id, id)
-                    : machine->handover.tables == NULL || handover_may_change(machine, key) ||
-                          locks_hold_key(machine, key);
+                    : machine->ownership.tables == NULL ||
+                          slot_ownership_may_change(machine, key) || locks_hold_key(machine, key);
     }
     const struct key_history *history = machine->history;
     if (holds && !r.failed && has_advanced) {

@@ -26,7 +26,7 @@ struct workspace_block {
 
 /* ---- memory ---- */
 
-static void *allocate(struct workspace_block **blocks, size_t wanted)
+static void *allocate_bytes(struct workspace_block **blocks, size_t wanted)
 {
     const size_t size = (wanted + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t);
     struct workspace_block *block = *blocks;
@@ -40,9 +40,9 @@ static void *allocate(struct workspace_block **blocks, size_t wanted)
     return (uint8_t *)block->data + block->used - size;
 }
 
-static struct bytes keep(struct workspace_block **blocks, struct bytes bytes)
+static struct bytes copy_bytes(struct workspace_block **blocks, struct bytes bytes)
 {
-    void *copy = allocate(blocks, bytes.size);
+    void *copy = allocate_bytes(blocks, bytes.size);
     if (bytes.size > 0) {
         memcpy(copy, bytes.data, bytes.size);
     }
@@ -180,10 +180,11 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
     }
     struct workspace_shard *shard =
         workspace_shard_of(workspace, workspace->locate(workspace->context, name));
-    struct workspace_key *key = allocate(&workspace->blocks, sizeof *key);
+    struct workspace_key *key = allocate_bytes(&workspace->blocks, sizeof *key);
     workspace->keys[workspace->key_count++] = key;
-    *key = (struct workspace_key){
-        .name = keep(&workspace->blocks, name), .shard = shard, .number = workspace->key_count};
+    *key = (struct workspace_key){.name = copy_bytes(&workspace->blocks, name),
+                                  .shard = shard,
+                                  .number = workspace->key_count};
     hash_table_add(&workspace->by_name, &key->link, hash);
     *(shard->keys != NULL ? &shard->last_key->next : &shard->keys) = key;
     shard->last_key = key;
@@ -255,7 +256,7 @@ static void add_children(struct workspace_key *key,
         return;
     }
     struct workspace_page *children =
-        allocate(&key->shard->blocks, parent->count * sizeof *children);
+        allocate_bytes(&key->shard->blocks, parent->count * sizeof *children);
     for (size_t i = 0; i < parent->count; i++) {
         children[i] = (struct workspace_page){.key = key,
                                               .number = page_child_number(parent, i),
@@ -274,7 +275,7 @@ static void add_children(struct workspace_key *key,
 struct bytes workspace_keep(struct workspace_shard *shard, struct bytes answer)
 {
     shard->bytes += answer.size;
-    return keep(&shard->blocks, answer);
+    return copy_bytes(&shard->blocks, answer);
 }
 
 bool workspace_add_pages(struct workspace_key *key, struct bytes pages)
@@ -308,7 +309,7 @@ static bool add_collection(struct workspace_key *key, struct bytes contents)
     struct buf row = {0};
     buf_append(&row, bytes_of(key->row.data, key->row.size - contents.size));
     collection_change_id(contents, key->number, &row);
-    key->row = keep(&key->shard->blocks, buf_bytes(&row));
+    key->row = copy_bytes(&key->shard->blocks, buf_bytes(&row));
     buf_deinit(&row);
     return collection_close(&collection) == Q_OK;
 }

@@ -89,7 +89,7 @@ struct workspace {
     struct buf reply;
     uint64_t lag_ms;
     hlc_time version;  /* That a write gives its first key, or that a read has met last. */
-    uint32_t heaviest; /* The heaviest_number of the transaction that has run last. */
+    uint32_t slowest;  /* The slowest_command_number of the transaction that has run last. */
     bool is_read_only; /* It cannot write, and needs no locks. */
     enum row_detail detail;
     bool adds_data;

@@ -142,6 +142,6 @@ int workspace_use_transfer(struct workspace *workspace,
                            struct workspace_shard *target,
                            uint64_t *out_staged_id);
 /* The result of a run that lacks nothing else. */
-enum run_result workspace_judge_transfers(const struct workspace *workspace);
+enum run_result workspace_check_transfers(const struct workspace *workspace);
 
 #endif

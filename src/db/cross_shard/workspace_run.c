@@ -168,9 +168,9 @@ static void skip_reply(struct reader *r)
 }
 
 /* The replies of REQUEST_SAY_VERSION end with a version, which each key gets from its own shard. */
-static void settle_versions(struct workspace *workspace,
-                            const struct request *exec,
-                            hlc_time provisional)
+static void fill_in_versions(struct workspace *workspace,
+                             const struct request *exec,
+                             hlc_time provisional)
 {
     struct buf *reply = &workspace->reply;
     struct reader r = reader_of(buf_bytes(reply));
@@ -195,7 +195,7 @@ static void settle_versions(struct workspace *workspace,
 }
 
 /* WATCH dates the absence of a key by the log of its own shard. */
-static void settle_absences(struct workspace *workspace, const struct request *watch)
+static void date_absent_keys(struct workspace *workspace, const struct request *watch)
 {
     struct buf *reply = &workspace->reply;
     struct buf settled = {0};
@@ -234,16 +234,16 @@ static int operate_without_script(struct workspace *workspace,
     const int err = machine_operate(machine, request, &workspace->reply);
     machine->meter.claim = 0;
     if (err == Q_OK && request->op == OP_EXEC) {
-        settle_versions(workspace, request, machine->entry_hlc);
+        fill_in_versions(workspace, request, machine->entry_hlc);
     } else if (err == Q_OK && request->op == OP_VERSIONS) {
-        settle_absences(workspace, request);
+        date_absent_keys(workspace, request);
     }
     return err;
 }
 
-static int operate(struct workspace *workspace,
-                   struct evaluation *evaluation,
-                   const struct request *request)
+static int run_request(struct workspace *workspace,
+                       struct evaluation *evaluation,
+                       const struct request *request)
 {
     struct machine *machine = evaluation->machine;
     if (request->op == OP_EXEC) {
@@ -253,7 +253,7 @@ static int operate(struct workspace *workspace,
     const int err = request_has_script(request)
                         ? evaluate_in_place(evaluation, request, &workspace->reply)
                         : operate_without_script(workspace, machine, request);
-    workspace->heaviest = heaviest_number(&machine->heaviest);
+    workspace->slowest = slowest_command_number(&machine->slowest);
     return err;
 }
 
@@ -265,10 +265,10 @@ int workspace_execute(struct workspace *workspace,
     struct buf *reply = &workspace->reply;
     machine->is_applying = op_writes(request->op);
     if (request->request_id.size == 0) {
-        return operate(workspace, evaluation, request);
+        return run_request(workspace, evaluation, request);
     }
     if (request->op == OP_OUTCOME) {
-        return ids_tell_outcome(machine, request, reply);
+        return ids_reply_outcome(machine, request, reply);
     }
     if (ids_are_many(request)) {
         return ids_apply_many(machine, request, reply);
@@ -278,7 +278,7 @@ int workspace_execute(struct workspace *workspace,
     if (err != Q_OK || is_answered) {
         return err;
     }
-    err = operate(workspace, evaluation, request);
+    err = run_request(workspace, evaluation, request);
     return err == Q_OK ? ids_remember_reply(machine, request, buf_bytes(reply)) : err;
 }
 
@@ -369,9 +369,9 @@ static void begin_trial(struct workspace *workspace)
     workspace_forget_wants(workspace);
 }
 
-static enum run_result finish(struct workspace *workspace,
-                              const struct evaluation *evaluation,
-                              uint64_t held_ms)
+static enum run_result finish_run(struct workspace *workspace,
+                                  const struct evaluation *evaluation,
+                                  uint64_t held_ms)
 {
     struct machine *machine = evaluation->machine;
     int err = machine->failure;
@@ -402,7 +402,7 @@ static enum run_result finish(struct workspace *workspace,
     if (splits || err == Q_ETOOBIG || buf_size(&workspace->reply) > REPLY_SIZE_MAX) {
         return RUN_TOO_BIG;
     }
-    return err == Q_OK ? workspace_judge_transfers(workspace) : RUN_IS_STALE;
+    return err == Q_OK ? workspace_check_transfers(workspace) : RUN_IS_STALE;
 }
 
 enum run_result workspace_run(struct workspace *workspace,
@@ -451,8 +451,9 @@ enum run_result workspace_run(struct workspace *workspace,
                                          : workspace_execute(workspace, evaluation, &request));
     workspace->version =
         op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
-    const enum run_result result =
-        evaluation->usage.is_interrupted ? RUN_IS_STALE : finish(workspace, evaluation, held_ms);
+    const enum run_result result = evaluation->usage.is_interrupted
+                                       ? RUN_IS_STALE
+                                       : finish_run(workspace, evaluation, held_ms);
     machine_end(&machine, scratch);
     evaluation->machine = NULL;
     return result;

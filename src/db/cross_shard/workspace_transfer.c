@@ -158,7 +158,7 @@ bool workspace_is_transferring(const struct workspace *workspace)
 }
 
 /* A commit keeps all staged pages, so each transfer must have a key that refers to it. */
-enum run_result workspace_judge_transfers(const struct workspace *workspace)
+enum run_result workspace_check_transfers(const struct workspace *workspace)
 {
     for (size_t i = 0; i < count_of(workspace->transfers); i++) {
         if (transfer_at(workspace->transfers, i)->run != workspace->run_count) {

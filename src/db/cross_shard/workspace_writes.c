@@ -69,7 +69,7 @@ static struct workspace_key *origin_of(const struct workspace *workspace,
 }
 
 /* Notes the pages that were written or freed, and the collections that stay where they are. */
-static void survey(struct collector *collector, size_t first)
+static void note_changed_pages(struct collector *collector, size_t first)
 {
     const struct overlay *overlay = &collector->machine->overlay;
     for (size_t i = first; i < overlay->operation_count; i++) {
@@ -308,7 +308,7 @@ int workspace_collect(struct workspace *workspace, struct machine *machine, uint
         buf_clear(&workspace->shards[i]->ids);
         buf_clear(&workspace->shards[i]->events);
     }
-    survey(&collector, flushed);
+    note_changed_pages(&collector, flushed);
     const int err = add_rows(&collector, flushed);
     heap_free(collector.writes);
     buf_deinit(&collector.row);

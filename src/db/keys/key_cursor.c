@@ -6,7 +6,7 @@
 #define DROPPED_BITS (62 - KEPT_BITS)
 #define TAG_SHIFT    (KEPT_BITS + 3)
 
-static uint64_t reverse(uint64_t bits)
+static uint64_t reverse_bits(uint64_t bits)
 {
     uint64_t reversed = 0;
     for (int i = 0; i < KEPT_BITS; i++) {
@@ -32,7 +32,7 @@ uint64_t key_cursor_boundary(uint64_t last, uint64_t next)
 uint64_t key_cursor_of(uint64_t place, bool is_merged, bool has_version_4)
 {
     if (has_version_4 && place % (UINT64_C(1) << DROPPED_BITS) == 0) {
-        return reverse(place >> DROPPED_BITS) << 3 | (is_merged ? 6U : 2U);
+        return reverse_bits(place >> DROPPED_BITS) << 3 | (is_merged ? 6U : 2U);
     }
     return place >> KEY_PLACE_COARSE_BITS << 2 | (is_merged ? 3U : 1U);
 }
@@ -49,7 +49,7 @@ bool key_cursor_is_merged(uint64_t cursor)
 
 uint64_t key_cursor_place(uint64_t cursor)
 {
-    return is_reversed(cursor) ? reverse(cursor >> 3) << DROPPED_BITS
+    return is_reversed(cursor) ? reverse_bits(cursor >> 3) << DROPPED_BITS
                                : cursor >> 2 << KEY_PLACE_COARSE_BITS;
 }
 

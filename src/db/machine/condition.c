@@ -20,7 +20,7 @@ int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_ve
     return err;
 }
 
-static int look(struct machine *machine, const struct request *request, bool *out_holds)
+static int check_condition(struct machine *machine, const struct request *request, bool *out_holds)
 {
     hlc_time version = 0;
     const int err = key_read_version(machine, request->args[0], &version);
@@ -39,7 +39,8 @@ int condition_operate(struct machine *machine,
 {
     const bool tells = (request->flags & REQUEST_SAY_VERSION) != 0;
     bool holds = true;
-    int err = (request->flags & REQUEST_IF_VERSION) != 0 ? look(machine, request, &holds) : Q_OK;
+    int err = (request->flags & REQUEST_IF_VERSION) != 0 ? check_condition(machine, request, &holds)
+                                                         : Q_OK;
     if (err != Q_OK) {
         return err;
     }

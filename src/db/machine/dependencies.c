@@ -6,23 +6,23 @@
 #include "base/os/heap.h"
 #include "db/machine/machine_private.h"
 
-int past_load(struct machine *machine)
+int dependencies_load(struct machine *machine)
 {
     struct storage_key key;
-    storage_key_past(&key, machine->group);
+    storage_key_dependencies(&key, machine->group);
     struct engine_value value;
     const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
     if (err != Q_OK) {
         return err == Q_ENOTFOUND ? Q_OK : err;
     }
     struct reader r = reader_of(value.bytes);
-    machine->past = heap_alloc(sizeof *machine->past);
-    token_decode(&r, machine->past);
+    machine->dependencies = heap_alloc(sizeof *machine->dependencies);
+    token_decode(&r, machine->dependencies);
     engine_value_release(machine->engine, &value);
     return reader_is_done(&r) ? Q_OK : Q_ECORRUPT;
 }
 
-void past_keep(struct machine *machine, struct bytes encoded)
+void dependencies_add(struct machine *machine, struct bytes encoded)
 {
     struct reader r = reader_of(encoded);
     struct token token;
@@ -31,24 +31,24 @@ void past_keep(struct machine *machine, struct bytes encoded)
         return; /* Every replica decides alike. */
     }
     Q_MARK(PAST_KEPT);
-    if (machine->past == NULL) {
-        machine->past = heap_alloc(sizeof *machine->past);
+    if (machine->dependencies == NULL) {
+        machine->dependencies = heap_alloc(sizeof *machine->dependencies);
     }
-    token_merge(machine->past, &token);
-    machine->past_has_grown = true;
+    token_merge(machine->dependencies, &token);
+    machine->has_new_dependencies = true;
 }
 
-void past_store(struct machine *machine)
+void dependencies_store(struct machine *machine)
 {
-    if (!machine->past_has_grown) {
+    if (!machine->has_new_dependencies) {
         return;
     }
     struct storage_key key;
-    storage_key_past(&key, machine->group);
+    storage_key_dependencies(&key, machine->group);
     uint8_t encoded[TOKEN_SIZE_MAX];
     struct writer w = writer_of(encoded, sizeof encoded);
-    token_encode(machine->past, &w);
+    token_encode(machine->dependencies, &w);
     Q_CHECK(!w.failed);
     overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(encoded, writer_size(&w)));
-    machine->past_has_grown = false;
+    machine->has_new_dependencies = false;
 }

@@ -103,10 +103,10 @@ static void prefetch_commands(const struct machine *machine,
 }
 
 /* Applies the commands until all are done or one stops them. */
-static int run(struct machine *machine,
-               const struct request *exec,
-               struct buf *reply,
-               struct progress *progress)
+static int run_commands(struct machine *machine,
+                        const struct request *exec,
+                        struct buf *reply,
+                        struct progress *progress)
 {
     const size_t before = buf_size(reply);
     const size_t count = transaction_command_count(exec);
@@ -130,8 +130,8 @@ static int run(struct machine *machine,
         const size_t begin = buf_size(reply);
         const int64_t work = transaction_work(machine, reply, 0);
         err = machine_operate_placed(machine, &command, keys[at], reply);
-        heaviest_note(&machine->heaviest, progress->done,
-                      transaction_work(machine, reply, 0) - work);
+        slowest_command_note(&machine->slowest, progress->done,
+                             transaction_work(machine, reply, 0) - work);
         if (err != Q_OK) {
             if (!trial_looks_ahead(machine->engine, err)) {
                 return err;
@@ -179,7 +179,7 @@ static void reply_blamed(const struct progress *progress, size_t before, struct 
 int exec_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
     Q_CHECK(request->args == machine->args);
-    machine->heaviest = (struct heaviest){0};
+    machine->slowest = (struct slowest_command){0};
     size_t place = 0;
     hlc_time version = 0;
     int err = find_changed(machine, request, &place, &version);
@@ -198,7 +198,7 @@ int exec_apply(struct machine *machine, const struct request *request, struct bu
     if (is_all_or_none(request)) {
         reply_array(reply, 1);
     }
-    err = run(machine, request, reply, &progress);
+    err = run_commands(machine, request, reply, &progress);
     if (err != Q_OK || (progress.too_big == NULL && progress.blamed.size == 0)) {
         return err;
     }

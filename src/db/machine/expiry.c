@@ -49,7 +49,7 @@ static bool refuse_if_resharded(const struct machine *machine,
                                 const struct request *request,
                                 struct buf *reply)
 {
-    if (request->b == 0 || (uint64_t)request->b >= handover_job(&machine->handover)) {
+    if (request->b == 0 || (uint64_t)request->b >= migration_job(&machine->ownership)) {
         return false;
     }
     reply_error(reply, "TRYAGAIN", "the keyspace was resharded meanwhile; ask once more");
@@ -179,7 +179,7 @@ static int remove_expired(struct machine *machine, struct bytes key, const struc
     const uint16_t tag = machine->overlay.tag;
     const uint64_t own_ms = key_own_expiry(value->expires_ms, &value->field_times);
     machine->overlay.tag = own_ms == value->expires_ms ? tag : OP_EXPIRE_FIELDS;
-    if (!handover_has(&machine->handover, key)) {
+    if (!slot_ownership_has(&machine->ownership, key)) {
         machine->overlay.tag =
             OP_CLEAN; /* Its owner raises the event, and may have a later time. */
     }
@@ -217,7 +217,7 @@ static int purge_fields(
         err = Q_ECORRUPT;
     } else if (expiry_is_over(machine, value.expires_ms)) {
         err = remove_expired(machine, key, &value);
-    } else if (!handover_may_change(machine, key)) {
+    } else if (!slot_ownership_may_change(machine, key)) {
         postpone_fields(machine, key, &value);
     } else {
         Q_MARK(MACHINE_FIELDS_PURGED);

@@ -8,7 +8,7 @@
 
 #include <endian.h>
 
-static inline void add(struct storage_key *out, struct bytes bytes)
+static inline void append_to_key(struct storage_key *out, struct bytes bytes)
 {
     Q_CHECK(out->size + bytes.size <= sizeof out->data);
     if (bytes.size > 0) {
@@ -21,7 +21,7 @@ static inline void add(struct storage_key *out, struct bytes bytes)
 static inline void add_uint(struct storage_key *out, uint64_t value, size_t width)
 {
     const uint64_t swapped = __builtin_bswap64(value << (64 - 8 * width));
-    add(out, bytes_of(&swapped, width));
+    append_to_key(out, bytes_of(&swapped, width));
 }
 
 /* Writes the group, the space and a number: STORAGE_KEY_PREFIX_SIZE bytes. Returns their end. */
@@ -53,51 +53,51 @@ void storage_key_space(struct storage_key *out, group_id group, enum space space
 void storage_key_meta(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("applied"));
+    append_to_key(out, bytes_of_text("applied"));
 }
 
 void storage_key_map(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("map"));
+    append_to_key(out, bytes_of_text("map"));
 }
 
 void storage_key_gone(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("gone"));
+    append_to_key(out, bytes_of_text("gone"));
 }
 
-void storage_key_handover(struct storage_key *out, group_id group)
+void storage_key_ownership(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("handover"));
+    append_to_key(out, bytes_of_text("handover"));
 }
 
 void storage_key_stage(struct storage_key *out, group_id group, uint16_t source)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("stage"));
+    append_to_key(out, bytes_of_text("stage"));
     add_uint(out, source, 2);
 }
 
 void storage_key_lock(struct storage_key *out, group_id group, uint64_t row)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("lock"));
+    append_to_key(out, bytes_of_text("lock"));
     add_uint(out, row, 4);
 }
 
 void storage_key_message_stamp(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("messages"));
+    append_to_key(out, bytes_of_text("messages"));
 }
 
-void storage_key_past(struct storage_key *out, group_id group)
+void storage_key_dependencies(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);
-    add(out, bytes_of_text("past"));
+    append_to_key(out, bytes_of_text("past"));
 }
 
 void storage_key_slot(struct storage_key *out, group_id group, enum space space, uint16_t slot)
@@ -145,7 +145,7 @@ void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth
 void storage_key_conversion(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_WORK);
-    add(out, bytes_of_text("conversion"));
+    append_to_key(out, bytes_of_text("conversion"));
 }
 
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq)
@@ -153,7 +153,7 @@ void storage_key_element(struct storage_key *out, group_id group, struct bytes k
     storage_key_space(out, group, SPACE_ELEMENT);
     add_uint(out, key_place(key), 8);
     add_uint(out, key.size, 2);
-    add(out, key);
+    append_to_key(out, key);
     add_uint(out, seq, 8);
 }
 
@@ -161,7 +161,7 @@ void storage_key_id(struct storage_key *out, group_id group, uint16_t slot, stru
 {
     storage_key_space(out, group, SPACE_ID);
     add_uint(out, slot, 2);
-    add(out, id);
+    append_to_key(out, id);
 }
 
 void storage_key_id_order_from(struct storage_key *out, group_id group, uint64_t unix_ms)
@@ -177,7 +177,7 @@ void storage_key_id_order(struct storage_key *out,
 {
     Q_CHECK(id_key.size > 5);
     storage_key_id_order_from(out, group, unix_ms);
-    add(out, bytes_of(id_key.data + 5, id_key.size - 5));
+    append_to_key(out, bytes_of(id_key.data + 5, id_key.size - 5));
 }
 
 void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t unix_ms)
@@ -190,7 +190,7 @@ void storage_key_expiry(struct storage_key *out, group_id group, uint64_t unix_m
 {
     storage_key_expiry_from(out, group, unix_ms);
     add_uint(out, key_place(key), 8);
-    add(out, key);
+    append_to_key(out, key);
 }
 
 /* No place has this bit. */
@@ -203,7 +203,7 @@ void storage_key_field_expiry(struct storage_key *out,
 {
     storage_key_expiry_from(out, group, unix_ms);
     add_uint(out, OF_FIELDS | key_place(key), 8);
-    add(out, key);
+    append_to_key(out, key);
 }
 
 static uint64_t uint_at(const uint8_t *at)
@@ -262,7 +262,7 @@ void storage_key_id_of_order(struct storage_key *out, group_id group, struct byt
     const size_t prefix = 4 + 1 + 8;
     Q_CHECK(order.size > prefix);
     storage_key_space(out, group, SPACE_ID);
-    add(out, bytes_of(order.data + prefix, order.size - prefix));
+    append_to_key(out, bytes_of(order.data + prefix, order.size - prefix));
 }
 
 bool storage_key_expiry_split(struct bytes storage_key,

@@ -113,14 +113,14 @@ void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t u
 /* Says that all rows of a leaderless replica were deleted before it. */
 void storage_key_gone(struct storage_key *out, group_id group);
 /* Of what the shard knows of its keyspace's reshards. */
-void storage_key_handover(struct storage_key *out, group_id group);
+void storage_key_ownership(struct storage_key *out, group_id group);
 /* Of the unfinished copy from a source shard (staging.h). */
 void storage_key_stage(struct storage_key *out, group_id group, uint16_t source);
 /* Of a transaction across shards. */
 void storage_key_lock(struct storage_key *out, group_id group, uint64_t row);
 void storage_key_message_stamp(struct storage_key *out, group_id group);
 /* Of what the values of the shard rest on elsewhere. */
-void storage_key_past(struct storage_key *out, group_id group);
+void storage_key_dependencies(struct storage_key *out, group_id group);
 /* The first possible row of a hash slot in KEY, ELEMENT or ID; SLOT_COUNT for the end of the space.
  */
 void storage_key_slot(struct storage_key *out, group_id group, enum space space, uint16_t slot);

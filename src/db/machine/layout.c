@@ -146,10 +146,10 @@ int machine_find_any_key(const struct machine *machine)
 
 bool machine_keys_are_in_place(const struct machine *machine)
 {
-    const struct handover *handover = &machine->handover;
-    return handover_is_settled(handover) ||
-           (handover_is_untouched(handover) &&
-            machine->meta.layout.taken_job != handover_job(handover));
+    const struct slot_ownership *ownership = &machine->ownership;
+    return migration_is_settled(ownership) ||
+           (migration_is_untouched(ownership) &&
+            machine->meta.layout.taken_job != migration_job(ownership));
 }
 
 /* False: too many, or the engine failed. */

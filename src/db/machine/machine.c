@@ -67,7 +67,7 @@ static bool meta_read(struct bytes in, struct shard_meta *meta)
 }
 
 /* What the engine holds of the shard. */
-static int load(struct machine *machine)
+static int load_state(struct machine *machine)
 {
     struct storage_key key;
     storage_key_meta(&key, machine->group);
@@ -89,14 +89,14 @@ static int load(struct machine *machine)
     if (machine->group == CLUSTER_GROUP_ROOT) {
         return map_load(machine);
     }
-    int load_err = past_load(machine);
+    int load_err = dependencies_load(machine);
     load_err = load_err == Q_OK ? message_stamp_load(machine) : load_err;
     load_err = load_err == Q_OK ? locks_load(machine) : load_err;
-    load_err = load_err == Q_OK ? handover_load(machine) : load_err;
+    load_err = load_err == Q_OK ? slot_ownership_load(machine) : load_err;
     if (load_err != Q_OK) {
         locks_free(machine);
-        heap_free(machine->past);
-        machine->past = NULL;
+        heap_free(machine->dependencies);
+        machine->dependencies = NULL;
     }
     return load_err;
 }
@@ -113,14 +113,14 @@ int machine_init_with(struct machine *machine,
                                 .tables = &shared->tables,
                                 .history = shared->history,
                                 .meter.node = shared->memory.limit != 0 ? &shared->memory : NULL};
-    return load(machine);
+    return load_state(machine);
 }
 
 int machine_init(struct machine *machine, struct engine *engine, group_id group)
 {
     struct bytes *args = pages_new(REQUEST_ARGS_MAX * sizeof *args);
     *machine = (struct machine){.engine = engine, .group = group, .args = args};
-    const int err = load(machine);
+    const int err = load_state(machine);
     if (err != Q_OK) {
         pages_free(args, REQUEST_ARGS_MAX * sizeof *args);
         machine->args = NULL;
@@ -140,8 +140,8 @@ void machine_deinit(struct machine *machine)
     buf_deinit(&machine->oldest_ids.rows);
     id_store_deinit(&machine->ids);
     heap_free(machine->map);
-    heap_free(machine->past);
-    handover_deinit(&machine->handover);
+    heap_free(machine->dependencies);
+    slot_ownership_deinit(&machine->ownership);
     locks_free(machine);
     if (machine->owns_args) {
         machine_caches_free(machine->caches);
@@ -360,7 +360,7 @@ Q_FLATTEN int machine_operate(struct machine *machine,
 
 bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return (machine->handover.tables == NULL || machine_has_keys(machine, request, reply)) &&
+    return (machine->ownership.tables == NULL || machine_has_keys(machine, request, reply)) &&
            (!machine->has_locks || locks_admit(machine, request, reply));
 }
 
@@ -397,7 +397,7 @@ static bool walks_keys(const struct machine *machine, const struct request *requ
 /* Reading old ids, and removing keys whose time has come or that have gone to another shard, walks
  * the engine, which must therefore hold the rows of every earlier entry; batch boundaries differ
  * between replicas and must not show in the state. `request`: NULL when the entry has none. */
-static int prepare(struct machine *machine, const struct request *request, bool purges)
+static int prepare_engine_walk(struct machine *machine, const struct request *request, bool purges)
 {
     const size_t pending = machine->overlay.operation_count;
     const bool reads_ids =
@@ -487,7 +487,7 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     const hlc_time message_bound = begins_stamps ? message_stamp_bound(machine) : 0;
     const size_t reply_start = buf_size(reply);
     const bool purges = expiry_is_due(machine, entry->hlc);
-    const int prepared = prepare(machine, understood ? &request : NULL, purges);
+    const int prepared = prepare_engine_walk(machine, understood ? &request : NULL, purges);
     if (prepared != Q_OK) {
         return prepared;
     }
@@ -498,7 +498,7 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     machine->entry_start = machine->overlay.operation_count;
     machine->overlay.tag = OP_TICK;
     machine->rows_deleted = 0;
-    machine->heaviest.number = 0;
+    machine->slowest.number = 0;
     machine->follows_version_3 = request.follows_version_3;
     machine->follows_version_4 = request.follows_version_4;
     if (purges) {
@@ -520,7 +520,7 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     }
     apply_as_entry(machine, &request, entry->payload.size, reply);
     if (request.token.size > 0 && machine->failure == Q_OK) {
-        past_keep(machine, request.token);
+        dependencies_add(machine, request.token);
     }
     if (machine->meta.layout.garbage_rows > 0 && machine->failure == Q_OK) {
         machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
@@ -585,13 +585,13 @@ Q_NOINLINE int machine_commit(struct machine *machine)
     meta_write(&machine->meta, &w);
     Q_CHECK(!w.failed);
     id_store_close_pages(machine);
-    past_store(machine);
+    dependencies_store(machine);
     shard_time_store(machine);
     overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(meta, writer_size(&w)));
     return write_overlay(machine);
 }
 
-Q_NOINLINE static int say_index(struct machine *machine, struct buf *reply)
+Q_NOINLINE static int append_log_index(struct machine *machine, struct buf *reply)
 {
     const int err = machine->read_now_ms > 0
                         ? machine_last_due(machine, machine->read_now_ms, &machine->read_due_ms)
@@ -612,7 +612,7 @@ int machine_read(struct machine *machine, const struct request *request, struct 
     machine->follows_version_3 = request->follows_version_3;
     machine->follows_version_4 = request->follows_version_4;
     if (request->op == OP_NOTHING && request->a == MACHINE_SAY_INDEX) {
-        return say_index(machine, reply);
+        return append_log_index(machine, reply);
     }
     if (operations[request->op] == served_by_node) {
         reply_status(reply, "OK");

@@ -86,7 +86,7 @@ struct key_history {
 /* What machines of one thread share. */
 struct machine_shared {
     struct bytes *args; /* REQUEST_ARGS_MAX, for decoding: holds nothing between two calls. */
-    struct list tables; /* Of reshards: struct handover_tables. */
+    struct list tables; /* Of reshards: struct migration_tables. */
     const struct key_history *history; /* Borrowed; may be NULL. */
     struct command_memory memory;
     struct machine_caches *caches; /* Borrowed; may be NULL. */
@@ -105,11 +105,11 @@ struct machine {
     struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
     struct computed *computed;           /* Borrowed (db/script/computed.h); may be NULL. */
     group_id group;
-    bool is_speculative;  /* Another machine will apply the same entries. */
-    bool defers_own_rows; /* Commits omit the rows of `meta`, `past` and `time`. */
-    bool overlay_has_ids; /* Rows of request ids are among what is not committed yet. */
-    bool past_has_grown;  /* ... and `past` is not, since it was stored. */
-    bool owns_args;       /* And `caches`; else both are borrowed. */
+    bool is_speculative;       /* Another machine will apply the same entries. */
+    bool defers_own_rows;      /* Commits omit the rows of `meta`, `past` and `time`. */
+    bool overlay_has_ids;      /* Rows of request ids are among what is not committed yet. */
+    bool has_new_dependencies; /* ... and `past` is not, since it was stored. */
+    bool owns_args;            /* And `caches`; else both are borrowed. */
     struct shard_meta meta;
     struct shard_time time;
     struct message_stamp message_stamp;
@@ -118,22 +118,22 @@ struct machine {
     struct overlay overlay;
     struct machine_caches *caches; /* May be NULL. */
     struct bytes *args;            /* Scratch of REQUEST_ARGS_MAX for decoding. */
-    struct list *tables;      /* Borrowed: where tables of reshards are shared; NULL = nowhere. */
-    struct handover handover; /* Which keys it has. */
-    struct token *past;       /* Owned: what its values rest on elsewhere; NULL = on nothing. */
-    struct buf value;         /* Scratch for values under construction. */
-    hlc_time entry_hlc;       /* Of the entry being applied, ... */
-    size_t entry_start;       /* ... and how many operations the overlay had before it. */
-    hlc_time met_hlc;         /* Of the value that was read last; 0 = there was none. */
+    struct list *tables; /* Borrowed: where tables of reshards are shared; NULL = nowhere. */
+    struct slot_ownership ownership; /* Which keys it has. */
+    struct token *dependencies; /* Owned: what its values rest on elsewhere; NULL = on nothing. */
+    struct buf value;           /* Scratch for values under construction. */
+    hlc_time entry_hlc;         /* Of the entry being applied, ... */
+    size_t entry_start;         /* ... and how many operations the overlay had before it. */
+    hlc_time met_hlc;           /* Of the value that was read last; 0 = there was none. */
     struct met_key met_key;
     /* The running request's first key and its place, from machine_prefetch. It is matched by
      * address, so the caller clears it after the request. */
     struct placed_key placed;
-    uint64_t rows_read;       /* By point gets; only grows. */
-    uint64_t work_steps;      /* Only grows: see db/types/work.h. */
-    size_t rows_deleted;      /* Element rows, by the entry being applied. */
-    int failure;              /* An error of that entry, from a function that returns none. */
-    struct heaviest heaviest; /* Of the transaction that ran last. */
+    uint64_t rows_read;             /* By point gets; only grows. */
+    uint64_t work_steps;            /* Only grows: see db/types/work.h. */
+    size_t rows_deleted;            /* Element rows, by the entry being applied. */
+    int failure;                    /* An error of that entry, from a function that returns none. */
+    struct slowest_command slowest; /* Of the transaction that ran last. */
     /* Owned: the cluster map as of the last entry applied; group 0 only, else NULL. Version 0 until
      * the first entry that says something of it. */
     struct cluster_map *map;

@@ -158,18 +158,18 @@ bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
 int expiry_purge(struct machine *machine, size_t limit);
 
 /* Reads which keys the shard has. Q_OK, also when it has all; Q_ECORRUPT or the engine's error. */
-int handover_load(struct machine *machine);
+int slot_ownership_load(struct machine *machine);
 
 /* Whether the shard has all of the key, and is not copying it to another one. */
-bool handover_may_change(const struct machine *machine, struct bytes key);
+bool slot_ownership_may_change(const struct machine *machine, struct bytes key);
 
 /* What values rest on elsewhere (dependencies.c). Reads it: Q_OK, also when there is nothing;
  * Q_ECORRUPT or the engine's error. */
-int past_load(struct machine *machine);
+int dependencies_load(struct machine *machine);
 /* The token of a writer, encoded, joins it. */
-void past_keep(struct machine *machine, struct bytes encoded);
+void dependencies_add(struct machine *machine, struct bytes encoded);
 /* Into the overlay, if it has grown since it was stored. */
-void past_store(struct machine *machine);
+void dependencies_store(struct machine *machine);
 
 /* The version of a key, 0 when there is none (condition.c). Q_OK or the engine's error. */
 int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_version);

@@ -25,7 +25,7 @@ int map_load(struct machine *machine)
     return Q_OK;
 }
 
-static void store(struct machine *machine)
+static void store_map(struct machine *machine)
 {
     struct storage_key key;
     storage_key_map(&key, machine->group);
@@ -60,7 +60,7 @@ int map_found(struct machine *machine, const struct request *request, struct buf
     if (machine->map->version == 0) {
         const int err = map_merge(machine->map, request->args[0]);
         Q_CHECK(err == Q_OK); /* map_can_apply has decoded it. */
-        store(machine);
+        store_map(machine);
     }
     reply_status(reply, "OK");
     return Q_OK;
@@ -89,7 +89,7 @@ int map_change(struct machine *machine, const struct request *request, struct bu
         return Q_OK;
     }
     if (answer.changed) {
-        store(machine);
+        store_map(machine);
     }
     reply_array(reply, 2);
     reply_integer(reply, (int64_t)answer.id);

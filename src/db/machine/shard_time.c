@@ -28,7 +28,7 @@ bool shard_time_has_expired_keys(const struct machine *machine)
 bool shard_time_may_rewind(const struct machine *machine)
 {
     return !shard_time_has_expired_keys(machine) &&
-           machine->handover.passed == machine->handover.frozen;
+           machine->ownership.passed == machine->ownership.frozen;
 }
 
 /* ---- evicted request ids ---- */

@@ -10,28 +10,28 @@
 #define HEAVY_WORK_MIN ((int64_t)256 * 1024)
 #define HEAVY_PART     10
 
-struct heaviest {
+struct slowest_command {
     int64_t work;
     int64_t work_sum; /* Of all its commands. */
     uint32_t number;  /* Its place in the transaction, from 1; 0 = none. */
 };
 
 /* Command `i` of the running transaction has done that much work. */
-static inline void heaviest_note(struct heaviest *heaviest, size_t i, int64_t work)
+static inline void slowest_command_note(struct slowest_command *slowest, size_t i, int64_t work)
 {
-    heaviest->work_sum += work;
-    if (work > heaviest->work) {
-        heaviest->work = work;
-        heaviest->number = (uint32_t)i + 1;
+    slowest->work_sum += work;
+    if (work > slowest->work) {
+        slowest->work = work;
+        slowest->number = (uint32_t)i + 1;
     }
 }
 
 /* Its number, or 0 if it is too light to explain why the transaction was slow. */
-static inline uint32_t heaviest_number(const struct heaviest *heaviest)
+static inline uint32_t slowest_command_number(const struct slowest_command *slowest)
 {
     const bool is_heavy =
-        heaviest->work >= HEAVY_WORK_MIN && heaviest->work >= heaviest->work_sum / HEAVY_PART;
-    return is_heavy ? heaviest->number : 0;
+        slowest->work >= HEAVY_WORK_MIN && slowest->work >= slowest->work_sum / HEAVY_PART;
+    return is_heavy ? slowest->number : 0;
 }
 
 #endif

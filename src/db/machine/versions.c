@@ -25,7 +25,9 @@ static uint64_t purge_ms(const struct version *version)
 }
 
 /* Takes a row apart behind its header. */
-static int parse(const struct value *row, struct bytes key, struct leaderless_record *out_record)
+static int parse_row(const struct value *row,
+                     struct bytes key,
+                     struct leaderless_record *out_record)
 {
     struct reader r = reader_of(row->contents);
     const bool is_merged = value_is_merged(row->type);
@@ -47,8 +49,8 @@ static int parse(const struct value *row, struct bytes key, struct leaderless_re
     }
     out_record->key = key;
     out_record->value = read_bytes(&r, reader_left(&r));
-    struct cells cells;
-    const bool is_sound = !is_merged || cells_read(out_record->value, &cells);
+    struct crdt crdt;
+    const bool is_sound = !is_merged || crdt_read(out_record->value, &crdt);
     return r.failed || row->hlc == 0 || !is_sound ? Q_ECORRUPT : Q_OK;
 }
 
@@ -69,7 +71,7 @@ int stored_read(struct machine *machine, struct bytes key, struct stored_version
     out_stored->record.key = key;
     int err = value_read_stored(machine, key, &out_stored->row);
     if (err == Q_OK && out_stored->row.exists) {
-        err = parse(&out_stored->row, key, &out_stored->record);
+        err = parse_row(&out_stored->row, key, &out_stored->record);
         if (err != Q_OK) {
             value_release(machine, &out_stored->row);
         }
@@ -84,15 +86,15 @@ void stored_release(struct machine *machine, struct stored_version *stored)
 
 static uint8_t tag_of(const struct leaderless_record *record)
 {
-    struct cells cells;
-    struct cells_view view;
+    struct crdt crdt;
+    struct crdt_view view;
     if (!record->is_merged) {
         return record->version.is_tombstone ? VALUE_TOMBSTONE : VALUE_STRING;
     }
-    const bool is_sound = cells_read(record->value, &cells);
+    const bool is_sound = crdt_read(record->value, &crdt);
     Q_CHECK(is_sound);
-    cells_view(&cells, 0, &view);
-    return view.kind == CELLS_SET ? VALUE_SET : view.kind == CELLS_HASH ? VALUE_MAP : VALUE_CELLS;
+    crdt_view(&crdt, 0, &view);
+    return view.kind == CRDT_SET ? VALUE_SET : view.kind == CRDT_HASH ? VALUE_MAP : VALUE_CRDT;
 }
 
 void stored_write(struct machine *machine,
@@ -144,10 +146,10 @@ static void delete_version(struct machine *machine,
 }
 
 /* A row of EXPIRY whose time has come. */
-static int forget(struct machine *machine,
-                  struct bytes key,
-                  uint64_t at_ms,
-                  struct stored_purge *purge)
+static int purge_expired_row(struct machine *machine,
+                             struct bytes key,
+                             uint64_t at_ms,
+                             struct stored_purge *purge)
 {
     struct stored_version stored;
     const int err = stored_read(machine, key, &stored);
@@ -191,7 +193,7 @@ int stored_purge(struct machine *machine, struct stored_purge *purge)
         } else if (ms > stable_ms || looked_at == purge->limit) {
             next_ms = ms;
         } else {
-            err = forget(machine, key, ms, purge);
+            err = purge_expired_row(machine, key, ms, purge);
             looked_at++;
         }
     }
@@ -233,7 +235,7 @@ static bool next_row(struct walk *walk, int *out_err)
     row.hlc = header.hlc;
     row.expires_ms = header.expires_ms;
     row.contents = bytes_of(r.at, reader_left(&r));
-    *out_err = parse(&row, key, &walk->record);
+    *out_err = parse_row(&row, key, &walk->record);
     return *out_err == Q_OK;
 }
 
@@ -321,27 +323,27 @@ int stored_walk_expiring(struct machine *machine,
  * not; and what one holds as a plain version may be made of cells elsewhere. */
 uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, uint64_t hash)
 {
-    struct cells cells = {0};
-    struct cells_view view = {.text = record->value, .expires = record->version.expires};
+    struct crdt crdt = {0};
+    struct crdt_view view = {.text = record->value, .expires = record->version.expires};
     struct dot dot = record->version.dot;
-    struct cell cell;
+    struct crdt_entry entry;
     char number[24];
     if (record->is_merged) {
-        const bool is_sound = cells_read(record->value, &cells); /* By whoever has read the row. */
+        const bool is_sound = crdt_read(record->value, &crdt); /* By whoever has read the row. */
         Q_CHECK(is_sound);
-        cells_view(&cells, now, &view);
-        dot = cells_shown_dot(&cells, now);
+        crdt_view(&crdt, now, &view);
+        dot = crdt_shown_dot(&crdt, now);
     }
     const uint64_t parts[] = {dot.hlc, dot.origin, view.expires};
-    const struct bytes text = record->is_merged ? cells_text(&view, number) : view.text;
+    const struct bytes text = record->is_merged ? crdt_text(&view, number) : view.text;
     hash = hash_bytes_seeded(record->key, hash);
     hash = hash_bytes_seeded(bytes_of(parts, sizeof parts), hash);
     hash = hash_bytes_seeded(text, hash);
-    struct reader r = reader_of(cells.bytes);
-    while (cells_next(&r, &cell)) {
-        if (cells_is_element(&cell, now)) {
-            hash = hash_bytes_seeded(cell.name, hash ^ cell.born.hlc ^ cell.kind);
-            hash = hash_bytes_seeded(cell.text, hash);
+    struct reader r = reader_of(crdt.bytes);
+    while (crdt_next(&r, &entry)) {
+        if (crdt_is_element(&entry, now)) {
+            hash = hash_bytes_seeded(entry.name, hash ^ entry.born.hlc ^ entry.kind);
+            hash = hash_bytes_seeded(entry.text, hash);
         }
     }
     return hash;

@@ -22,11 +22,11 @@
 #include "db/machine/machine_private.h"
 
 /* A value that merges and is neither set nor hash. */
-#define VALUE_CELLS 'C'
+#define VALUE_CRDT 'C'
 
 static inline bool value_is_merged(uint8_t type)
 {
-    return type == VALUE_CELLS || type == VALUE_SET || type == VALUE_MAP;
+    return type == VALUE_CRDT || type == VALUE_SET || type == VALUE_MAP;
 }
 
 /* A version with what belongs to it; value and key are borrowed until stored_release. */

@@ -52,7 +52,7 @@ void script_cache_clear(struct script_cache *cache)
 }
 
 /* Also makes it the most recently used. */
-static struct item *find(struct script_cache *cache, const struct script_sha *sha)
+static struct item *find_item(struct script_cache *cache, const struct script_sha *sha)
 {
     struct list *bucket = bucket_of(cache, sha);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
@@ -66,7 +66,7 @@ static struct item *find(struct script_cache *cache, const struct script_sha *sh
     return NULL;
 }
 
-static void add(struct script_cache *cache, struct item *item)
+static void add_item(struct script_cache *cache, struct item *item)
 {
     while (cache->count == COUNT_MAX ||
            (cache->count > 0 && cache->bytes + item->size > cache->bytes_max)) {
@@ -82,7 +82,7 @@ bool script_cache_get(struct script_cache *cache,
                       const struct script_sha *sha,
                       struct bytes *out_contents)
 {
-    const struct item *item = find(cache, sha);
+    const struct item *item = find_item(cache, sha);
     if (item != NULL) {
         *out_contents = bytes_of(item->contents, item->size);
     }
@@ -93,7 +93,7 @@ void script_cache_put(struct script_cache *cache,
                       const struct script_sha *sha,
                       struct bytes contents)
 {
-    if (find(cache, sha) != NULL) {
+    if (find_item(cache, sha) != NULL) {
         return;
     }
     struct item *item = heap_alloc_raw(sizeof *item + contents.size);
@@ -101,12 +101,12 @@ void script_cache_put(struct script_cache *cache,
     if (contents.size > 0) {
         memcpy(item->contents, contents.data, contents.size);
     }
-    add(cache, item);
+    add_item(cache, item);
 }
 
 struct arena_image *script_cache_get_image(struct script_cache *cache, const struct script_sha *sha)
 {
-    const struct item *item = find(cache, sha);
+    const struct item *item = find_item(cache, sha);
     return item != NULL ? item->image : NULL;
 }
 
@@ -116,5 +116,5 @@ void script_cache_put_image(struct script_cache *cache,
 {
     struct item *item = heap_alloc_raw(sizeof *item);
     *item = (struct item){.sha = *sha, .image = image, .size = arena_image_memory(image)};
-    add(cache, item);
+    add_item(cache, item);
 }

@@ -33,7 +33,7 @@ void calls_deinit(struct calls *calls)
 
 /* ---- checks; each returns false after appending an error to calls->reply ---- */
 
-static bool refuse(struct calls *calls, const char *text)
+static bool refuse_call(struct calls *calls, const char *text)
 {
     return parse_refuse(&calls->reply, text);
 }
@@ -60,18 +60,19 @@ static bool is_callable(struct calls *calls, const struct command *command, size
 {
     const uint64_t flags = command != NULL ? command->flags : 0;
     if (command == NULL) {
-        return refuse(calls, "Unknown Redis command called from script");
+        return refuse_call(calls, "Unknown Redis command called from script");
     }
     if (!command_arity_fits(command, arg_count)) {
-        return refuse(calls, "Wrong number of args calling Redis command from script");
+        return refuse_call(calls, "Wrong number of args calling Redis command from script");
     }
     if (command->id == CMD_FLUSHALL && !calls->evaluation->host->is_only_database) {
-        return refuse(calls, "FLUSHALL in a script cannot empty the other databases; use FLUSHDB");
+        return refuse_call(calls,
+                           "FLUSHALL in a script cannot empty the other databases; use FLUSHDB");
     }
     command = command->id == CMD_FLUSHALL ? &command_rows[CMD_FLUSHDB] : command;
     if (!is_served_here(command) &&
         (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0)) {
-        return refuse(calls, "This Redis command is not allowed from script");
+        return refuse_call(calls, "This Redis command is not allowed from script");
     }
     /* Scripts themselves need version 2. */
     const uint16_t version = op_cluster_version(command->op);
@@ -97,7 +98,7 @@ static bool is_permitted(struct calls *calls,
     command = command->id == CMD_FLUSHALL ? &command_rows[CMD_FLUSHDB] : command;
     if (calls->is_read_only && command->op != OP_NOTHING &&
         (op_writes(command->op) || op_publishes(command->op))) {
-        return refuse(calls, "Write commands are not allowed from read-only scripts.");
+        return refuse_call(calls, "Write commands are not allowed from read-only scripts.");
     }
     if (calls->is_out_of_memory && command_adds_data(command) && !calls->has_written) {
         reply_error(&calls->reply, "OOM", OUT_OF_MEMORY_TEXT);
@@ -179,10 +180,10 @@ static const char *exceeded_limit(const struct calls *calls, size_t reply_size)
 
 /* ---- execution ---- */
 
-static bool operate(struct calls *calls,
-                    const struct request *request,
-                    struct placed_key key,
-                    struct buf *reply)
+static bool run_operation(struct calls *calls,
+                          const struct request *request,
+                          struct placed_key key,
+                          struct buf *reply)
 {
     struct evaluation *evaluation = calls->evaluation;
     struct machine *machine = evaluation->machine;
@@ -232,7 +233,7 @@ static bool delete_each(struct calls *calls, const struct request *request, stru
             machine_prefetch_keys(calls->evaluation->machine, one.args, request->arg_count - i,
                                   keys);
         }
-        if (!operate(calls, &one, keys[i % PREFETCH_REQUESTS_MAX], reply)) {
+        if (!run_operation(calls, &one, keys[i % PREFETCH_REQUESTS_MAX], reply)) {
             return false;
         }
         struct reader r = reader_of(buf_bytes(reply));
@@ -249,7 +250,7 @@ bool calls_operate(struct calls *calls, const struct request *request, struct bu
 {
     const bool deletes_many = request->op == OP_DEL && request->arg_count > 1;
     return deletes_many ? delete_each(calls, request, reply)
-                        : operate(calls, request, (struct placed_key){0}, reply);
+                        : run_operation(calls, request, (struct placed_key){0}, reply);
 }
 
 /* The fields that scripts ask for, and that are the same on every node. */
@@ -276,7 +277,7 @@ static void reply_info(struct calls *calls, const struct bytes *args, size_t cou
     if (buf_size(&text) > empty) {
         reply_verbatim(&calls->reply, buf_bytes(&text));
     } else {
-        (void)refuse(calls, "INFO in a script has only the sections server and replication");
+        (void)refuse_call(calls, "INFO in a script has only the sections server and replication");
     }
     buf_deinit(&text);
 }
@@ -291,9 +292,9 @@ static void select_database(struct calls *calls, struct bytes text)
     if (keyspace != NULL && number == keyspace->number) {
         reply_status(&calls->reply, "OK");
     } else if (number < 0 || number > 15) {
-        (void)refuse(calls, "DB index is out of range");
+        (void)refuse_call(calls, "DB index is out of range");
     } else {
-        (void)refuse(calls, "a script cannot SELECT another database");
+        (void)refuse_call(calls, "a script cannot SELECT another database");
     }
 }
 
@@ -333,7 +334,7 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
         calls_count_keys(calls);
     } else if (is_about_subscriptions(id)) {
         if (!ask_audience(calls, id, args + 2, count - 2)) {
-            (void)refuse(
+            (void)refuse_call(
                 calls,
                 "PUBSUB in a script needs cluster version 3: run `quorate upgrade finalize` first");
         }
@@ -342,7 +343,7 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
     } else if (count == 2) {
         reply_bulk(&calls->reply, args[1]);
     } else {
-        (void)refuse(calls, "wrong number of arguments for 'ping' command");
+        (void)refuse_call(calls, "wrong number of arguments for 'ping' command");
     }
 }
 
@@ -387,7 +388,7 @@ static bool is_admitted(struct calls *calls, const struct request *command)
     buf_clear(&calls->reply);
     evaluation->is_turned_away = may_span;
     if (may_span) {
-        reply_elsewhere(&calls->reply, (struct reply_elsewhere){.cause = ELSEWHERE_SPANS});
+        reply_redirect(&calls->reply, (struct reply_redirect){.cause = REDIRECT_SPANS});
     } else {
         reply_error(&calls->reply, "CROSSSLOT",
                     "a key of the script is being moved to another shard; nothing was done");
@@ -396,13 +397,13 @@ static bool is_admitted(struct calls *calls, const struct request *command)
 }
 
 /* False when the script must end. */
-static bool execute(struct calls *calls, struct parse *parse)
+static bool execute_command(struct calls *calls, struct parse *parse)
 {
     const enum command_id id = parse->command->id;
     struct evaluation *evaluation = calls->evaluation;
     if (evaluation->host->has_several_shards && !evaluation->has_all_shards && walks_keys(id)) {
         evaluation->is_turned_away = true;
-        reply_elsewhere(&calls->reply, (struct reply_elsewhere){.cause = ELSEWHERE_SPANS});
+        reply_redirect(&calls->reply, (struct reply_redirect){.cause = REDIRECT_SPANS});
         return false;
     }
     if (is_served_here(parse->command) && id != CMD_SCAN) {
@@ -493,7 +494,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
     if (is_valid) {
         trace_call(calls, args, arg_count);
     }
-    const bool ends_script = is_valid && !execute(calls, &parse);
+    const bool ends_script = is_valid && !execute_command(calls, &parse);
     const bool may_go_on =
         !ends_script && (buf_size(&calls->publications) == 0 || calls_await_memory(calls));
     return (struct script_reply){.reply = buf_bytes(&calls->reply),
@@ -508,9 +509,9 @@ struct script_reply calls_check(void *context, struct bytes *args, size_t arg_co
     const struct command *command = find_command(args, arg_count);
     buf_clear(&calls->reply);
     if (command == NULL) {
-        (void)refuse(calls, "Invalid command passed to redis.acl_check_cmd()");
+        (void)refuse_call(calls, "Invalid command passed to redis.acl_check_cmd()");
     } else if (!command_arity_fits(command, arg_count)) {
-        (void)refuse(calls, "Wrong number of args for redis.acl_check_cmd()");
+        (void)refuse_call(calls, "Wrong number of args for redis.acl_check_cmd()");
     } else {
         reply_integer(&calls->reply,
                       script_rights_refusal(calls->script, command, args, arg_count) == NULL);

@@ -36,7 +36,7 @@ static struct result **slot_of(const struct machine *machine)
     return &machine->computed->results[place % SLOT_COUNT_MAX];
 }
 
-static void drop(struct computed *computed, struct result **slot)
+static void drop_result(struct computed *computed, struct result **slot)
 {
     if (*slot != NULL) {
         computed->bytes -= sizeof **slot + (*slot)->size;
@@ -99,7 +99,7 @@ void computed_free(struct computed *computed)
         return;
     }
     for (size_t i = 0; i < SLOT_COUNT_MAX; i++) {
-        drop(computed, &computed->results[i]);
+        drop_result(computed, &computed->results[i]);
     }
     notifications_free(computed->notifications);
     heap_free(computed);
@@ -124,7 +124,7 @@ void computed_end(struct machine *machine, bool is_exact)
     const struct overlay *overlay = &machine->overlay;
     struct reader events = notifications_take(machine);
     machine->notifications = NULL;
-    drop(computed, slot_of(machine));
+    drop_result(computed, slot_of(machine));
     const size_t size =
         reader_left(&events) + overlay->bytes + overlay->operation_count * ROW_HEAD_SIZE;
     if (!is_exact || overlay->operation_count == 0 || size > RESULT_BYTES_MAX ||
@@ -172,7 +172,7 @@ bool computed_apply(struct machine *machine)
     machine->meta.members = members;
     machine->overlay_has_expiry |= result->has_expiry;
     if (!machine->is_speculative) {
-        drop(machine->computed, slot_of(machine));
+        drop_result(machine->computed, slot_of(machine));
     }
     return true;
 }

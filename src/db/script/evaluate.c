@@ -296,7 +296,7 @@ static bool run_queued(struct calls *calls, const struct request *command, struc
 static bool run_transaction(struct calls *calls, const struct request *exec, struct buf *reply)
 {
     struct machine *machine = calls->evaluation->machine;
-    machine->heaviest = (struct heaviest){0};
+    machine->slowest = (struct slowest_command){0};
     if (!watches_hold(calls, exec)) {
         reply_nil(reply);
         return calls->err == Q_OK;
@@ -319,7 +319,8 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
         }
         const int64_t work = transaction_work(machine, reply, usage->steps);
         const bool goes_on = run_queued(calls, &command, reply);
-        heaviest_note(&machine->heaviest, i, transaction_work(machine, reply, usage->steps) - work);
+        slowest_command_note(&machine->slowest, i,
+                             transaction_work(machine, reply, usage->steps) - work);
         if (!goes_on && !trial_looks_ahead(machine->engine, calls->err)) {
             buf_trim(reply, start);
             return false;

@@ -74,7 +74,7 @@ struct evaluation {
     /* Results. */
     struct script_usage usage;
     bool is_cross_slot;  /* Its commands named keys of several hash slots. */
-    bool is_turned_away; /* The reply says why (reply_elsewhere); there is nothing to log. */
+    bool is_turned_away; /* The reply says why (reply_redirect); there is nothing to log. */
     struct buf reply;
     struct buf writes;
     struct bytes entry_args[EFFECTS_ARG_COUNT];

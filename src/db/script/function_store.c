@@ -54,10 +54,10 @@ static int quoted_size(struct bytes name)
 /* ---- changes ---- */
 
 /* Replaces the stored catalog by `next`, and retires the texts that it no longer names. */
-static int commit(struct machine *machine,
-                  const struct stored *stored,
-                  struct bytes next,
-                  struct buf *reply)
+static int commit_catalog(struct machine *machine,
+                          const struct stored *stored,
+                          struct bytes next,
+                          struct buf *reply)
 {
     const bool is_changed = !bytes_equal(buf_bytes(&stored->catalog), next);
     struct reader r = reader_of(buf_bytes(&stored->catalog));
@@ -102,10 +102,10 @@ static bool refuse_library(const struct request *request, struct bytes name, str
 
 /* Builds the catalog of the libraries that stay and the new ones. False after appending an error.
  */
-static bool merge(const struct request *request,
-                  struct bytes old_catalog,
-                  struct buf *next,
-                  struct buf *error)
+static bool merge_catalogs(const struct request *request,
+                           struct bytes old_catalog,
+                           struct buf *next,
+                           struct buf *error)
 {
     const struct bytes added = request->args[0];
     struct reader r = reader_of(old_catalog);
@@ -170,9 +170,9 @@ int function_store(struct machine *machine, const struct request *request, struc
     struct stored stored;
     struct buf next = {0};
     int err = read_stored(machine, &stored);
-    if (err == Q_OK && merge(request, buf_bytes(&stored.catalog), &next, reply) &&
+    if (err == Q_OK && merge_catalogs(request, buf_bytes(&stored.catalog), &next, reply) &&
         is_acceptable(buf_bytes(&next), reply)) {
-        err = commit(machine, &stored, buf_bytes(&next), reply);
+        err = commit_catalog(machine, &stored, buf_bytes(&next), reply);
         struct reader r = reader_of(request->args[0]);
         struct catalog_library library;
         for (size_t i = 1; catalog_read_library(&r, &library); i++) {
@@ -200,7 +200,7 @@ int function_delete(struct machine *machine, const struct request *request, stru
         buf_size(&next) == buf_size(&stored.catalog)) {
         reply_error(reply, "ERR", "Library not found");
     } else if (err == Q_OK) {
-        err = commit(machine, &stored, buf_bytes(&next), reply);
+        err = commit_catalog(machine, &stored, buf_bytes(&next), reply);
     }
     buf_deinit(&next);
     buf_deinit(&stored.catalog);

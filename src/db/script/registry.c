@@ -95,7 +95,7 @@ static int drop_oldest(struct registry *registry)
 }
 
 /* Does nothing if the queue has that script already. */
-static int add(struct registry *registry, struct bytes sha, struct bytes body)
+static int add_script(struct registry *registry, struct bytes sha, struct bytes body)
 {
     struct queue *queue = &registry->queue;
     struct value known;
@@ -134,7 +134,7 @@ int script_store(struct machine *machine, const struct request *request, struct 
     int err = open_queue(&registry, machine,
                          request->a == 0 ? SCRIPT_QUEUE_EVALUATED : SCRIPT_QUEUE_LOADED);
     if (err == Q_OK) {
-        err = add(&registry, request->args[0], request->args[1]);
+        err = add_script(&registry, request->args[0], request->args[1]);
     }
     reply_array(reply, 1);
     reply_integer(reply, (int64_t)registry.queue.generation);
@@ -271,7 +271,7 @@ int script_registry_retire_library(struct machine *machine, struct bytes sha)
     struct reader r = reader_of(buf_bytes(&bulk));
     struct reply_item text;
     if (err == Q_OK && reply_read(&r, &text)) {
-        err = add(&registry, sha, text.bytes);
+        err = add_script(&registry, sha, text.bytes);
     }
     buf_deinit(&bulk);
     return err;

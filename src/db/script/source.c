@@ -72,7 +72,7 @@ static struct bytes take_word(struct bytes *text, const char *separators)
     return word;
 }
 
-static bool refuse(struct buf *error, const char *what, struct bytes word)
+static bool refuse_word(struct buf *error, const char *what, struct bytes word)
 {
     reply_error(error, "ERR", "%s: %.*s", what,
                 (int)(word.size < QUOTED_MAX ? word.size : QUOTED_MAX), (const char *)word.data);
@@ -90,7 +90,7 @@ static bool read_flags(struct bytes flags, struct script_source *source, struct 
         } else if (!bytes_equal(flag, bytes_of_text("allow-stale")) &&
                    !bytes_equal(flag, bytes_of_text("no-cluster")) &&
                    !bytes_equal(flag, bytes_of_text("allow-cross-slot-keys"))) {
-            return refuse(error, "Unexpected flag in script shebang", flag);
+            return refuse_word(error, "Unexpected flag in script shebang", flag);
         }
     }
     return true;
@@ -102,12 +102,12 @@ static bool read_shebang(struct bytes line, struct script_source *source, struct
     const size_t prefix = sizeof FLAGS - 1;
     const struct bytes engine = take_word(&line, SPACE);
     if (!bytes_equal(engine, bytes_of_text("#!lua"))) {
-        return refuse(error, "Unexpected engine in script shebang", engine);
+        return refuse_word(error, "Unexpected engine in script shebang", engine);
     }
     for (struct bytes word = take_word(&line, SPACE); word.size > 0;
          word = take_word(&line, SPACE)) {
         if (word.size < prefix || memcmp(word.data, FLAGS, prefix) != 0) {
-            return refuse(error, "Unknown lua shebang option", word);
+            return refuse_word(error, "Unknown lua shebang option", word);
         }
         if (!read_flags(bytes_of(word.data + prefix, word.size - prefix), source, error)) {
             return false;
@@ -173,7 +173,7 @@ static bool read_library_name(struct bytes line, struct bytes *out_name, struct 
     for (struct bytes word = take_word(&line, SPACE); word.size > 0;
          word = take_word(&line, SPACE)) {
         if (word.size < prefix || !bytes_equal_word(bytes_of(word.data, prefix), "NAME=")) {
-            return refuse(error, "Invalid metadata value given", word);
+            return refuse_word(error, "Invalid metadata value given", word);
         }
         if (name.data != NULL) {
             return refuse_library(error,

@@ -54,7 +54,9 @@ static uint64_t exact_kind(const struct parse *parse)
                                 : loose_kind(parse);
 }
 
-static void remember(struct reply_sample slots[SAMPLE_SLOTS], uint64_t kind, struct bytes reply)
+static void remember_reply(struct reply_sample slots[SAMPLE_SLOTS],
+                           uint64_t kind,
+                           struct bytes reply)
 {
     struct reply_sample *sample = &slots[kind % SAMPLE_SLOTS];
     sample->kind = kind;
@@ -71,13 +73,15 @@ static void take_sample(struct calls *calls, const struct parse *parse)
     if (calls->samples == NULL) {
         calls->samples = heap_alloc(sizeof *calls->samples);
     }
-    remember(calls->samples->loose, loose_kind(parse), reply);
+    remember_reply(calls->samples->loose, loose_kind(parse), reply);
     if (reply.size <= SAMPLE_SIZE_MAX / SAMPLE_SLOTS) {
-        remember(calls->samples->exact, exact_kind(parse), reply);
+        remember_reply(calls->samples->exact, exact_kind(parse), reply);
     }
 }
 
-static bool recall(const struct reply_sample slots[SAMPLE_SLOTS], uint64_t kind, struct buf *reply)
+static bool recall_reply(const struct reply_sample slots[SAMPLE_SLOTS],
+                         uint64_t kind,
+                         struct buf *reply)
 {
     const struct reply_sample *sample = &slots[kind % SAMPLE_SLOTS];
     if (sample->kind != kind || buf_size(&sample->reply) == 0) {
@@ -92,8 +96,8 @@ static bool recall(const struct reply_sample slots[SAMPLE_SLOTS], uint64_t kind,
 static bool guess_reply(struct calls *calls, const struct parse *parse)
 {
     return calls->samples != NULL &&
-           (recall(calls->samples->exact, exact_kind(parse), &calls->reply) ||
-            recall(calls->samples->loose, loose_kind(parse), &calls->reply));
+           (recall_reply(calls->samples->exact, exact_kind(parse), &calls->reply) ||
+            recall_reply(calls->samples->loose, loose_kind(parse), &calls->reply));
 }
 
 void calls_limit_trial(struct calls *calls)

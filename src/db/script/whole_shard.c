@@ -204,7 +204,7 @@ bool calls_walk_keys(struct calls *calls, const struct request *command, struct 
     }
     if (evaluation->host->has_several_shards && !evaluation->has_all_shards) {
         evaluation->is_turned_away = true;
-        reply_elsewhere(&calls->reply, (struct reply_elsewhere){.cause = ELSEWHERE_SPANS});
+        reply_redirect(&calls->reply, (struct reply_redirect){.cause = REDIRECT_SPANS});
         buf_append(reply, buf_bytes(&calls->reply));
         return false;
     }

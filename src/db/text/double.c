@@ -13,7 +13,7 @@
 #define EXACT_INTEGER_MAX (INT64_C(1) << 53)
 
 /* False unless strtod takes the whole text for a number. */
-static bool convert(struct bytes text, double *out_value, bool *out_is_in_range)
+static bool convert_text(struct bytes text, double *out_value, bool *out_is_in_range)
 {
     int64_t integer = 0;
     if (bytes_to_int64(text, &integer) && integer != 0) {
@@ -39,7 +39,7 @@ bool double_read(struct bytes text, double *out_value)
 {
     double value = 0;
     bool is_in_range = false;
-    if (text.size == 0 || text.data[0] <= ' ' || !convert(text, &value, &is_in_range) ||
+    if (text.size == 0 || text.data[0] <= ' ' || !convert_text(text, &value, &is_in_range) ||
         !is_in_range) {
         return false;
     }
@@ -51,7 +51,7 @@ bool double_read_bound(struct bytes text, double *out_value)
 {
     double value = 0;
     bool is_in_range = false;
-    if (!convert(text, &value, &is_in_range)) {
+    if (!convert_text(text, &value, &is_in_range)) {
         return false;
     }
     *out_value = value;

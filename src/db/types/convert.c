@@ -27,7 +27,7 @@ static bool has_budget(const struct budget *budget)
     return budget->rows > 0 && budget->bytes > 0;
 }
 
-static void spend(struct budget *budget, size_t bytes)
+static void spend_budget(struct budget *budget, size_t bytes)
 {
     budget->rows -= budget->rows > 0;
     budget->bytes -= bytes < budget->bytes ? bytes : budget->bytes;
@@ -126,7 +126,7 @@ static int copy_forwards(struct conversion *conversion,
             conversion->end = number;
             break;
         }
-        spend(budget, row.size);
+        spend_budget(budget, row.size);
         if (conversion->tag == VALUE_LIST) {
             tree_insert_at(tree, tree_count(tree), row);
         } else {
@@ -156,14 +156,16 @@ static int follow_ends(struct conversion *conversion,
         if (err != Q_OK || !row.exists) {
             return err != Q_OK ? err : Q_ECORRUPT;
         }
-        spend(budget, row.contents.size);
+        spend_budget(budget, row.contents.size);
         tree_insert_at(tree, 0, row.contents);
         value_release(machine, &row);
     }
     return Q_OK;
 }
 
-static int finish(struct conversion *conversion, struct machine *machine, const struct value *old)
+static int finish_conversion(struct conversion *conversion,
+                             struct machine *machine,
+                             const struct value *old)
 {
     const uint64_t count = value_extent(old->type, old->contents).count;
     if (tree_count(&conversion->copy.trees[0]) != count || count == 0) {
@@ -182,7 +184,9 @@ static int finish(struct conversion *conversion, struct machine *machine, const 
 }
 
 /* Copies what the budget allows, and stores the conversion unless that completes it. */
-static int advance(struct conversion *conversion, struct machine *machine, struct budget *budget)
+static int advance_conversion(struct conversion *conversion,
+                              struct machine *machine,
+                              struct budget *budget)
 {
     struct value old;
     int err = value_read_stored(machine, conversion->key, &old);
@@ -196,7 +200,7 @@ static int advance(struct conversion *conversion, struct machine *machine, struc
         err = copy_forwards(conversion, machine, extent.end, budget);
     }
     if (err == Q_OK && conversion->from == extent.from && conversion->end == extent.end) {
-        err = finish(conversion, machine, &old);
+        err = finish_conversion(conversion, machine, &old);
     } else if (err == Q_OK) {
         conversion_store(conversion, machine);
     }
@@ -212,16 +216,17 @@ int convert_step(struct machine *machine)
     int err = Q_OK;
     if (layout->is_converting) {
         err = conversion_open(&conversion, machine);
-        err = err == Q_OK ? advance(&conversion, machine, &budget) : err;
+        err = err == Q_OK ? advance_conversion(&conversion, machine, &budget) : err;
         return conversion_close(&conversion, machine, err);
     }
     struct key_walk walk;
     key_walk_begin(&walk, machine, layout->convert_place);
     while (err == Q_OK && has_budget(&budget) && key_walk_next(&walk)) {
-        if (value_has_elements(walk.tag) && handover_has(&machine->handover, walk.key)) {
+        if (value_has_elements(walk.tag) && slot_ownership_has(&machine->ownership, walk.key)) {
             conversion = (struct conversion){.key = walk.key, .tag = walk.tag};
             collection_open_new(&conversion.copy, machine, walk.key, 0);
-            err = conversion_close(&conversion, machine, advance(&conversion, machine, &budget));
+            err = conversion_close(&conversion, machine,
+                                   advance_conversion(&conversion, machine, &budget));
         }
     }
     /* RENAME and other shards may have put old keys behind the walk, so it wraps around. */

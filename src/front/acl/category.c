@@ -9,7 +9,7 @@ static const char *const categories[] = {
     "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
     "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
 
-static bool is(const char *a, const char *b)
+static bool equals_text(const char *a, const char *b)
 {
     return strcmp(a, b) == 0;
 }
@@ -21,57 +21,61 @@ static const char *subject_of(const struct command *row, const struct command *c
                                                 "q.token",   "q.with",  "readonly",
                                                 "readwrite", "wait",    "waitaof"};
     for (size_t i = 0; i < sizeof of_connection / sizeof of_connection[0]; i++) {
-        if (is(row->name, of_connection[i])) {
+        if (equals_text(row->name, of_connection[i])) {
             return "connection";
         }
     }
-    if (is(row->name, "sort") || is(row->name, "sort_ro")) {
+    if (equals_text(row->name, "sort") || equals_text(row->name, "sort_ro")) {
         return "collections";
     }
-    if (is(row->name, "pubsub") && is(command->name, "help")) {
+    if (equals_text(row->name, "pubsub") && equals_text(command->name, "help")) {
         return "help";
     }
-    if (is(command->group, "generic") || is(row->name, "dbsize") || is(row->name, "flushdb") ||
-        is(row->name, "flushall") || is(row->name, "swapdb")) {
+    if (equals_text(command->group, "generic") || equals_text(row->name, "dbsize") ||
+        equals_text(row->name, "flushdb") || equals_text(row->name, "flushall") ||
+        equals_text(row->name, "swapdb")) {
         return "keyspace";
     }
-    return is(command->group, "transactions") ? "transaction" : command->group;
+    return equals_text(command->group, "transactions") ? "transaction" : command->group;
 }
 
 static bool is_in(const char *category, const struct command *row, const struct command *command)
 {
     const char *subject = subject_of(row, command);
     const bool is_admin = (command->flags & COMMAND_ADMIN) != 0;
-    if (is(subject, "collections") &&
-        (is(category, "list") || is(category, "set") || is(category, "sortedset"))) {
+    if (equals_text(subject, "collections") &&
+        (equals_text(category, "list") || equals_text(category, "set") ||
+         equals_text(category, "sortedset"))) {
         return true;
     }
-    if (is(category, "write") && is(row->name, "function")) {
+    if (equals_text(category, "write") && equals_text(row->name, "function")) {
         return (command->flags & COMMAND_WRITE) != 0;
     }
-    if (is(category, "read") && is(row->name, "lolwut")) {
+    if (equals_text(category, "read") && equals_text(row->name, "lolwut")) {
         return true;
     }
-    if (is(category, "read") || is(category, "write")) {
-        const unsigned flag = is(category, "read") ? COMMAND_READONLY : COMMAND_WRITE;
-        return (command->flags & flag) != 0 && !is(subject, "connection") &&
-               !is(subject, "transaction") && !is(subject, "cluster") &&
-               !is(subject, "scripting") && !is(subject, "pubsub");
+    if (equals_text(category, "read") || equals_text(category, "write")) {
+        const unsigned flag = equals_text(category, "read") ? COMMAND_READONLY : COMMAND_WRITE;
+        return (command->flags & flag) != 0 && !equals_text(subject, "connection") &&
+               !equals_text(subject, "transaction") && !equals_text(subject, "cluster") &&
+               !equals_text(subject, "scripting") && !equals_text(subject, "pubsub");
     }
-    if (is(category, "fast") || is(category, "slow")) {
-        return ((command->flags & COMMAND_FAST) != 0) == is(category, "fast");
+    if (equals_text(category, "fast") || equals_text(category, "slow")) {
+        return ((command->flags & COMMAND_FAST) != 0) == equals_text(category, "fast");
     }
-    if (is(category, "backup")) {
-        return is(row->name, "info"); /* For the HTTP address; user.c grants the routes. */
+    if (equals_text(category, "backup")) {
+        return equals_text(row->name, "info"); /* For the HTTP address; user.c grants the routes. */
     }
-    if (is(category, "blocking")) {
+    if (equals_text(category, "blocking")) {
         return (command->flags & COMMAND_BLOCKING) != 0;
     }
-    if (is(category, "dangerous")) {
-        return is_admin || (command->flags & COMMAND_DANGEROUS) != 0 || is(row->name, "info") ||
-               is(row->name, "keys");
+    if (equals_text(category, "dangerous")) {
+        return is_admin || (command->flags & COMMAND_DANGEROUS) != 0 ||
+               equals_text(row->name, "info") || equals_text(row->name, "keys");
     }
-    return is(category, "admin") ? is_admin : is(category, subject) || is(category, "all");
+    return equals_text(category, "admin")
+               ? is_admin
+               : equals_text(category, subject) || equals_text(category, "all");
 }
 
 static uint32_t bit_of(const struct command *parent, const struct command *command)

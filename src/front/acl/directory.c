@@ -69,7 +69,7 @@ static void compile(struct directory *directory, const struct cluster_map *map)
 }
 
 /* The session still points to its user of before. */
-static void review(struct session *session, const struct user *was_anonymous)
+static void recheck_session(struct session *session, const struct user *was_anonymous)
 {
     struct login *login = &session->login;
     const struct user *before = login->user != NULL ? login->user : was_anonymous;
@@ -91,7 +91,7 @@ static void review(struct session *session, const struct user *was_anonymous)
     }
 }
 
-static void follow(struct directory *directory, const struct cluster_map *map)
+static void follow_map(struct directory *directory, const struct cluster_map *map)
 {
     struct front *front = directory->front;
     struct user *before = directory->users;
@@ -106,7 +106,7 @@ static void follow(struct directory *directory, const struct cluster_map *map)
         }
     }
     for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
-        review(s, was_anonymous);
+        recheck_session(s, was_anonymous);
     }
     heap_free(before);
     if (directory->initial != NULL && directory->anonymous != NULL) {
@@ -174,7 +174,7 @@ void directory_turn(struct directory *directory)
         directory->anonymous = NULL;
         initial_admin_turn(directory->initial, map);
     } else if (map != NULL && (!had_map || map->users_changed != directory->version)) {
-        follow(directory, map);
+        follow_map(directory, map);
     }
     if (!had_map) {
         wake_waiting(directory);

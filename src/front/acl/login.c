@@ -99,7 +99,7 @@ void login_forget_wrong_passwords(struct directory *directory, const char *user)
     }
 }
 
-static void remember(const struct login_attempt *attempt)
+static void cache_password(const struct login_attempt *attempt)
 {
     struct directory *directory = attempt->directory;
     directory->known[directory->known_count++ % KNOWN_PASSWORDS_MAX] =
@@ -119,7 +119,7 @@ static bool is_turn_taken(const struct login_attempt *attempt)
     return false;
 }
 
-static void finish(struct login_attempt *attempt)
+static void finish_attempt(struct login_attempt *attempt)
 {
     struct session *session = attempt->session;
     attempt->state = ATTEMPT_DONE;
@@ -134,7 +134,7 @@ static void take_turn(struct login_attempt *attempt)
     struct directory *directory = attempt->directory;
     list_remove(&attempt->link);
     if (recognise(attempt)) {
-        finish(attempt);
+        finish_attempt(attempt);
         return;
     }
     attempt->state = ATTEMPT_HASHING;
@@ -144,7 +144,7 @@ static void take_turn(struct login_attempt *attempt)
 
 /* Who has guessed wrong gets no further with those that it has waiting: else a thousand
  * connections, opened and closed in a moment, would keep everybody else out for minutes. */
-static void put_off_host(const struct login_attempt *wrong)
+static void throttle_host(const struct login_attempt *wrong)
 {
     struct list *waiting = &wrong->directory->attempts_waiting;
     for (struct list *link = waiting->next; link != waiting;) {
@@ -153,7 +153,7 @@ static void put_off_host(const struct login_attempt *wrong)
         if (strcmp(next->name, wrong->name) == 0 && strcmp(next->host, wrong->host) == 0) {
             list_remove(&next->link);
             next->is_put_off = true;
-            finish(next);
+            finish_attempt(next);
         }
     }
 }
@@ -178,14 +178,14 @@ static void on_hashed(struct password_job *job)
     const struct user *user = user_of(attempt);
     list_remove(&attempt->link);
     if (user != NULL && user_accepts(user, &job->hash)) {
-        remember(attempt);
+        cache_password(attempt);
     } else if (has_current_salt(attempt)) {
         remember_wrong(attempt);
-        put_off_host(attempt);
+        throttle_host(attempt);
     }
     pass_turn(attempt);
     if (attempt->session != NULL) {
-        finish(attempt);
+        finish_attempt(attempt);
         return;
     }
     if (user == NULL || !user_accepts(user, &job->hash)) {
@@ -253,7 +253,7 @@ bool login_prepare(struct session *session, struct bytes name, struct bytes pass
     login->attempt = attempt;
     if (password_hash_equal(&attempt->fingerprint, &login->fingerprint)) {
         attempt->job.hash = login->proof; /* No guess: this session has shown that it knows it. */
-        finish(attempt);
+        finish_attempt(attempt);
     } else if (is_turn_taken(attempt)) {
         list_append(&attempt->directory->attempts_waiting, &attempt->link);
     } else {

@@ -81,7 +81,7 @@ static bool log_in(struct call *call, struct bytes name)
 
 /* ---- verdicts ---- */
 
-Q_NOINLINE static enum access_verdict refuse(struct call *call)
+Q_NOINLINE static enum access_verdict refuse_call(struct call *call)
 {
     call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
     transaction_refuse_arguments(call);
@@ -91,7 +91,7 @@ Q_NOINLINE static enum access_verdict refuse(struct call *call)
 Q_NOINLINE static enum access_verdict refuse_anonymous(struct call *call)
 {
     resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
-    return refuse(call);
+    return refuse_call(call);
 }
 
 /* A node without a map has no keys and no users. Of itself it tells anybody, unless it has an
@@ -122,7 +122,7 @@ Q_NOINLINE static enum access_verdict judge_without_map(struct call *call, bool 
                             node_keyspace_count(call->resp->session->front->node->ctx) > 0
                                 ? "the cluster has not formed"
                                 : "this node is not a member of a cluster");
-    return refuse(call);
+    return refuse_call(call);
 }
 
 /* False after printing an error. */
@@ -135,7 +135,7 @@ static bool is_permitted(const struct call *call, const struct user *user, bool 
     return denial.reason == DENIED_NOTHING;
 }
 
-static enum access_verdict judge(struct call *call)
+static enum access_verdict check_access(struct call *call)
 {
     struct resp_session *resp = call->resp;
     struct session *session = resp->session;
@@ -164,15 +164,15 @@ static enum access_verdict judge(struct call *call)
     if (!is_granted) {
         audit_command_denied(call);
     }
-    return is_granted ? ACCESS_GRANTED : refuse(call);
+    return is_granted ? ACCESS_GRANTED : refuse_call(call);
 }
 
-enum access_verdict resp_access_judge(struct call *call)
+enum access_verdict resp_access_check(struct call *call)
 {
     struct buf *out = call->out;
     call->out = &call->resp->scratch;
     buf_clear(call->out);
-    const enum access_verdict verdict = judge(call);
+    const enum access_verdict verdict = check_access(call);
     call->out = out;
     return verdict;
 }

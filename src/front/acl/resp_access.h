@@ -1,6 +1,6 @@
 /* Whether the user of a RESP session may do what it asks for. Only while front->checks_access.
  *
- * Every command passes resp_access_judge. Which arguments are keys is known when the options are
+ * Every command passes resp_access_check. Which arguments are keys is known when the options are
  * taken off: so whatever becomes a request, is queued or explained passes resp_access_has_keys,
  * too.
  */
@@ -15,7 +15,7 @@ enum access_verdict {
     ACCESS_REFUSED /* The error is in resp->scratch. */
 };
 
-enum access_verdict resp_access_judge(struct call *call);
+enum access_verdict resp_access_check(struct call *call);
 /* False after printing an error to call->out. */
 bool resp_access_has_keys(struct call *call);
 /* Prints OK if that user could run the command in this session, else why not. */

@@ -56,7 +56,7 @@ struct user_change {
     uint64_t until_ms; /* Of waiting for a map. */
 };
 
-static void decide(struct user_change *change);
+static void decide_change(struct user_change *change);
 
 static void release(struct user_change *change)
 {
@@ -94,7 +94,7 @@ static void log_change(const struct user_change *change, const char *result)
     audit_write(change->directory, AUDIT_USER_CHANGED, &line);
 }
 
-static void end(struct user_change *change, int result, const char *text)
+static void end_change(struct user_change *change, int result, const char *text)
 {
     char whole[CLUSTER_ANSWER_TEXT_MAX + 64];
     (void)snprintf(whole, sizeof whole, "%s%s",
@@ -121,7 +121,7 @@ static void on_proposed(struct map_change *proposal)
 {
     struct user_change *change = proposal->owner;
     if (proposal->result != Q_OK && proposal->result != Q_ESTALE) {
-        end(change, proposal->result, proposal->text);
+        end_change(change, proposal->result, proposal->text);
         return;
     }
     change->stage = proposal->result == Q_OK ? STAGE_COMMITTED : STAGE_STALE;
@@ -147,39 +147,44 @@ static void propose(struct user_change *change, const struct cluster_user *recor
     struct node *node = change->directory->front->node;
     if ((rules_limit_channels(record) || rules_limit_keyspaces(record)) &&
         !node_has_version(node->ctx, CLUSTER_VERSION_2)) {
-        end(change, Q_EINVAL,
+        end_change(
+            change, Q_EINVAL,
             rules_limit_channels(record)
                 ? "channel rules need cluster version 2: run `quorate upgrade finalize` first"
                 : "keyspace rules need cluster version 2: run `quorate upgrade finalize` first");
         return;
     }
     if (rules_need_version_3(record) && !node_has_version(node->ctx, CLUSTER_VERSION_3)) {
-        end(change, Q_EINVAL,
+        end_change(
+            change, Q_EINVAL,
             "selectors, %R~ and %W~ need cluster version 3: run `quorate upgrade finalize` first");
         return;
     }
     if ((record->salt.is_prehashed != 0 || cluster_user_has_extended_name(record)) &&
         !node_has_version(node->ctx, CLUSTER_VERSION_3)) {
-        end(change, Q_EINVAL,
+        end_change(
+            change, Q_EINVAL,
             "#hash and names with @ + : need cluster version 3: run `quorate upgrade finalize` "
             "first");
         return;
     }
     if (rules_need_version_4(record) && !node_has_version(node->ctx, CLUSTER_VERSION_4)) {
-        end(change, Q_EINVAL,
+        end_change(
+            change, Q_EINVAL,
             "clustercommands and rules of over 511 bytes need cluster version 4: run `quorate "
             "upgrade finalize` first");
         return;
     }
     if (locks_out(change->directory, record)) {
-        end(change, Q_EINVAL,
+        end_change(
+            change, Q_EINVAL,
             "nobody would be left who can log in and run ACL SETUSER: make such a user first");
         return;
     }
     if (!node_sees_majority(node->control)) {
         node_ask_silent(node->control);
-        end(change, Q_EUNAVAILABLE,
-            "a majority of the voters of the cluster map is not heard of; nothing was done");
+        end_change(change, Q_EUNAVAILABLE,
+                   "a majority of the voters of the cluster map is not heard of; nothing was done");
         return;
     }
     const struct cluster_command command = {.kind = change->deletes ? CLUSTER_COMMAND_DELETE_USER
@@ -204,7 +209,7 @@ static void on_hashed(struct password_job *job)
         return;
     }
     change->hashes[change->hash_count++] = job->hash;
-    decide(change);
+    decide_change(change);
 }
 
 static void refuse_rule(struct user_change *change, struct bytes rule, const char *why)
@@ -215,7 +220,7 @@ static void refuse_rule(struct user_change *change, struct bytes rule, const cha
     (void)snprintf(text, sizeof text, "Error in ACL SETUSER modifier '%.*s%s': %s",
                    (int)(shown < 128 ? shown : 128), (const char *)rule.data,
                    is_secret ? "..." : "", why);
-    end(change, Q_EINVAL, text);
+    end_change(change, Q_EINVAL, text);
 }
 
 static void hash_password(struct user_change *change, struct bytes rule)
@@ -305,7 +310,8 @@ static void decide_set(struct user_change *change)
         }
     }
     if (record.salt.is_prehashed != old.salt.is_prehashed && share_a_password(&old, &record)) {
-        end(change, Q_EINVAL,
+        end_change(
+            change, Q_EINVAL,
             "a #hash cannot be added to passwords that were set as text: begin with resetpass, "
             "and give them again");
         return;
@@ -318,7 +324,7 @@ static void decide_add(struct user_change *change)
     const struct user *user = directory_find(change->directory, cluster_name_bytes(&change->name));
     change->is_kept = user != NULL && user->record.salt.iterations > 0;
     if (change->is_kept) {
-        end(change, Q_OK, "");
+        end_change(change, Q_OK, "");
     } else {
         propose(change, &change->added);
     }
@@ -333,14 +339,14 @@ static void decide_delete(struct user_change *change)
     propose(change, &record);
 }
 
-static void decide(struct user_change *change)
+static void decide_change(struct user_change *change)
 {
     /* Asked anew, because the newer map may be the one that takes this right away. */
     const struct user *asking = session_user(change->session);
     change->stage = STAGE_DECIDING;
     if (asking == NULL ||
         !selectors_may_run(asking, change->deletes ? "acl|deluser" : "acl|setuser")) {
-        end(change, Q_EINVAL, "this user may not change users any more; nothing was done");
+        end_change(change, Q_EINVAL, "this user may not change users any more; nothing was done");
     } else if (change->deletes) {
         decide_delete(change);
     } else if (change->adds) {
@@ -352,30 +358,30 @@ static void decide(struct user_change *change)
 
 /* ---- waiting for the map ---- */
 
-static void go_on_committed(struct user_change *change)
+static void advance_committed(struct user_change *change)
 {
     change->deleted_count += change->was_there ? 1 : 0;
     if (change->deletes && ++change->next_name < change->word_count) {
-        decide(change);
+        decide_change(change);
     } else {
-        end(change, Q_OK, "");
+        end_change(change, Q_OK, "");
     }
 }
 
-static void go_on(struct user_change *change)
+static void advance_change(struct user_change *change)
 {
     const struct directory *directory = change->directory;
     const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool is_late = directory_now_ms(directory) >= change->until_ms;
     if (change->stage == STAGE_COMMITTED) {
         if (is_late || (map != NULL && map->version >= change->proposal.version)) {
-            go_on_committed(change);
+            advance_committed(change);
         }
     } else if (is_late || change->stale_count == TRIES_MAX) {
-        end(change, Q_EUNAVAILABLE, change->proposal.text);
+        end_change(change, Q_EUNAVAILABLE, change->proposal.text);
     } else if (directory->version != change->made_for) {
         change->stale_count++;
-        decide(change);
+        decide_change(change);
     }
 }
 
@@ -482,14 +488,14 @@ void user_change_start(struct user_change *change, user_change_done_fn done, voi
     change->done = done;
     change->owner = owner;
     if (change->refusal != NULL) {
-        end(change, Q_EINVAL, change->refusal);
+        end_change(change, Q_EINVAL, change->refusal);
         return;
     }
     list_append(&change->directory->changes, &change->link);
     /* What its session has sent behind it waits, even if this is the first user. */
     change->session->login.change = change;
     change->session->front->checks_access = true;
-    decide(change);
+    decide_change(change);
 }
 
 void user_change_cancel(struct user_change *change)
@@ -512,7 +518,7 @@ void user_changes_turn(struct directory *directory)
         struct user_change *change = LIST_ITEM(link, struct user_change, link);
         link = link->next;
         if (change->stage == STAGE_STALE || change->stage == STAGE_COMMITTED) {
-            go_on(change);
+            advance_change(change);
         }
     }
 }

@@ -268,7 +268,7 @@ static void append_ignored(struct buf *out, struct bytes name)
     buf_append_text(out, name.size > IGNORED_SIZE_MAX ? "..." : "");
 }
 
-static void tell_ignored(const struct check *check)
+static void report_ignored(const struct check *check)
 {
     struct buf *out = &check->http->headers;
     for (size_t i = 0; i < check->ignored_count && i < IGNORED_COUNT_MAX; i++) {
@@ -285,7 +285,7 @@ bool http_inputs_admit(struct http_session *http, uint64_t declared)
         return false;
     }
     if (check.ignored_count > 0) {
-        tell_ignored(&check);
+        report_ignored(&check);
     }
     return true;
 }

@@ -2,7 +2,7 @@
 
 #include "front/session/session_private.h"
 
-void long_poll_go(struct session *session, struct feed *feed)
+void long_poll_start(struct session *session, struct feed *feed)
 {
     if (session->ends_long_polls) {
         feed->wait_ms = 0;
@@ -10,7 +10,7 @@ void long_poll_go(struct session *session, struct feed *feed)
     if (feed->wait_ms > 0) {
         list_append(&session->long_polls, &feed->poll_link);
     }
-    feed_go(feed);
+    feed_start(feed);
 }
 
 void long_polls_end(struct session *session)

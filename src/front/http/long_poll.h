@@ -9,8 +9,8 @@
 
 #include "front/watch/feed.h"
 
-/* As feed_go. The feed is a long poll of the session until feed_deinit. */
-void long_poll_go(struct session *session, struct feed *feed);
+/* As feed_start. The feed is a long poll of the session until feed_deinit. */
+void long_poll_start(struct session *session, struct feed *feed);
 /* Answers the session's long polls without waiting for a change, and those that follow too. */
 void long_polls_end(struct session *session);
 

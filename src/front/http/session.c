@@ -16,7 +16,7 @@
 #include <jansson.h>
 
 /* Clients of HTTP/1.1 pass over it wherever an answer may begin (RFC 9110, 15.2). */
-static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+static const char advance[] = "HTTP/1.1 100 Continue\r\n\r\n";
 
 struct http_session *http_session_new(struct session *session)
 {
@@ -44,7 +44,7 @@ void http_session_free(struct http_session *http)
     if (http->change != NULL) {
         http_change_free(http->change);
     } else if (http->cut != NULL) {
-        http_cut_free(http->cut);
+        http_snapshot_free(http->cut);
     } else if (http->task != NULL) {
         http->task->abandon(http->task);
     } else if (http->is_waiting) {
@@ -64,7 +64,7 @@ void http_session_free(struct http_session *http)
 static void on_answer(struct node_request *request, struct bytes reply)
 {
     struct http_session *http = request->owner;
-    metrics_judge(http->session->front->metrics, reply);
+    metrics_check(http->session->front->metrics, reply);
     http->answered(request, reply);
 }
 
@@ -208,8 +208,8 @@ static void serve_held(struct http_session *http)
 void http_session_process(struct http_session *http)
 {
     struct buf *input = &http->session->input;
-    if (http->task != NULL && http->task->go_on != NULL) {
-        http->task->go_on(http->task);
+    if (http->task != NULL && http->task->advance != NULL) {
+        http->task->advance(http->task);
     }
     if (http->held.data != NULL && !http->session->login.is_waiting) {
         serve_held(http);
@@ -223,7 +223,7 @@ void http_session_process(struct http_session *http)
         }
         if (result == Q_EAGAIN && http->parser.expects_continue) {
             http->parser.expects_continue = false;
-            buf_append_text(&http->output, go_on);
+            buf_append_text(&http->output, advance);
         }
         if (result == Q_EAGAIN) {
             break;
@@ -233,7 +233,7 @@ void http_session_process(struct http_session *http)
             break;
         }
         if (http->request.expects_continue) {
-            buf_append_text(&http->output, go_on);
+            buf_append_text(&http->output, advance);
         }
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
         http->is_event_source =
@@ -258,11 +258,11 @@ void http_session_process(struct http_session *http)
 bool http_session_probe(struct http_session *http)
 {
     /* A task that goes on may be in the middle of its answer, and writes by itself. */
-    const bool has_begun = http->task != NULL && http->task->go_on != NULL;
+    const bool has_begun = http->task != NULL && http->task->advance != NULL;
     if (!http->is_waiting || has_begun || http->request.minor == 0) {
         return false;
     }
-    buf_append_text(&http->output, go_on);
+    buf_append_text(&http->output, advance);
     return true;
 }
 

@@ -18,7 +18,7 @@ struct http_task {
     /* The client is gone: there is nobody to answer. */
     void (*abandon)(struct http_task *task);
     /* Output was written: there may be room for more of a stream. NULL = it answers at once. */
-    void (*go_on)(struct http_task *task);
+    void (*advance)(struct http_task *task);
     size_t memory; /* That it holds for its client now. */
     /* That it reads or writes, so that SWAPDB waits for it; KEYSPACE_NONE = none. */
     keyspace_id keyspace;
@@ -40,7 +40,7 @@ struct http_session {
     struct node_request node_request;
     void (*answered)(struct node_request *request, struct bytes reply); /* As http_ask_node. */
     struct http_change *change; /* Owned; NULL = none is under way. */
-    struct http_cut *cut;       /* Likewise. */
+    struct http_snapshot *cut;  /* Likewise. */
     struct http_task *task;     /* Borrowed; NULL = none is under way. */
     struct token *token;        /* Likewise; of the last request that had one. */
     bool tells_token;           /* This one has. */

@@ -100,7 +100,7 @@ void channels_note_all(struct front *front)
     }
 }
 
-bool channels_see_new_map(struct front *front)
+bool channels_note_new_map(struct front *front)
 {
     const struct cluster_map *map = front->channels != NULL ? node_map(front->node->ctx) : NULL;
     if (map == NULL || map->version == front->channels->map_version) {
@@ -267,9 +267,9 @@ static uint64_t deliver_to(const struct topic *topic,
     return count;
 }
 
-static uint64_t deliver(const struct channels *all,
-                        const struct publication *publication,
-                        receive_fn receive)
+static uint64_t deliver_publication(const struct channels *all,
+                                    const struct publication *publication,
+                                    receive_fn receive)
 {
     if (all == NULL || sentinel_reserves(publication->channel)) {
         return 0;
@@ -289,17 +289,17 @@ static uint64_t deliver(const struct channels *all,
 
 uint64_t channels_deliver(const struct front *front, const struct publication *publication)
 {
-    return deliver(front->channels, publication, subscription_push);
+    return deliver_publication(front->channels, publication, subscription_push);
 }
 
 uint64_t channels_count_receivers(const struct front *front, const struct publication *publication)
 {
-    return deliver(front->channels, publication, only_count);
+    return deliver_publication(front->channels, publication, only_count);
 }
 
 void channels_disconnect_receivers(const struct front *front, const struct publication *publication)
 {
-    (void)deliver(front->channels, publication, disconnect); /* None counts. */
+    (void)deliver_publication(front->channels, publication, disconnect); /* None counts. */
 }
 
 /* ---- answers to other nodes ---- */

@@ -87,6 +87,6 @@ size_t channels_count(const struct front *front, enum topic_kind kind);
 /* Calls audience_note for each of them. */
 void channels_note_all(struct front *front);
 /* Whether the cluster map has changed since the last call. False without subscribers. */
-bool channels_see_new_map(struct front *front);
+bool channels_note_new_map(struct front *front);
 
 #endif

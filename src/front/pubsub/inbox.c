@@ -32,7 +32,7 @@ static uint64_t clock_ms(const struct front *front)
 }
 
 /* Returns the number of receivers. */
-static uint64_t deliver(struct front *front, const struct publication *publication)
+static uint64_t deliver_publication(struct front *front, const struct publication *publication)
 {
     struct inbox *inbox = front->inbox;
     const struct message_sender *sender = &publication->sender;
@@ -104,7 +104,7 @@ static void deliver_items(struct front *front, uint64_t now_ms)
         const struct log_position position = log_position_read(&r);
         struct publication publication;
         if (publication_decode(read_sized(&r), &publication)) {
-            (void)deliver(front, &publication); /* They were counted on arrival. */
+            (void)deliver_publication(front, &publication); /* They were counted on arrival. */
         } else if (inbox->feed != NULL && !message_feed_deliver(inbox->feed, position)) {
             return;
         }
@@ -129,7 +129,7 @@ void inbox_receive(struct front *front, struct bytes message, struct buf *answer
     }
     const bool is_empty = inbox == NULL || buf_size(&inbox->queue) == 0;
     if (!is_announcement && is_empty) {
-        buf_append_uint(answer, deliver(front, &publication), 8);
+        buf_append_uint(answer, deliver_publication(front, &publication), 8);
         return;
     }
     const uint64_t receivers = channels_count_receivers(front, &publication);
@@ -176,7 +176,8 @@ static struct inbox *need_feed(struct front *front)
     struct inbox *inbox = front->inbox;
     inbox->used_ms = clock_ms(front);
     if (inbox->feed == NULL) {
-        inbox->feed = message_feed_new(front, (struct message_feed_events){on_found, deliver});
+        inbox->feed =
+            message_feed_new(front, (struct message_feed_events){on_found, deliver_publication});
         inbox->start_by_ms =
             message_feed_is_starting(inbox->feed) ? inbox->used_ms + INBOX_START_MS_MAX : 0;
     }

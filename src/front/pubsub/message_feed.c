@@ -272,9 +272,9 @@ static void on_answer(struct node_request *request, struct bytes reply)
     shard->needs_leader = false;
 }
 
-static void ask(struct followed_shard *shard,
-                const struct cluster_map *map,
-                struct shard_read *read)
+static void submit_read(struct followed_shard *shard,
+                        const struct cluster_map *map,
+                        struct shard_read *read)
 {
     const bool is_poll = read == &shard->poll;
     const struct bytes no_prefix = bytes_of(NULL, 0);
@@ -303,21 +303,23 @@ static bool may_ask(struct message_feed *feed, const struct shard_read *read, ui
     return !read->is_open && now_ms >= read->retry_at_ms;
 }
 
-static void drive(struct followed_shard *shard, const struct cluster_map *map, uint64_t now_ms)
+static void advance_shard(struct followed_shard *shard,
+                          const struct cluster_map *map,
+                          uint64_t now_ms)
 {
     const hlc_time before = shard->reached;
     if (!shard->has_position && !shard->has_asked_floor) {
         shard->has_asked_floor = true;
-        ask(shard, map, &shard->poll);
+        submit_read(shard, map, &shard->poll);
     }
     /* A poll may have failed because its page is large and the link slow. More would add copies. */
     if (shard->has_position && !shard->needs_leader && may_ask(shard->feed, &shard->poll, now_ms)) {
-        ask(shard, map, &shard->poll);
+        submit_read(shard, map, &shard->poll);
     }
     const bool is_late = shard->wanted > shard->reached && shard->reached == before;
     if ((!shard->has_position || shard->needs_leader || is_late) &&
         may_ask(shard->feed, &shard->fetch, now_ms)) {
-        ask(shard, map, &shard->fetch);
+        submit_read(shard, map, &shard->fetch);
     }
 }
 
@@ -338,7 +340,7 @@ void message_feed_turn(struct message_feed *feed, uint64_t now_ms)
          at = next, next = at->next) {
         struct followed_shard *shard = shard_at(at);
         if (shard->presence == SHARD_PRESENT) {
-            drive(shard, map, now_ms);
+            advance_shard(shard, map, now_ms);
         } else if (shard->presence == SHARD_REMOVED && shard->wanted > shard->reached) {
             feed->gap = REMOVED_TEXT;
         } else if (shard->presence == SHARD_REMOVED && buf_size(&shard->records) == 0 &&

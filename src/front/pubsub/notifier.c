@@ -138,7 +138,7 @@ static void publish_found(const struct followed *followed)
 
 /* ---- feeds ---- */
 
-static void go_on(struct followed *followed)
+static void advance_feed(struct followed *followed)
 {
     followed->goes_on = true;
     if (followed->is_going) {
@@ -149,7 +149,7 @@ static void go_on(struct followed *followed)
         followed->goes_on = false;
         followed->is_paused = buf_size(followed->subscriber->resp->session->output) >= OUTPUT_MAX;
         if (!followed->is_paused) {
-            feed_go(&followed->feed);
+            feed_start(&followed->feed);
         }
     }
     followed->is_going = false;
@@ -171,7 +171,7 @@ static void on_done(struct feed *feed, struct bytes error)
         resp_drop(resp, DROP_MISSED_NOTIFICATIONS, "a shard no longer remembers its changes");
     } else {
         publish_found(followed);
-        go_on(followed);
+        advance_feed(followed);
     }
 }
 
@@ -182,8 +182,8 @@ static void unfollow(struct followed *followed)
     heap_free(followed);
 }
 
-static struct followed *follow(struct subscriber *subscriber,
-                               const struct cluster_keyspace *keyspace)
+static struct followed *follow_keyspace(struct subscriber *subscriber,
+                                        const struct cluster_keyspace *keyspace)
 {
     struct notifier *notifier = subscriber->notifier;
     struct followed *followed = heap_alloc(sizeof *followed);
@@ -251,12 +251,12 @@ static void update_keyspace(struct subscriber *subscriber, const struct cluster_
         }
         return;
     }
-    struct followed *followed = at != end ? followed_at(at) : follow(subscriber, keyspace);
+    struct followed *followed = at != end ? followed_at(at) : follow_keyspace(subscriber, keyspace);
     followed->number = keyspace->number;
     followed->is_named = interest.is_named;
     feed_set_prefix(&followed->feed, interest.prefix);
     if (at == end) {
-        go_on(followed);
+        advance_feed(followed);
     }
 }
 
@@ -297,7 +297,7 @@ void notifiers_update(struct front *front)
 
 void notifiers_turn(struct front *front)
 {
-    if (channels_see_new_map(front)) {
+    if (channels_note_new_map(front)) {
         notifiers_update(front);
     }
 }
@@ -311,7 +311,7 @@ void notifier_resume(struct subscriber *subscriber)
     for (struct list *at = end->next; at != end; at = at->next) {
         if (followed_at(at)->is_paused) {
             followed_at(at)->is_paused = false;
-            go_on(followed_at(at));
+            advance_feed(followed_at(at));
         }
     }
 }

@@ -51,7 +51,7 @@ static bool may_run(const struct deferred *deferred, struct call *call)
         return false;
     }
     const enum access_verdict verdict =
-        call->resp->session->front->checks_access ? resp_access_judge(call) : ACCESS_GRANTED;
+        call->resp->session->front->checks_access ? resp_access_check(call) : ACCESS_GRANTED;
     if (verdict == ACCESS_REFUSED) {
         buf_append(call->out, buf_bytes(&call->resp->scratch));
     } else if (verdict == ACCESS_HELD) {

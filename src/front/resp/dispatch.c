@@ -29,7 +29,7 @@
 
 /* --- Replies --- */
 
-static void call_up(struct fair_place *place)
+static void wake_waiter(struct fair_place *place)
 {
     session_wake(LIST_ITEM(place, struct resp_session, place)->session);
 }
@@ -40,7 +40,7 @@ static void end_large_write(struct slot *slot)
     if (slot->write_size > 0) {
         fair_share_end_write(share, slot->write_size);
         slot->write_size = 0;
-        fair_share_call(share, call_up);
+        fair_share_call(share, wake_waiter);
     }
 }
 
@@ -72,7 +72,7 @@ static bool is_error(struct bytes reply)
 bool front_call_waiting(struct front *front)
 {
     if (front->sessions.next != NULL) {
-        fair_share_call(&front->share, call_up);
+        fair_share_call(&front->share, wake_waiter);
     }
     return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
 }
@@ -87,7 +87,7 @@ static bool is_too_much(const struct resp_session *resp, enum op op, struct byte
 }
 
 /* A blocking command takes no share of what may be in flight, and counts as taking no time. */
-static void begin_request(struct slot *slot, const struct call *call, struct resp_batch *batch)
+static void begin_request(struct slot *slot, const struct call *call, struct dispatch_batch *batch)
 {
     struct resp_session *resp = slot->resp;
     struct front *front = resp->session->front;
@@ -125,7 +125,7 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
     resp->in_flight--;
     slot->is_silent |= resp_blocking_is_abandoned(slot, reply);
     end_request(slot);
-    fair_share_call(&resp->session->front->share, call_up);
+    fair_share_call(&resp->session->front->share, wake_waiter);
     resp_count_answered(slot, reply);
     if (op_writes(request->request.op) && !is_error(reply)) {
         written_note(&resp->written, resp->session->front->node->ctx, request, slot->level);
@@ -180,8 +180,8 @@ void dispatch_cancel_all(struct resp_session *resp)
             router_cancel(resp->session->front->node->router, &slot->node_request);
         }
     }
-    fair_share_leave(share, &resp->place, call_up);
-    fair_share_call(share, call_up);
+    fair_share_leave(share, &resp->place, wake_waiter);
+    fair_share_call(share, wake_waiter);
 }
 
 /* --- Answers of the front itself --- */
@@ -338,7 +338,7 @@ Q_NOINLINE static void add_retry(struct slot *slot, const struct write_copy *cop
     slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not count on more. */
 }
 
-static void submit(struct call *call, enum run run, struct resp_batch *batch)
+static void submit_call(struct call *call, enum run run, struct dispatch_batch *batch)
 {
     struct resp_session *resp = call->resp;
     struct slot *slot = slot_open(resp);
@@ -391,7 +391,7 @@ static void submit(struct call *call, enum run run, struct resp_batch *batch)
     }
 }
 
-static void serve_by_node(struct call *call, enum run run, struct resp_batch *batch)
+static void serve_by_node(struct call *call, enum run run, struct dispatch_batch *batch)
 {
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
@@ -402,7 +402,7 @@ static void serve_by_node(struct call *call, enum run run, struct resp_batch *ba
         dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
-    submit(call, run, batch);
+    submit_call(call, run, batch);
     batch->may_repeat = run == RUN_READS && batch->last != NULL && resp->tracker == NULL &&
                         call_fits_any_key(call, &batch->scope);
 }
@@ -506,7 +506,7 @@ static enum access_verdict admit(struct call *call)
 {
     const struct session *session = call->resp->session;
     const enum access_verdict access =
-        session->front->checks_access ? resp_access_judge(call) : ACCESS_GRANTED;
+        session->front->checks_access ? resp_access_check(call) : ACCESS_GRANTED;
     if (access != ACCESS_GRANTED || call->command == NULL) {
         return access;
     }
@@ -578,7 +578,7 @@ static void begin_command(const struct call *call)
                              (resp->has_queued_write || pause_takes_for_write(call->command));
 }
 
-void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *out_batch)
+void dispatch_begin_batch(const struct resp_session *resp, struct dispatch_batch *out_batch)
 {
     out_batch->scope = (struct call_scope){0};
     out_batch->output_limit = session_output_limit(resp->session);
@@ -589,14 +589,14 @@ void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *ou
 
 /* Whether the command differs from the last one only in its key. The prepared call points into
  * resp->args, so it has the new key already. */
-static bool repeats_read(const struct resp_session *resp, const struct resp_batch *batch)
+static bool repeats_read(const struct resp_session *resp, const struct dispatch_batch *batch)
 {
     return batch->may_repeat && resp->arg_count == 2 && resp->args == batch->call.args &&
            resp->args[1].size <= KEY_SIZE_MAX &&
            command_has_name(batch->call.command, resp->args[0]);
 }
 
-static bool dispatch_repeated(struct resp_batch *batch)
+static bool dispatch_repeated(struct dispatch_batch *batch)
 {
     struct call *call = &batch->call;
     if (!has_its_turn(call, RUN_READS)) {
@@ -604,7 +604,7 @@ static bool dispatch_repeated(struct resp_batch *batch)
     }
     begin_command(call);
     monitors_show(call);
-    submit(call, RUN_READS, batch);
+    submit_call(call, RUN_READS, batch);
     batch->may_repeat = batch->last != NULL;
     return true;
 }
@@ -618,7 +618,7 @@ static bool only_replies(const struct command *command)
            run_of(command) == RUN_READS && !op_has(command->op, COMMAND_MAY_HAVE_SCRIPT);
 }
 
-static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
+static bool dispatch_new(struct resp_session *resp, struct dispatch_batch *batch)
 {
     struct call *call = &batch->call;
     *call = (struct call){
@@ -676,12 +676,12 @@ static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
     return true;
 }
 
-bool dispatch_command(struct resp_session *resp, struct resp_batch *batch)
+bool dispatch_command(struct resp_session *resp, struct dispatch_batch *batch)
 {
     return repeats_read(resp, batch) ? dispatch_repeated(batch) : dispatch_new(resp, batch);
 }
 
 void dispatch_end_input(struct resp_session *resp)
 {
-    fair_share_served(&resp->session->front->share, &resp->place, call_up);
+    fair_share_served(&resp->session->front->share, &resp->place, wake_waiter);
 }

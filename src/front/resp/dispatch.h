@@ -7,7 +7,7 @@
 #include "front/resp/session.h"
 
 /* What consecutive commands on data share. Valid until the node's next event or turn. */
-struct resp_batch {
+struct dispatch_batch {
     struct call_scope scope;
     size_t output_limit;
     const struct command *last; /* Of its last request, if that is in flight; else NULL. */
@@ -16,10 +16,10 @@ struct resp_batch {
     struct call call; /* The command being served, or the last one. */
 };
 
-void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *out_batch);
+void dispatch_begin_batch(const struct resp_session *resp, struct dispatch_batch *out_batch);
 /* Serves the command in resp->args, and replaces the batch if the command ends it. False when the
  * command has to wait. */
-bool dispatch_command(struct resp_session *resp, struct resp_batch *batch);
+bool dispatch_command(struct resp_session *resp, struct dispatch_batch *batch);
 /* Answers the next command, which cannot be read, with that error, and closes the connection. */
 void dispatch_refuse_input(struct resp_session *resp, struct bytes printed);
 /* The session has served what it can: passes its turn on to a connection that waits. */

@@ -192,7 +192,7 @@ void resp_count_answered(const struct slot *slot, struct bytes reply)
     const uint64_t took_us =
         metrics_answered(metrics, slot->node_request.request.op, slot->level, slot->began_us);
     slow_command_answered(slot, took_us);
-    metrics_judge(metrics, reply);
+    metrics_check(metrics, reply);
     if (metrics != NULL) {
         command_stats_add(&metrics->commands, slot->command, took_us, printed_error(reply));
         if ((slot->command->flags & COMMAND_READONLY) != 0 &&

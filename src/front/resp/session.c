@@ -188,7 +188,7 @@ static bool has_room(const struct resp_session *resp, size_t output_limit)
 
 Q_FLATTEN Q_NOINLINE static void serve_input(struct resp_session *resp)
 {
-    struct resp_batch batch;
+    struct dispatch_batch batch;
     dispatch_begin_batch(resp, &batch);
     while (resp->blocking.slot == NULL && has_room(resp, batch.output_limit)) {
         if (!resp->is_held && !next_command(resp)) {

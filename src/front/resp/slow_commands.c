@@ -72,13 +72,13 @@ void slow_queued_note(struct buf *notes, size_t number, const struct call *call)
 
 Q_NOINLINE static void add_entry(const struct slot *slot, uint64_t took_us)
 {
-    const uint32_t heaviest = slot->node_request.times.heaviest;
+    const uint32_t slowest = slot->node_request.times.slowest;
     struct slow_command command = slot->what;
     struct reader r = reader_of(buf_bytes(&slot->slow_notes));
-    while (heaviest != 0 && reader_left(&r) > 0) {
+    while (slowest != 0 && reader_left(&r) > 0) {
         const uint32_t number = read_u32(&r);
         const struct bytes note = read_sized(&r);
-        if (number == heaviest) {
+        if (number == slowest) {
             memcpy(&command, note.data, note.size);
         }
     }

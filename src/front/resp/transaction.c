@@ -179,7 +179,7 @@ static bool has_args_room(const struct transaction *transaction, struct call *ca
 /* --- WATCH --- */
 
 /* The key's cell in the index, or the free cell where it belongs. The capacity is not 0. */
-static uint32_t *index_cell(struct transaction *transaction, struct bytes key)
+static uint32_t *find_bucket(struct transaction *transaction, struct bytes key)
 {
     const size_t mask = 2 * transaction->watch_capacity - 1;
     uint32_t *index = transaction->watch_index;
@@ -190,9 +190,9 @@ static uint32_t *index_cell(struct transaction *transaction, struct bytes key)
     return &index[at];
 }
 
-static struct watch *find_watch(struct transaction *transaction, struct bytes key)
+static struct watched_key *find_watch(struct transaction *transaction, struct bytes key)
 {
-    const uint32_t found = transaction->watch_count > 0 ? *index_cell(transaction, key) : 0;
+    const uint32_t found = transaction->watch_count > 0 ? *find_bucket(transaction, key) : 0;
     return found > 0 ? &transaction->watches[found - 1] : NULL;
 }
 
@@ -206,29 +206,29 @@ static void grow_watches(struct transaction *transaction)
     heap_free(transaction->watch_index);
     transaction->watch_index = heap_alloc(2 * capacity * sizeof *transaction->watch_index);
     for (size_t i = 0; i < transaction->watch_count; i++) {
-        *index_cell(transaction, transaction->watches[i].key) = (uint32_t)i + 1;
+        *find_bucket(transaction, transaction->watches[i].key) = (uint32_t)i + 1;
     }
 }
 
-static struct watch *add_watch(struct transaction *transaction, struct bytes key)
+static struct watched_key *add_watch(struct transaction *transaction, struct bytes key)
 {
     if (transaction->watch_count == transaction->watch_capacity) {
         grow_watches(transaction);
     }
-    *index_cell(transaction, key) = (uint32_t)transaction->watch_count + 1;
+    *find_bucket(transaction, key) = (uint32_t)transaction->watch_count + 1;
     uint8_t *copy = heap_alloc_raw(key.size + 1);
     if (key.size > 0) {
         memcpy(copy, key.data, key.size);
     }
-    struct watch *watch = &transaction->watches[transaction->watch_count++];
-    *watch = (struct watch){.key = bytes_of(copy, key.size)};
+    struct watched_key *watch = &transaction->watches[transaction->watch_count++];
+    *watch = (struct watched_key){.key = bytes_of(copy, key.size)};
     return watch;
 }
 
 /* Notes one key of the WATCH number `asked`; one whose version is known keeps it. */
 static bool watch_key(struct transaction *transaction, struct call *call, struct bytes key)
 {
-    struct watch *watch = find_watch(transaction, key);
+    struct watched_key *watch = find_watch(transaction, key);
     if (watch == NULL) {
         if (!has_args_room(transaction, call, 2) ||
             !take_room(transaction, call, key.size + VERSION_SIZE + (size_t)2 * ARG_OVERHEAD)) {
@@ -302,7 +302,7 @@ void transaction_watched_reply(struct transaction *transaction, uint64_t asked, 
     Q_MARK_IF(FRONT_WATCH_FAILED, !has_versions);
     /* Keys were asked for in this order. Those of a transaction that ended meanwhile are gone. */
     for (size_t i = transaction->first_open; i < transaction->watch_count; i++) {
-        struct watch *watch = &transaction->watches[i];
+        struct watched_key *watch = &transaction->watches[i];
         if (watch->asked != asked) {
             continue;
         }
@@ -579,7 +579,7 @@ static void fill_exec(struct transaction *transaction, struct request *request)
     size_t at = 0;
     transaction->args[at++] = buf_bytes(&transaction->key);
     for (size_t i = 0; i < transaction->watch_count; i++) {
-        const struct watch *watch = &transaction->watches[i];
+        const struct watched_key *watch = &transaction->watches[i];
         transaction->args[at++] = watch->key;
         transaction->args[at++] = bytes_of(watch->version, VERSION_SIZE);
     }

@@ -23,7 +23,7 @@ struct front;
 
 enum watch_state { WATCH_ASKED, WATCH_KNOWN, WATCH_FAILED };
 
-struct watch {
+struct watched_key {
     struct bytes key; /* Owned. */
     enum watch_state state;
     uint64_t asked; /* Number of the WATCH that asked last. */
@@ -49,7 +49,7 @@ struct transaction {
     struct buf key; /* One of its keys: it decides where all of them are, ... */
     bool has_key;   /* ... once there is one. */
     bool is_spread; /* Over several hash slots, where something else places keys. */
-    struct watch *watches;
+    struct watched_key *watches;
     size_t watch_count;
     size_t watch_capacity;
     uint32_t *watch_index; /* Open addressing, twice the capacity: a watch's place + 1, or 0. */

@@ -150,7 +150,7 @@ struct front {
     bool awaits_invite;
     struct view_change *view_change;
     /* Borrowed; NULL = no dialect wants it. */
-    struct going_alone *going_alone;
+    struct force_single_node *force_single_node;
     struct list sessions;          /* The front's own: all zero before the first session. */
     struct slow_log slow_log;      /* Its least_us is a setting. */
     struct list feed_hubs;         /* Likewise (front/watch/feed_hub.c). */

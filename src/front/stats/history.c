@@ -159,7 +159,7 @@ struct history_recent front_history_recent(const struct front_history *history,
 
 /* --- Printing, without a JSON tree: a first answer has thousands of objects. --- */
 
-struct page {
+struct history_page {
     struct buf *out;
     const struct front_history *history;
     uint64_t cursor;
@@ -173,7 +173,7 @@ static void print_unless_zero(struct buf *out, const char *name, uint32_t value)
     }
 }
 
-static void print_sample(const struct page *page, size_t slot)
+static void print_sample(const struct history_page *page, size_t slot)
 {
     const struct history_sample *sample = &page->history->samples[slot];
     buf_append_format(page->out,
@@ -185,14 +185,14 @@ static void print_sample(const struct page *page, size_t slot)
     print_unless_zero(page->out, "sync_p99_us", sample->sync_p99_us);
 }
 
-static void print_change(const struct page *page, size_t slot)
+static void print_change(const struct history_page *page, size_t slot)
 {
     const struct history_change *change = &page->history->changes[slot];
     buf_append_format(page->out, "\"node\":%u,\"up\":%s", change->node,
                       change->is_up ? "true" : "false");
 }
 
-static void print_election(const struct page *page, size_t slot)
+static void print_election(const struct history_page *page, size_t slot)
 {
     const struct history_election *election = &page->history->elections[slot];
     buf_append_format(page->out, "\"shard\":%u,\"term\":%" PRIu64 ",\"leader\":%u", election->shard,
@@ -200,10 +200,10 @@ static void print_election(const struct page *page, size_t slot)
     print_unless_zero(page->out, "previous", election->previous);
 }
 
-static void print_ring(const struct page *page,
+static void print_ring(const struct history_page *page,
                        const char *name,
                        const struct ring *ring,
-                       void (*print_fields)(const struct page *page, size_t slot))
+                       void (*print_fields)(const struct history_page *page, size_t slot))
 {
     const char *separator = "";
     buf_append_format(page->out, ",\"%s\":[", name);
@@ -227,10 +227,10 @@ void front_history_print(struct buf *out,
                          uint64_t wall_ms,
                          uint64_t monotonic_ms)
 {
-    const struct page page = {.out = out,
-                              .history = history,
-                              .cursor = cursor <= history->tick ? cursor : 0,
-                              .shift_ms = wall_ms - tick_at(history, monotonic_ms)};
+    const struct history_page page = {.out = out,
+                                      .history = history,
+                                      .cursor = cursor <= history->tick ? cursor : 0,
+                                      .shift_ms = wall_ms - tick_at(history, monotonic_ms)};
     buf_append_format(out,
                       "{\"cursor\":\"%" PRIu64 "\",\"unix_ms\":%" PRIu64 ",\"started_ms\":%" PRIu64,
                       history->tick, wall_ms, history->first_tick + page.shift_ms);

@@ -22,36 +22,36 @@ static const struct {
     [REPLICA_DOWN] = {"down", "is down or cut off", NULL},
 };
 
-struct refill {
+struct lagging_replica {
     struct replica_health health;
     bool is_new; /* The target of a move, so the shard does not count on it yet. */
 };
 
-struct refills {
-    struct refill all[REFILLS_LISTED_MAX];
+struct lagging_replicas {
+    struct lagging_replica all[LAGGING_REPLICAS_LISTED_MAX];
     size_t count;
     size_t active_count; /* They are at the front. */
 };
 
-static void add(struct refills *refills, struct refill refill)
+static void add_replica(struct lagging_replicas *refills, struct lagging_replica refill)
 {
     if (refill.health.state == REPLICA_CURRENT || refill.health.state >= REPLICA_UNREPORTED) {
         return;
     }
     const bool is_active = refill.health.done > 0 || refill.health.failure != 0;
-    if (is_active && refills->active_count < REFILLS_LISTED_MAX) {
+    if (is_active && refills->active_count < LAGGING_REPLICAS_LISTED_MAX) {
         const bool displaces = refills->active_count < refills->count;
-        if (displaces && refills->count < REFILLS_LISTED_MAX) {
+        if (displaces && refills->count < LAGGING_REPLICAS_LISTED_MAX) {
             refills->all[refills->count++] = refills->all[refills->active_count];
         }
         refills->all[refills->active_count++] = refill;
         refills->count += !displaces;
-    } else if (refills->count < REFILLS_LISTED_MAX) {
+    } else if (refills->count < LAGGING_REPLICAS_LISTED_MAX) {
         refills->all[refills->count++] = refill;
     }
 }
 
-static void collect(const struct node *node, struct refills *refills)
+static void collect_replicas(const struct node *node, struct lagging_replicas *refills)
 {
     const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
@@ -60,14 +60,16 @@ static void collect(const struct node *node, struct refills *refills)
             continue;
         }
         for (size_t j = 0; j < shard->replicas.count; j++) {
-            add(refills,
-                (struct refill){node_replica_health(node->control, shard, shard->replicas.nodes[j]),
-                                false});
+            add_replica(
+                refills,
+                (struct lagging_replica){
+                    node_replica_health(node->control, shard, shard->replicas.nodes[j]), false});
         }
         for (size_t j = 0; j < shard->target.count; j++) {
             const node_id id = shard->target.nodes[j];
             if (!cluster_members_have(&shard->replicas, id)) {
-                add(refills, (struct refill){node_replica_health(node->control, shard, id), true});
+                add_replica(refills, (struct lagging_replica){
+                                         node_replica_health(node->control, shard, id), true});
             }
         }
     }
@@ -78,7 +80,7 @@ static double progress_of(const struct replica_health *health)
     return health->total > 0 ? (double)health->done / (double)health->total : 0;
 }
 
-void refill_describe(struct buf *out, const struct replica_health *health)
+void lagging_replica_describe(struct buf *out, const struct replica_health *health)
 {
     const char *failure = replica_health_failure_text(health);
     if (failure != NULL) {
@@ -108,7 +110,7 @@ static void set_number(json_t *object, const char *name, uint64_t value, bool is
                               is_known ? json_integer((json_int_t)value) : json_null());
 }
 
-static json_t *make_refill(const struct refill *refill)
+static json_t *make_refill(const struct lagging_replica *refill)
 {
     const struct replica_health *health = &refill->health;
     json_t *json = json_pack(
@@ -122,17 +124,17 @@ static json_t *make_refill(const struct refill *refill)
     set_number(json, "seconds_left", health->seconds_left,
                health->seconds_left != HEALTH_SECONDS_UNKNOWN);
     struct buf text = {0};
-    refill_describe(&text, health);
+    lagging_replica_describe(&text, health);
     (void)json_object_set_new(json, "text",
                               json_stringn((const char *)buf_bytes(&text).data, buf_size(&text)));
     buf_deinit(&text);
     return json;
 }
 
-json_t *refills_json(const struct node *node)
+json_t *lagging_replicas_json(const struct node *node)
 {
-    struct refills refills = {0};
-    collect(node, &refills);
+    struct lagging_replicas refills = {0};
+    collect_replicas(node, &refills);
     json_t *all = json_array();
     for (size_t i = 0; i < refills.count; i++) {
         (void)json_array_append_new(all, make_refill(&refills.all[i]));
@@ -140,7 +142,7 @@ json_t *refills_json(const struct node *node)
     return all;
 }
 
-static void print_families(struct buf *out, const struct refills *refills)
+static void print_families(struct buf *out, const struct lagging_replicas *refills)
 {
     static const char *const FAMILIES[][2] = {
         {"quorate_refill_progress_ratio", "How much of its present step a replica has done."},
@@ -166,7 +168,7 @@ static void print_families(struct buf *out, const struct refills *refills)
     }
 }
 
-void refills_print_metrics(struct buf *out, const struct node *node)
+void lagging_replicas_print_metrics(struct buf *out, const struct node *node)
 {
     const struct fault_tolerance tolerance = node_map(node->ctx) != NULL
                                                  ? node_fault_tolerance(node->control)
@@ -180,7 +182,7 @@ void refills_print_metrics(struct buf *out, const struct node *node)
     metrics_number(out, "quorate_shards_degraded", "gauge",
                    "Shards with fewer current replicas than their replication factor.",
                    (double)tolerance.degraded);
-    struct refills refills = {0};
-    collect(node, &refills);
+    struct lagging_replicas refills = {0};
+    collect_replicas(node, &refills);
     print_families(out, &refills);
 }

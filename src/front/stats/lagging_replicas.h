@@ -8,12 +8,12 @@
 #include <jansson.h>
 
 /* The most that are listed. Those with progress or a failure to show come first. */
-#define REFILLS_LISTED_MAX 100
+#define LAGGING_REPLICAS_LISTED_MAX 100
 
 /* Appends, for example, "node 3 receives a snapshot: 40 % of 9000 bytes, about 12 s left". */
-void refill_describe(struct buf *out, const struct replica_health *health);
+void lagging_replica_describe(struct buf *out, const struct replica_health *health);
 /* An array, which the caller owns. */
-json_t *refills_json(const struct node *node);
-void refills_print_metrics(struct buf *out, const struct node *node);
+json_t *lagging_replicas_json(const struct node *node);
+void lagging_replicas_print_metrics(struct buf *out, const struct node *node);
 
 #endif

@@ -26,7 +26,7 @@ static const char *const ERRORS[METRICS_ERRORS] = {
     "NOREPLICAS", "CAUSAL", "WRONGTYPE",   "REQIDEXPIRED", "CROSSSLOT",
     "REFUSED",    "HALTED", "other"};
 
-void metrics_judge(struct metrics *metrics, struct bytes reply)
+void metrics_check(struct metrics *metrics, struct bytes reply)
 {
     size_t place = 0;
     if (metrics == NULL || reply.size == 0 || reply.data[0] != REPLY_ERROR) {
@@ -449,7 +449,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_lags(out, front);
     print_shards(out, front);
     print_availability(out, front->node);
-    refills_print_metrics(out, front->node);
+    lagging_replicas_print_metrics(out, front->node);
     metrics_print_time(out, front->node);
     print_shard_requests(out, front);
     print_copies(out, front);

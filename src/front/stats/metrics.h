@@ -60,7 +60,7 @@ uint64_t metrics_answered(struct metrics *metrics,
                           uint64_t began_us);
 
 /* What the node answered, in the form of db/reply.h: counted when it is an error. */
-void metrics_judge(struct metrics *metrics, struct bytes reply);
+void metrics_check(struct metrics *metrics, struct bytes reply);
 
 void metrics_print(struct buf *out, const struct front *front);
 /* Replicas on this node whose keys are still being converted after an upgrade. */

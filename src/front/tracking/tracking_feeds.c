@@ -69,9 +69,9 @@ static bool is_for(const struct tracker *tracker,
 }
 
 /* One message for each prefix and write, which is how Redis groups them while it is not busy. */
-static void tell_prefix(struct tracker *tracker,
-                        const struct followed *followed,
-                        struct bytes prefix)
+static void notify_prefix(struct tracker *tracker,
+                          const struct followed *followed,
+                          struct bytes prefix)
 {
     struct key_list list = {0};
     uint64_t version = 0;
@@ -108,18 +108,18 @@ static bool may_read(const struct tracker *tracker, const struct followed *follo
            session_has_keyspace(session, node_keyspace(front->node->ctx, followed->feed.keyspace));
 }
 
-static void tell_broadcaster(struct tracker *tracker, const struct followed *followed)
+static void notify_broadcaster(struct tracker *tracker, const struct followed *followed)
 {
     if (!may_read(tracker, followed)) {
         return;
     }
     struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));
     for (size_t i = 0; i < tracker->prefixes.count; i++) {
-        tell_prefix(tracker, followed, read_sized(&r));
+        notify_prefix(tracker, followed, read_sized(&r));
     }
 }
 
-static void tell_changes(struct tracking *tracking, const struct followed *followed)
+static void notify_changes(struct tracking *tracking, const struct followed *followed)
 {
     struct reader r = reader_of(buf_bytes(&followed->feed.found));
     struct change_event change;
@@ -128,7 +128,7 @@ static void tell_changes(struct tracking *tracking, const struct followed *follo
     }
     const struct list *end = &tracking->broadcasters;
     for (struct list *at = end->next; at != end; at = at->next) {
-        tell_broadcaster(LIST_ITEM(at, struct tracker, link), followed);
+        notify_broadcaster(LIST_ITEM(at, struct tracker, link), followed);
     }
 }
 
@@ -229,7 +229,7 @@ static void release_waiters(struct tracking *tracking, struct followed *followed
     note_started(followed);
 }
 
-static void lose(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
+static void on_feed_lost(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
 {
     if (followed->is_lost) {
         flush_broadcasters_again(tracking, followed, now_ms);
@@ -268,7 +268,7 @@ static void begin_pass(struct followed *followed)
     if (!has_writes) {
         followed->writes_past = (struct token){0};
     }
-    feed_go(&followed->feed);
+    feed_start(&followed->feed);
 }
 
 /* A replica that follows no leader answers a feed all the same, and knows of no new changes. */
@@ -296,7 +296,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
     if (feed->has_missed) {
         flush_all(tracking, true);
     } else if (feed->found_count > 0) {
-        tell_changes(tracking, followed);
+        notify_changes(tracking, followed);
     }
     if (followed->has_failed) {
         followed->retry_at_ms = now_ms + RETRY_MS;
@@ -323,7 +323,7 @@ static void unfollow(struct followed *followed)
     heap_free(followed);
 }
 
-static void drive(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
+static void advance_feed(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
 {
     if (followed->is_reading &&
         (!list_is_empty(&followed->writes) || tracking->ping_count > followed->served_ping)) {
@@ -340,7 +340,7 @@ static void drive(struct tracking *tracking, struct followed *followed, uint64_t
     }
     if (now_ms >= followed->confirmed_at_ms + TRACKING_SILENCE_MS ||
         failover_is_isolated(tracking->front)) {
-        lose(tracking, followed, now_ms);
+        on_feed_lost(tracking, followed, now_ms);
     }
 }
 
@@ -356,7 +356,9 @@ struct followed *followed_find(const struct tracking *tracking, keyspace_id keys
     return NULL;
 }
 
-static struct followed *follow(struct tracking *tracking, keyspace_id keyspace, bool from_first)
+static struct followed *follow_keyspace(struct tracking *tracking,
+                                        keyspace_id keyspace,
+                                        bool from_first)
 {
     struct followed *followed = heap_alloc(sizeof *followed);
     followed->feed = (struct feed){.front = tracking->front,
@@ -380,7 +382,7 @@ static struct followed *follow(struct tracking *tracking, keyspace_id keyspace, 
 struct followed *followed_need(struct tracking *tracking, const struct cluster_keyspace *keyspace)
 {
     struct followed *followed = followed_find(tracking, keyspace->id);
-    return followed != NULL ? followed : follow(tracking, keyspace->id, false);
+    return followed != NULL ? followed : follow_keyspace(tracking, keyspace->id, false);
 }
 
 /* A keyspace that is new to broadcasters may have been written before this node heard of it. */
@@ -393,8 +395,8 @@ bool followed_need_all(struct tracking *tracking)
         const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         const struct followed *followed = followed_find(tracking, keyspace->id);
         if (followed == NULL && keyspace->number != CLUSTER_NUMBER_NONE) {
-            followed =
-                follow(tracking, keyspace->id, is_new && keyspace->engine == CLUSTER_ENGINE_RAFT);
+            followed = follow_keyspace(tracking, keyspace->id,
+                                       is_new && keyspace->engine == CLUSTER_ENGINE_RAFT);
         }
         are_started &= followed == NULL || followed->is_started;
     }
@@ -417,7 +419,7 @@ void followed_turn(struct tracking *tracking, uint64_t now_ms)
     const struct list *end = &tracking->followed;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
         if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
-            drive(tracking, followed_at(at), now_ms);
+            advance_feed(tracking, followed_at(at), now_ms);
         } else {
             flush_all(tracking, false);
             release_waiters(tracking, followed_at(at));

@@ -200,7 +200,7 @@ void feed_deinit(struct feed *feed)
 
 /* ---- asking ---- */
 
-static void finish(struct feed *feed, struct bytes error)
+static void finish_feed(struct feed *feed, struct bytes error)
 {
     feed->state = FEED_IDLE;
     feed->is_stepping = false;
@@ -231,7 +231,7 @@ static bool take_answer(struct feed *feed)
             feed->asks_leader = true; /* Which may make it wait, and so it is no loop. */
             return true;
         }
-        finish(feed, error);
+        finish_feed(feed, error);
         return false;
     }
     feed->asks_leader = false;
@@ -260,7 +260,7 @@ static bool needs_leader(const struct feed *feed, const struct feed_place *place
             feed_hub_is_ahead(feed, place));
 }
 
-static void ask(struct feed *feed)
+static void submit_read(struct feed *feed)
 {
     const struct feed_place *place = &feed->places[feed->at];
     uint8_t source[CHANGE_SOURCE_SIZE];
@@ -324,11 +324,11 @@ static bool ask_shards(struct feed *feed)
         if (feed->is_confirming &&
             node_shard_contact(feed->front->node->router, feed->places[feed->at].group) ==
                 SHARD_CUT_OFF) {
-            finish(feed, bytes_of_text("NOREPLICAS this node reaches too few replicas to tell "
-                                       "whether anything has changed; ask another node"));
+            finish_feed(feed, bytes_of_text("NOREPLICAS this node reaches too few replicas to tell "
+                                            "whether anything has changed; ask another node"));
             return false;
         }
-        ask(feed);
+        submit_read(feed);
         if (!feed->is_answered) {
             feed->is_stepping = false;
             return false;
@@ -345,7 +345,7 @@ static bool has_news(const struct feed *feed)
     return feed->found_count > 0 || feed->has_missed;
 }
 
-static void step(struct feed *feed)
+static void advance_feed(struct feed *feed)
 {
     feed->is_stepping = true;
     if (!ask_shards(feed)) {
@@ -362,7 +362,7 @@ static void step(struct feed *feed)
     feed->is_stepping = false;
     feed->is_confirming = false;
     if (has_news(feed) || is_time_up(feed)) {
-        finish(feed, (struct bytes){0});
+        finish_feed(feed, (struct bytes){0});
         return;
     }
     feed->state = FEED_WAITING;
@@ -376,7 +376,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     feed->is_answered = true;
     feed->state = FEED_IDLE;
     if (!feed->is_stepping && take_answer(feed)) {
-        step(feed);
+        advance_feed(feed);
     }
 }
 
@@ -384,12 +384,12 @@ void feed_woken(struct feed *feed, struct bytes error)
 {
     Q_CHECK(feed->state == FEED_WAITING);
     if (error.size > 0) {
-        finish(feed, error);
+        finish_feed(feed, error);
         return;
     }
     feed->at = 0;
     follow_map(feed);
-    step(feed);
+    advance_feed(feed);
 }
 
 void feed_stop_waiting(struct feed *feed)
@@ -397,11 +397,11 @@ void feed_stop_waiting(struct feed *feed)
     feed->wait_ms = 0;
     if (feed->state == FEED_WAITING) {
         list_remove(&feed->link);
-        finish(feed, (struct bytes){0});
+        finish_feed(feed, (struct bytes){0});
     }
 }
 
-void feed_go(struct feed *feed)
+void feed_start(struct feed *feed)
 {
     const struct env *env = feed->front->env;
     Q_CHECK(feed->state == FEED_IDLE);
@@ -415,8 +415,8 @@ void feed_go(struct feed *feed)
     feed->until_ms = env->monotonic_ms(env->context) + feed->wait_ms;
     follow_map(feed);
     if (feed->place_count == 0) {
-        finish(feed, bytes_of_text("ERR the keyspace was dropped, or is not known here yet"));
+        finish_feed(feed, bytes_of_text("ERR the keyspace was dropped, or is not known here yet"));
         return;
     }
-    step(feed);
+    advance_feed(feed);
 }

@@ -44,7 +44,7 @@ struct feed {
     bool wants_events;    /* Keyspace notifications instead of changes. */
     struct token
         *token; /* Borrowed: what the client has seen is in what it gets; NULL = nothing. */
-    /* Called once for each feed_go, maybe from within it. `error`: as a reply has it; empty = it
+    /* Called once for each feed_start, maybe from within it. `error`: as a reply has it; empty = it
      * is all in `found`. */
     void (*done)(struct feed *feed, struct bytes error);
     void *owner;
@@ -67,10 +67,10 @@ struct feed {
     bool is_confirming; /* It has found nothing, and asks the leaders that may know more. */
     bool is_stepping;   /* An answer that comes meanwhile is looked at afterwards. */
     bool is_answered;
-    uint64_t woken;        /* By the hub, when it had had so many answers; 0 = not since feed_go. */
-    bool has_news;         /* WAITING: there is something for it. */
-    struct buf answer;     /* Owned. */
-    struct list link;      /* WAITING: in the hub. */
+    uint64_t woken;    /* By the hub, when it had had so many answers; 0 = not since feed_start. */
+    bool has_news;     /* WAITING: there is something for it. */
+    struct buf answer; /* Owned. */
+    struct list link;  /* WAITING: in the hub. */
     struct list poll_link; /* In a session's long polls, if it is one (front/http/long_poll.h). */
 };
 
@@ -78,12 +78,12 @@ struct feed {
  * no position of this cluster, and there is nothing to be freed. */
 bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position);
 /* Reads what there is from where the last time ended. */
-void feed_go(struct feed *feed);
+void feed_start(struct feed *feed);
 /* It waits for no change any more: `done` is called now, or when the shards have answered. */
 void feed_stop_waiting(struct feed *feed);
 /* Ends it, whatever it is doing; `done` is not called. */
 void feed_deinit(struct feed *feed);
-/* Where the next feed_go begins. */
+/* Where the next feed_start begins. */
 void feed_print_position(const struct feed *feed, struct buf *out);
 
 /* feed_hub.c: calls feed_woken when any shard has changes behind the feed's place, when its time

@@ -129,7 +129,7 @@ static bool has_old_map(const struct feed *feed)
 }
 
 /* Wakes those for whom there is something, or whose time is up; with an error all of them. */
-static void wake(struct feed_hub *hub)
+static void wake_waiters(struct feed_hub *hub)
 {
     struct buf said = hub->error;
     const struct bytes error = buf_bytes(&said);
@@ -176,7 +176,7 @@ static uint64_t first_place(const struct poll *poll)
     return least <= INT64_MAX ? least : 0;
 }
 
-static void ask(struct poll *poll)
+static void submit_poll(struct poll *poll)
 {
     uint8_t source[CHANGE_SOURCE_SIZE];
     const struct bytes args[] = {bytes_of(NULL, 0), change_source_encode(poll->source, source)};
@@ -201,7 +201,7 @@ static void ask(struct poll *poll)
 }
 
 /* Lets go of polls that are gone, and ends when nobody waits. */
-static void settle(struct feed_hub *hub)
+static void release_polls(struct feed_hub *hub)
 {
     bool is_idle = true;
     for (struct list *at = hub->polls.next, *next = at->next; at != &hub->polls;
@@ -227,7 +227,7 @@ static void settle(struct feed_hub *hub)
 
 /* Tells those who wait what is new, and asks on as long as anybody does. The hub may be gone then.
  */
-static void look(struct feed_hub *hub)
+static void advance_hub(struct feed_hub *hub)
 {
     hub->looks_again = hub->is_looking;
     if (hub->is_looking) {
@@ -236,16 +236,16 @@ static void look(struct feed_hub *hub)
     hub->is_looking = true;
     do {
         hub->looks_again = false;
-        wake(hub);
+        wake_waiters(hub);
         for (struct list *at = hub->polls.next; at != &hub->polls && !list_is_empty(&hub->waiting);
              at = at->next) {
             if (!poll_at(at)->is_asked && !poll_at(at)->is_gone) {
-                ask(poll_at(at));
+                submit_poll(poll_at(at));
             }
         }
     } while (hub->looks_again);
     hub->is_looking = false;
-    settle(hub);
+    release_polls(hub);
 }
 
 /* Whether any of the changes in an answer is about the feed's keys. */
@@ -262,7 +262,7 @@ static bool is_about(const struct feed *feed, struct reader changes)
 
 /* A shard has gone on from poll->from to poll->next. Whoever was there and is not concerned goes
  * along without being woken. */
-static void tell(struct poll *poll, bool is_whole, struct reader changes)
+static void notify_waiters(struct poll *poll, bool is_whole, struct reader changes)
 {
     const struct list *end = &poll->hub->waiting;
     for (struct list *at = end->next; at != end; at = at->next) {
@@ -333,10 +333,10 @@ static void on_answer(struct node_request *request, struct bytes reply)
         const uint64_t reached = is_whole ? page.next : page.first;
         if (reached > poll->next) {
             poll->next = reached;
-            tell(poll, is_whole, reader_of(page.events));
+            notify_waiters(poll, is_whole, reader_of(page.events));
         }
     }
-    look(poll->hub);
+    advance_hub(poll->hub);
 }
 
 /* NULL when nobody waits for that place. */
@@ -379,5 +379,5 @@ void feed_hub_wait(struct feed *feed)
     }
     list_append(&hub->waiting, &feed->link);
     feed->has_news = is_behind(hub, feed);
-    look(hub);
+    advance_hub(hub);
 }

@@ -20,7 +20,7 @@ static struct connection *connection_at(struct list *link)
     return LIST_ITEM(link, struct connection, pool_link);
 }
 
-static void join(struct connection_pool *pool, struct connection *connection)
+static void join_pool(struct connection_pool *pool, struct connection *connection)
 {
     connection->pool = pool;
     list_append(&pool->by_activity, &connection->pool_link);
@@ -127,12 +127,12 @@ bool admission_admit(struct connection *connection)
         listener->stats.evicted++;
     }
     if (listener->regular.count < limits->connections_max) {
-        join(&listener->regular, connection);
+        join_pool(&listener->regular, connection);
         return true;
     }
     if (listener->overflow.count >= limits->overflow_max && !evict_overflow(listener)) {
         return false;
     }
-    join(&listener->overflow, connection);
+    join_pool(&listener->overflow, connection);
     return true;
 }

@@ -66,7 +66,7 @@ uint64_t connection_active_ms(const struct connection *connection)
                                                        : connection->moved_ms;
 }
 
-static void tell_owner_closed(struct connection *connection)
+static void notify_closed(struct connection *connection)
 {
     admission_release(connection);
     connection_release_request(connection);
@@ -108,7 +108,7 @@ void connection_close(struct connection *connection)
     if (connection->listener->options.budget != NULL) {
         budget_leave(connection->listener->options.budget, &connection->held);
     }
-    tell_owner_closed(connection);
+    notify_closed(connection);
     if (connection->is_in_send_thread) {
         (void)uv_read_stop((uv_stream_t *)&connection->socket); /* It closes after the write. */
     } else {
@@ -129,7 +129,7 @@ static void give_up(struct budget_holder *held)
 }
 
 /* Tells the budget what the connection holds now. May close any connection, this one included. */
-static void account(struct connection *connection)
+static void update_budget(struct connection *connection)
 {
     struct budget *budget = connection->listener->options.budget;
     const struct connection_owner *owner = owner_of(connection);
@@ -203,7 +203,7 @@ static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 }
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room);
-static void flush(struct loop_work *work);
+static void flush_connection(struct loop_work *work);
 
 static void start_reading(struct connection *connection)
 {
@@ -239,7 +239,7 @@ void connection_finish(struct connection *connection)
 }
 
 /* Tells the owner, once, that the client sends no more. */
-static void tell_end(struct connection *connection)
+static void notify_input_end(struct connection *connection)
 {
     const struct connection_owner *owner = owner_of(connection);
     if (owner->probe != NULL && !connection->is_probed) {
@@ -261,7 +261,7 @@ void connection_break(struct connection *connection)
     if (owner_of(connection)->gone != NULL) {
         owner_of(connection)->gone(connection->session);
     }
-    tell_end(connection);
+    notify_input_end(connection);
     connection_finish(connection);
 }
 
@@ -331,7 +331,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
         connection->is_finished = true;
         connection_stop_reading(connection);
         if (limits_of(connection)->finishes_at_eof) {
-            tell_end(connection);
+            notify_input_end(connection);
             connection_finish(connection);
         }
         connection_wake(connection);
@@ -348,7 +348,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
     if (connection_is_short_of_memory(connection)) {
         /* Its replies leave now if they can, before anybody has to go for them. */
         loop_unmark(&connection->work);
-        flush(&connection->work);
+        flush_connection(&connection->work);
     }
 }
 
@@ -382,9 +382,9 @@ static void on_shutdown(uv_shutdown_t *request, int status)
     }
 }
 
-static void leave(struct connection *connection)
+static void finish_connection(struct connection *connection)
 {
-    tell_owner_closed(connection);
+    notify_closed(connection);
     if (connection->tls != NULL) {
         tls_stream_shutdown(connection->tls->stream);
         try_write(connection, buf_bytes(&connection->tls->out));
@@ -407,7 +407,7 @@ static void leave(struct connection *connection)
  * (output that left may be what it waited for). Since the last flush it may have been full and be
  * so no more: replies can come between the command that filled it and this flush, and leave input
  * that nobody would look at again. False: the connection broke. */
-static bool push(struct connection *connection, void *session)
+static bool resume_owner(struct connection *connection, void *session)
 {
     const struct connection_owner *owner = owner_of(connection);
     struct buf *output = owner->output(session);
@@ -441,7 +441,7 @@ static bool is_drained(const struct connection *connection)
 }
 
 /* All that the owner was given is answered: the error takes the place of the next reply. */
-static void tell_overrun(struct connection *connection)
+static void reply_input_overrun(struct connection *connection)
 {
     const struct connection_owner *owner = owner_of(connection);
     if (connection->is_overrun && !connection->was_told && !owner->is_busy(connection->session) &&
@@ -464,7 +464,7 @@ static bool wants_input(const struct connection *connection)
     return !connection->is_held && !owner_of(connection)->wants_close(connection->session);
 }
 
-static void flush(struct loop_work *work)
+static void flush_connection(struct loop_work *work)
 {
     struct connection *connection = LIST_ITEM(work, struct connection, work);
     const struct connection_owner *owner = owner_of(connection);
@@ -472,17 +472,17 @@ static void flush(struct loop_work *work)
     if (connection->is_closing || session == NULL) {
         return;
     }
-    if (!push(connection, session)) {
+    if (!resume_owner(connection, session)) {
         connection_break(connection);
         return;
     }
     catch_up(connection);
-    account(connection);
+    update_budget(connection);
     if (connection->is_closing) {
         return;
     }
     if (connection_unwritten(connection) == 0) {
-        tell_overrun(connection);
+        reply_input_overrun(connection);
     }
     const size_t left = connection_unwritten(connection);
     if (left > limits_of(connection)->output_max) {
@@ -495,7 +495,7 @@ static void flush(struct loop_work *work)
     const bool is_last =
         (connection->is_overrun ? connection->was_told : is_sent) || is_drained(connection);
     if (left == 0 && (owner->wants_close(session) || (is_last && !owner->is_busy(session)))) {
-        leave(connection);
+        finish_connection(connection);
         return;
     }
     connection->is_held = owner->is_full(session) || left > limits_of(connection)->output_stop;
@@ -529,7 +529,7 @@ static void probe(struct connection *connection)
 {
     if (owner_of(connection)->probe != NULL && !connection->is_probed &&
         connection_has_ended(connection)) {
-        tell_end(connection);
+        notify_input_end(connection);
     }
 }
 
@@ -630,10 +630,11 @@ void connection_dismiss(struct connection *connection, struct bytes last_words)
     if (connection->tls == NULL) {
         try_write(connection, last_words);
     } else if (connection->tls->is_established) {
-        (void)tls_stream_write(connection->tls->stream, last_words); /* leave() sends them. */
+        (void)tls_stream_write(connection->tls->stream,
+                               last_words); /* finish_connection() sends them. */
     }
     connection->is_leaving = true;
-    leave(connection);
+    finish_connection(connection);
 }
 
 void connection_refuse(struct connection *connection)
@@ -683,7 +684,7 @@ static bool is_unix(const struct connection *connection)
            domain == AF_UNIX;
 }
 
-static bool attach(struct connection *connection, int fd)
+static bool attach_socket(struct connection *connection, int fd)
 {
     if (fd < 0) {
         return uv_accept((uv_stream_t *)&connection->listener->socket,
@@ -702,13 +703,13 @@ void connection_accept(struct listener *listener, int fd)
     connection->listener = listener;
     connection->held.give_up = give_up;
     connection->held.is_stalled = connection_is_stalled;
-    loop_work_init(&connection->work, flush);
+    loop_work_init(&connection->work, flush_connection);
     list_init(&connection->candidate_link);
     list_append(&listener->connections, &connection->link);
     listener->stats.open++;
     Q_CHECK(uv_tcp_init(loop_uv(listener->loop), &connection->socket) == 0);
     connection->socket.data = connection;
-    if (!attach(connection, fd)) {
+    if (!attach_socket(connection, fd)) {
         connection_close(connection);
         return;
     }

@@ -122,7 +122,7 @@ static void pass_on(struct connection *connection, struct bytes input)
     }
 }
 
-static void decrypt(struct connection *connection)
+static void decrypt_input(struct connection *connection)
 {
     struct tls_stream *stream = connection->tls->stream;
     for (bool has_more = true; has_more && connection->session != NULL;) {
@@ -172,7 +172,7 @@ void connection_tls_feed(struct connection *connection, struct bytes input)
             connection->listener->completed_ms = connection->heard_ms;
         }
         stop_clock(connection);
-        decrypt(connection);
+        decrypt_input(connection);
     }
 }
 

@@ -42,7 +42,7 @@ static struct in6_addr address_of(const struct connection *connection)
 }
 
 /* False: it is one too many. */
-static bool keep(struct tally *tally, const struct connection *connection)
+static bool admit_anonymous(struct tally *tally, const struct connection *connection)
 {
     const struct connection_limits *limits = &connection->listener->options.limits;
     if (tally->count == limits->anonymous_max) {
@@ -103,7 +103,7 @@ void anonymous_sweep(struct listener *listener, uint64_t now_ms)
         } else if (now_ms >= connection->crowd_until_ms &&
                    !options->owner.is_busy(connection->session) &&
                    (now_ms >= connection->moved_ms + options->limits.anonymous_ms ||
-                    !keep(&tally, connection))) {
+                    !admit_anonymous(&tally, connection))) {
             connection_close(connection);
             closed++;
         }

@@ -12,7 +12,7 @@ static bool is_queued(const struct connection *connection)
     return connection->sender.joined_ms != 0;
 }
 
-static bool fits(const struct connection *connection, size_t size)
+static bool request_fits(const struct connection *connection, size_t size)
 {
     const struct budget *budget = connection->listener->options.budget;
     const size_t counted = max_u64(connection->held.size, BUDGET_FREE);
@@ -40,7 +40,7 @@ size_t sender_queue_count(struct connection *connection, size_t size)
 {
     struct sender_place *place = &connection->sender;
     struct sender_queue *queue = &connection->listener->senders;
-    const bool waits = !fits(connection, size) && may_wait(connection);
+    const bool waits = !request_fits(connection, size) && may_wait(connection);
     if (waits && !is_queued(connection)) {
         place->joined_ms = max_u64(clock_monotonic_ms(), 1);
         list_append(&queue->connections, &place->link);

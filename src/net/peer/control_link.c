@@ -16,7 +16,7 @@ static void ignore_change(void *context, node_id peer, bool connected)
 }
 
 /* NULL while the data connection is down. */
-static struct peer_link *dial(struct loop *loop, const struct peer_link *data)
+static struct peer_link *dial_control_link(struct loop *loop, const struct peer_link *data)
 {
     struct sockaddr_storage remote;
     if (!peer_link_remote(data, &remote)) {
@@ -41,7 +41,7 @@ struct peer_link *control_link_choose(struct control_link *control,
                                       struct peer_link *data)
 {
     if (control->link == NULL && clock_monotonic_ms() >= control->suspended_until_ms) {
-        control->link = dial(loop, data);
+        control->link = dial_control_link(loop, data);
     }
     return control->link != NULL && peer_link_is_connected(control->link) ? control->link : data;
 }

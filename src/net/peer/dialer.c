@@ -116,7 +116,7 @@ static void compare_with_answer(struct dialer *dialer)
     dialer->attempt.is_current = true;
 }
 
-static void verify(uv_timer_t *timer)
+static void verify_address(uv_timer_t *timer)
 {
     struct dialer *dialer = timer->data;
     if (dialer->is_answer_unused) {
@@ -211,7 +211,7 @@ static void on_writable(uv_poll_t *poll, int status, int events)
     become_idle(dialer);
     if (!dialer->attempt.addresses.is_literal) {
         dialer->state = DIALER_VERIFYING;
-        (void)uv_timer_start(&dialer->timer, verify, LOOKUP_REPEAT_MS, LOOKUP_REPEAT_MS);
+        (void)uv_timer_start(&dialer->timer, verify_address, LOOKUP_REPEAT_MS, LOOKUP_REPEAT_MS);
     }
     dialer->owner.connected(dialer->owner.context, release_socket(dialer));
 }

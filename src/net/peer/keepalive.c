@@ -72,7 +72,7 @@ static void hang_up(struct line *line)
     line->is_shaking_hands = false;
 }
 
-static void dial(struct line *line, struct tls_context *tls)
+static void dial_line(struct line *line, struct tls_context *tls)
 {
     const struct sockaddr_storage *address = &line->target.address;
     const socklen_t size =
@@ -94,7 +94,7 @@ static void dial(struct line *line, struct tls_context *tls)
 }
 
 /* Discards what the peer has sent. False if the connection has ended. */
-static bool drain(const struct line *line)
+static bool drain_line(const struct line *line)
 {
     uint8_t ignored[4096];
     const ssize_t size = recv(line->fd, ignored, sizeof ignored, 0);
@@ -128,7 +128,7 @@ static void free_lines(struct lines *lines)
 }
 
 /* Follows the targets: connects to all while the loop is held up, else to those on standby. */
-static void refresh(struct keepalive *keepalive, struct lines *lines, bool is_held_up)
+static void refresh_lines(struct keepalive *keepalive, struct lines *lines, bool is_held_up)
 {
     struct lines old = {0};
     Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
@@ -147,12 +147,12 @@ static void refresh(struct keepalive *keepalive, struct lines *lines, bool is_he
     for (size_t i = 0; i < lines->count; i++) {
         struct line *line = &lines->items[i];
         const bool is_wanted = is_held_up || line->target.is_standby;
-        if (!is_wanted || (line->fd >= 0 && !line->is_shaking_hands && !drain(line))) {
+        if (!is_wanted || (line->fd >= 0 && !line->is_shaking_hands && !drain_line(line))) {
             hang_up(line);
         }
         if (is_wanted && line->fd < 0 &&
             (is_held_up || clock_monotonic_ms() >= line->redial_at_ms)) {
-            dial(line, tls);
+            dial_line(line, tls);
         }
     }
     tls_context_release(tls);
@@ -207,9 +207,9 @@ static void send_frames(struct lines *lines)
 }
 
 /* Until the loop goes on, or the thread is to end: then false. */
-static bool speak(struct keepalive *keepalive, struct lines *lines, uint64_t due_ms)
+static bool send_keepalives(struct keepalive *keepalive, struct lines *lines, uint64_t due_ms)
 {
-    refresh(keepalive, lines, true);
+    refresh_lines(keepalive, lines, true);
     uint64_t cpu_ms = cpu_clock_ms(keepalive->loop_thread);
     const uint64_t cpu_end_ms = cpu_ms + keepalive->computing_ms;
     const uint64_t end_ms = due_ms + KEEPALIVE_CPU_PART * keepalive->computing_ms;
@@ -227,11 +227,11 @@ static bool speak(struct keepalive *keepalive, struct lines *lines, uint64_t due
         }
         goes_on = sleep_for(keepalive, keepalive->every_ms);
     }
-    refresh(keepalive, lines, false);
+    refresh_lines(keepalive, lines, false);
     return goes_on;
 }
 
-static void *run(void *context)
+static void *run_thread(void *context)
 {
     struct keepalive *keepalive = context;
     const uint64_t grace_ms = 2 * (uint64_t)keepalive->every_ms;
@@ -240,13 +240,13 @@ static void *run(void *context)
     for (bool goes_on = true; goes_on;) {
         if (clock_monotonic_ms() >= refresh_at_ms) {
             refresh_at_ms = clock_monotonic_ms() + REFRESH_MS;
-            refresh(keepalive, &lines, false);
+            refresh_lines(keepalive, &lines, false);
         }
         (void)shake_hands(&lines); /* The next round goes on. */
         const uint64_t due_ms = atomic_load(&keepalive->due_ms);
         const uint64_t now_ms = clock_monotonic_ms();
         if (due_ms <= now_ms && now_ms - due_ms >= grace_ms) {
-            goes_on = speak(keepalive, &lines, due_ms);
+            goes_on = send_keepalives(keepalive, &lines, due_ms);
         } else {
             goes_on = sleep_for(keepalive, grace_ms - (due_ms < now_ms ? now_ms - due_ms : 0));
         }
@@ -264,7 +264,7 @@ struct keepalive *keepalive_new(uint32_t every_ms, uint64_t computing_ms)
     atomic_store(&keepalive->due_ms, UINT64_MAX);
     keepalive->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     Q_CHECK(pthread_mutex_init(&keepalive->lock, NULL) == 0);
-    if (keepalive->stop_fd < 0 || thread_start(&keepalive->thread, run, keepalive) != 0) {
+    if (keepalive->stop_fd < 0 || thread_start(&keepalive->thread, run_thread, keepalive) != 0) {
         if (keepalive->stop_fd >= 0) {
             (void)close(keepalive->stop_fd);
         }

@@ -60,7 +60,7 @@ static uint8_t *reserve(void *session, size_t size)
     return frame_input_reserve(&source->in, size);
 }
 
-static void drop(struct source *source, uint64_t *counter, const char *reason)
+static void drop_source(struct source *source, uint64_t *counter, const char *reason)
 {
     source->is_bad = true;
     (*counter)++;
@@ -73,7 +73,7 @@ static void drop(struct source *source, uint64_t *counter, const char *reason)
 }
 
 /* False: refused; the connection ends. */
-static bool judge(struct source *source, const struct frame *frame)
+static bool admit_frame(struct source *source, const struct frame *frame)
 {
     struct peer_input *input = source->input;
     const struct peer_input_options *options = &input->options;
@@ -87,13 +87,13 @@ static bool judge(struct source *source, const struct frame *frame)
                        "frame of node %u for node %u, but this is node %u; does its address "
                        "belong to another node now, or have both started with different lists?",
                        frame->from, frame->to, self);
-        drop(source, &input->stats.wrong_node, reason);
+        drop_source(source, &input->stats.wrong_node, reason);
         return false;
     }
     return true;
 }
 
-static void tell_link(struct source *source, const struct frame *frame)
+static void note_frame_on_link(struct source *source, const struct frame *frame)
 {
     const struct peer_input_options *options = &source->input->options;
     if ((frame->flags & FRAME_SHARES) == 0 || options->link_to_sender == NULL) {
@@ -106,7 +106,7 @@ static void tell_link(struct source *source, const struct frame *frame)
 }
 
 /* The header of the answer says whether this node has a cluster, which, and under what number. */
-static void identify(struct source *source)
+static void send_identity(struct source *source)
 {
     const struct peer_input_options *options = &source->input->options;
     const struct frame answer = {
@@ -136,20 +136,21 @@ static void added(void *session, size_t size)
             break;
         }
         if (result != Q_OK) {
-            drop(source, result == Q_ECORRUPT ? &input->stats.corrupt : &input->stats.malformed,
-                 result == Q_ECORRUPT ? "bad checksum" : err_text(result));
+            drop_source(source,
+                        result == Q_ECORRUPT ? &input->stats.corrupt : &input->stats.malformed,
+                        result == Q_ECORRUPT ? "bad checksum" : err_text(result));
             break;
         }
-        if (!judge(source, &frame)) {
+        if (!admit_frame(source, &frame)) {
             break;
         }
         input->stats.messages++;
         source->cluster_id = frame.cluster_id;
         source->from = frame.from;
         if ((frame.flags & FRAME_IDENTIFY) != 0) {
-            identify(source);
+            send_identity(source);
         } else {
-            tell_link(source, &frame);
+            note_frame_on_link(source, &frame);
             input->options.receive(input->options.context, &frame);
         }
         buf_trim(&source->in, consumed);
@@ -163,7 +164,7 @@ static struct buf *output(void *session)
     return &source->carrier.out;
 }
 
-static bool never(void *session)
+static bool always_false(void *session)
 {
     (void)session;
     return false;
@@ -211,11 +212,11 @@ int peer_input_new(struct loop *loop,
                 .reserve = reserve,
                 .added = added,
                 .output = output,
-                .is_full = never,
+                .is_full = always_false,
                 .resume = no_resume,
                 .wants_close = wants_close,
-                .is_mid_command = never,
-                .is_busy = never,
+                .is_mid_command = always_false,
+                .is_busy = always_false,
                 .closed = closed,
             },
     };

@@ -75,7 +75,7 @@ struct peer_link {
 
 static void dial_later(struct peer_link *link);
 
-static void release(struct peer_link *link)
+static void release_link(struct peer_link *link)
 {
     if (link->is_closing && link->state == LINK_WAITING && !link->timer_is_open) {
         buf_deinit(&link->queue);
@@ -95,7 +95,7 @@ static void socket_closed(uv_handle_t *handle)
     tls_channel_free(link->tls);
     link->tls = NULL;
     if (link->is_closing) {
-        release(link);
+        release_link(link);
     } else {
         dial_later(link);
     }
@@ -234,7 +234,7 @@ static size_t read_size(const struct peer_link *link)
     return gets_returned_frames(link) ? READ_SIZE : SMALL_READ_SIZE;
 }
 
-static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
+static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     (void)suggested;
     struct peer_link *link = handle->data;
@@ -368,7 +368,7 @@ static void return_queue(struct peer_link *link)
     connection_write_now(carrier->connection);
 }
 
-static void flush(struct loop_work *work)
+static void flush_link(struct loop_work *work)
 {
     struct peer_link *link = LIST_ITEM(work, struct peer_link, work);
     if ((link->state != LINK_CONNECTED && link->state != LINK_HANDSHAKING) || link->is_writing) {
@@ -495,7 +495,7 @@ static void on_dialled(void *context, int fd)
     if (!is_open) {
         (void)close(fd);
     }
-    if (!is_open || uv_read_start((uv_stream_t *)&link->socket, reserve, on_read) != 0) {
+    if (!is_open || uv_read_start((uv_stream_t *)&link->socket, on_allocate, on_read) != 0) {
         link->state = LINK_BREAKING;
         uv_close((uv_handle_t *)&link->socket, socket_closed);
         return;
@@ -523,7 +523,7 @@ static void on_moved(void *context)
     break_off(context, "its name has another address now");
 }
 
-static void dial(uv_timer_t *timer)
+static void dial_peer(uv_timer_t *timer)
 {
     struct peer_link *link = timer->data;
     link->state = LINK_DIALLING;
@@ -533,7 +533,7 @@ static void dial(uv_timer_t *timer)
 static void dial_later(struct peer_link *link)
 {
     if (link->tries_plain) {
-        (void)uv_timer_start(&link->timer, dial, 0, 0);
+        (void)uv_timer_start(&link->timer, dial_peer, 0, 0);
         return;
     }
     const bool is_loopback = address_names_loopback(link->options.address.host);
@@ -544,7 +544,7 @@ static void dial_later(struct peer_link *link)
     link->stats.pause_ms = wait_ms;
     /* Jitter keeps nodes that lost each other at the same moment from dialling in step. */
     const uint32_t jitter_ms = (uint32_t)(clock_monotonic_us() % (wait_ms / 4 + 1));
-    (void)uv_timer_start(&link->timer, dial, wait_ms - jitter_ms, 0);
+    (void)uv_timer_start(&link->timer, dial_peer, wait_ms - jitter_ms, 0);
 }
 
 struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_options *options)
@@ -566,11 +566,11 @@ struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_option
     link->is_control = options->control_address != NULL;
     link->dialer =
         dialer_new(loop, link->is_control ? options->control_address : &options->address, &owner);
-    loop_work_init(&link->work, flush);
+    loop_work_init(&link->work, flush_link);
     (void)uv_timer_init(loop_uv(loop), &link->timer);
     link->timer.data = link;
     link->timer_is_open = true;
-    (void)uv_timer_start(&link->timer, dial, 0, 0);
+    (void)uv_timer_start(&link->timer, dial_peer, 0, 0);
     return link;
 }
 
@@ -578,7 +578,7 @@ static void timer_closed(uv_handle_t *handle)
 {
     struct peer_link *link = handle->data;
     link->timer_is_open = false;
-    release(link);
+    release_link(link);
 }
 
 void peer_link_close(struct peer_link *link)
@@ -606,7 +606,7 @@ void peer_link_redial(struct peer_link *link)
     }
     link->backoff_ms = BACKOFF_FIRST_MS; /* A dial that is under way may have come too early. */
     if (link->state == LINK_WAITING) {
-        (void)uv_timer_start(&link->timer, dial, 0, 0);
+        (void)uv_timer_start(&link->timer, dial_peer, 0, 0);
     }
 }
 

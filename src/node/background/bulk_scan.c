@@ -122,7 +122,7 @@ static void begin_slice(struct bulk_scans *scans, struct bulk_scan *scan)
 
 /* An early slice is free of the shares that all jobs have in common. Otherwise a steady series of
  * such slices could keep the other jobs waiting for ever. */
-static void charge(struct bulk_scan *scan)
+static void charge_slice(struct bulk_scan *scan)
 {
     const uint64_t read_size = scan->view.read_size;
     const struct slice_cost cost = {
@@ -257,7 +257,7 @@ void bulk_scans_finish(struct bulk_scans *scans)
     while (!list_is_empty(&scans->read) && scans->ctx->failure == Q_OK) {
         struct bulk_scan *scan = scan_at(scans->read.next);
         make_idle(scan);
-        node_judge_read_of(scans->ctx, scan->view.reader, scan->result);
+        node_check_read_of(scans->ctx, scan->view.reader, scan->result);
         scan->ops->end(scan->owner, scan->result);
     }
 }
@@ -289,7 +289,7 @@ void bulk_scans_fetched(struct fetch *fetch)
     Q_CHECK(scan->state == SLICE_READING);
     scan->state = SLICE_READ;
     list_append(&scan->all->read, &scan->link);
-    charge(scan);
+    charge_slice(scan);
 }
 
 uint64_t bulk_scans_memory(const struct bulk_scans *scans)

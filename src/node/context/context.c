@@ -75,12 +75,12 @@ void node_fail_storage(struct node_context *ctx, int err, const char *what)
     fail_engine(ctx, ctx->engine, err, what);
 }
 
-void node_judge_read(struct node_context *ctx, int err)
+void node_check_read(struct node_context *ctx, int err)
 {
-    node_judge_read_of(ctx, ctx->engine, err);
+    node_check_read_of(ctx, ctx->engine, err);
 }
 
-void node_judge_read_of(struct node_context *ctx, const struct engine *reader, int err)
+void node_check_read_of(struct node_context *ctx, const struct engine *reader, int err)
 {
     if (err == Q_ECORRUPT) {
         fail_engine(ctx, reader, err, "reading db/ failed");

@@ -77,8 +77,8 @@ void node_fail(struct node_context *ctx, int err, const char *format, ...)
 void node_fail_storage(struct node_context *ctx, int err, const char *what);
 /* Checks the result of an engine read. Corruption stops the node, so that intact replicas serve the
  * data. Other errors may be transient, and are ignored. */
-void node_judge_read(struct node_context *ctx, int err);
+void node_check_read(struct node_context *ctx, int err);
 /* The same for a read through a reader of the engine. */
-void node_judge_read_of(struct node_context *ctx, const struct engine *reader, int err);
+void node_check_read_of(struct node_context *ctx, const struct engine *reader, int err);
 
 #endif

@@ -35,15 +35,15 @@ void view_deinit(struct view *view)
     *view = (struct view){0};
 }
 
-static size_t aligned(size_t size)
+static size_t aligned_size(size_t size)
 {
     return (size + 15) / 16 * 16;
 }
 
-static void build(struct placement *out,
-                  const struct cluster_map *map,
-                  const struct cluster_keyspace *keyspace,
-                  void *memory)
+static void build_placement(struct placement *out,
+                            const struct cluster_map *map,
+                            const struct cluster_keyspace *keyspace,
+                            void *memory)
 {
     const bool fits = placement_build(out, map, keyspace, memory);
     Q_CHECK(fits); /* A valid map has no other. */
@@ -73,13 +73,13 @@ static void compile_reshard(struct view_keyspace *out,
                             const struct view_reshard *known)
 {
     const struct cluster_keyspace next = placement_after_reshard(keyspace);
-    const size_t before_size = aligned(placement_size(keyspace));
-    const size_t after_size = aligned(placement_size(&next));
+    const size_t before_size = aligned_size(placement_size(keyspace));
+    const size_t after_size = aligned_size(placement_size(&next));
     struct view_reshard *reshard = heap_alloc(sizeof *reshard);
     uint8_t *memory = heap_alloc_raw(before_size + after_size + PLACEMENT_BLEND_SIZE);
     reshard->job = keyspace->reshard;
-    build(&reshard->before, map, keyspace, memory);
-    build(&reshard->after, map, &next, memory + before_size);
+    build_placement(&reshard->before, map, keyspace, memory);
+    build_placement(&reshard->after, map, &next, memory + before_size);
     note_passed(reshard, map, keyspace->id, known);
     out->placement = reshard->before;
     if (keyspace->placement == CLUSTER_PLACEMENT_SLOTS) {
@@ -101,7 +101,7 @@ static const struct view_reshard *find_reshard(const struct view *view, keyspace
 }
 
 /* The map has changed. */
-static void compile(struct view *view)
+static void compile_map(struct view *view)
 {
     struct view before = *view;
     const struct cluster_map *map = view->map;
@@ -114,7 +114,7 @@ static void compile(struct view *view)
             compile_reshard(out, map, keyspace, find_reshard(&before, keyspace->id));
         } else {
             out->memory = heap_alloc_raw(placement_size(keyspace));
-            build(&out->placement, map, keyspace, out->memory);
+            build_placement(&out->placement, map, keyspace, out->memory);
         }
     }
     forget_placements(&before);
@@ -125,7 +125,7 @@ void view_start(struct view *view, const struct cluster_genesis *genesis)
     const struct cluster_list *list = &genesis->list;
     cluster_map_from_genesis(view->map, genesis, list->shard_count > 0 ? list->shard_count : 1,
                              list->replication > 0 ? list->replication : CLUSTER_REPLICAS_MAX);
-    compile(view);
+    compile_map(view);
 }
 
 bool view_merge(struct view *view, struct bytes delta)
@@ -134,7 +134,7 @@ bool view_merge(struct view *view, struct bytes delta)
     const int err = map_merge(view->map, delta);
     const bool is_newer = err == Q_OK && view->map->version > before;
     if (is_newer) {
-        compile(view);
+        compile_map(view);
     }
     return is_newer;
 }
@@ -144,13 +144,13 @@ void view_take(struct view *view, const struct cluster_map *map)
     Q_CHECK(map->version > view->map->version);
     Q_CHECK(map->cluster_id == view->map->cluster_id);
     cluster_map_copy(view->map, map);
-    compile(view);
+    compile_map(view);
 }
 
 void view_replace(struct view *view, const struct cluster_map *map)
 {
     cluster_map_copy(view->map, map);
-    compile(view);
+    compile_map(view);
 }
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'C', 'L', 'M', 'A', 'P'};
@@ -180,7 +180,7 @@ int view_load(struct view *view, struct files *files)
     }
     buf_deinit(&body);
     if (err == Q_OK) {
-        compile(view);
+        compile_map(view);
     }
     return err == Q_ENOTFOUND ? Q_OK : err;
 }

@@ -28,7 +28,7 @@ static void follow_map(struct control *control)
         return;
     }
     groups_follow_map(control);
-    placing_follow_map(control);
+    reconfig_follow_map(control);
     resharding_follow_map(control);
     events_follow_map(control);
 }
@@ -56,10 +56,10 @@ struct control *control_new(struct node_context *ctx,
 
 int control_start(struct control *control, char *error, size_t error_size)
 {
-    struct recovery *recovery = NULL;
+    struct startup *recovery = NULL;
     int err = upgrade_start(control->links, error, error_size);
     if (err == Q_OK) {
-        err = rescued_load(control, error, error_size);
+        err = excluded_nodes_load(control, error, error_size);
     }
     if (err == Q_OK) {
         err = boot_driver_start(control, error, error_size);
@@ -68,7 +68,7 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = policy_start(control, error, error_size);
     }
     if (err == Q_OK) {
-        err = claims_start(control, error, error_size);
+        err = split_brain_start(control, error, error_size);
     }
     if (err == Q_OK) {
         err = groups_open(control, error, error_size);
@@ -80,14 +80,14 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = archive_holds_load(control->groups, error, error_size);
     }
     if (err == Q_OK) {
-        err = recovery_open_log(control, &recovery, error, error_size);
+        err = startup_open_log(control, &recovery, error, error_size);
     }
     if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
         err = groups_start(control, recovery, error, error_size);
     } else if (err == Q_OK) {
-        err = recovery_expect_nothing(recovery, error, error_size);
+        err = startup_expect_nothing(recovery, error, error_size);
     }
-    recovery_free(recovery);
+    startup_free(recovery);
     return err;
 }
 
@@ -95,7 +95,7 @@ void control_free(struct control *control)
 {
     lifecycle_deinit(control);
     membership_deinit(control);
-    rescued_free(control);
+    excluded_nodes_free(control);
     rebalance_deinit(control);
     health_deinit(control);
     metadata_deinit(control);

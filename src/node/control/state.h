@@ -6,7 +6,7 @@
 #include "node/parts.h"
 
 /* The client addresses that a peer has advertised (membership/advertise.h). */
-struct about_peer {
+struct advertise_peer {
     struct buf list;    /* Owned, encoded; empty = none. */
     uint64_t hash;      /* Of `list`; 0 = none. */
     uint64_t confirmed; /* Hash of the list that the peer has of this node. */
@@ -38,7 +38,7 @@ struct slow_disk_peer {
 
 /* What the control plane keeps of a peer. */
 struct control_peer {
-    struct about_peer about;
+    struct advertise_peer about;
     struct slow_disk_peer disk;
     struct health_peer health;
     uint64_t invite_at_ms;    /* Of a reserved seat: when its address is asked next. */
@@ -61,12 +61,12 @@ struct control {
     struct health *health;
     struct rebalance *rebalance;
     struct lifecycle *lifecycle;
-    struct rescued *rescued; /* NULL = the directory has never been recovered. */
+    struct excluded_nodes *rescued; /* NULL = the directory has never been recovered. */
     struct removal *removal; /* NULL unless a removal has emptied this node (map/removal.h). */
     struct membership *membership;
-    struct policy_state *policy; /* NULL = the node has no policy (membership/policy.h). */
-    struct cuts *cuts;           /* NULL = nobody has asked for a backup. */
-    struct log_feed *log_feed;   /* NULL = no archiver has asked for entries. */
+    struct policy_state *policy;   /* NULL = the node has no policy (membership/policy.h). */
+    struct backup_snapshots *cuts; /* NULL = nobody has asked for a backup. */
+    struct log_feed *log_feed;     /* NULL = no archiver has asked for entries. */
 };
 
 #endif

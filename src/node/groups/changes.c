@@ -52,7 +52,7 @@ static void forget_block(struct change_memory *memory, struct change_block *bloc
 }
 
 /* Nothing is known of the entries before `first`. */
-static void begin_anew(struct change_memory *memory, struct changes *changes, raft_index first)
+static void reset_changes(struct change_memory *memory, struct changes *changes, raft_index first)
 {
     while (!list_is_empty(&changes->blocks)) {
         forget_block(memory, block_at(list_first(&changes->blocks)));
@@ -64,7 +64,7 @@ static void begin_anew(struct change_memory *memory, struct changes *changes, ra
 
 void changes_clear(struct groups *groups, struct changes *changes)
 {
-    begin_anew(&groups->change_memory, changes, 1);
+    reset_changes(&groups->change_memory, changes, 1);
 }
 
 /* The oldest of the node goes, but for the one that is being written. */
@@ -100,7 +100,9 @@ static struct change_block *block_for(struct change_memory *memory,
     return block;
 }
 
-static void add(struct change_memory *memory, struct changes *changes, const struct change *change)
+static void append_change(struct change_memory *memory,
+                          struct changes *changes,
+                          const struct recent_change *change)
 {
     struct change_block *block = block_for(memory, changes, change->index);
     changes->last = change->index;
@@ -122,12 +124,12 @@ static void add(struct change_memory *memory, struct changes *changes, const str
     memory->bytes += block->counted;
 }
 
-void changes_add(struct groups *groups, struct changes *changes, const struct change *change)
+void changes_add(struct groups *groups, struct changes *changes, const struct recent_change *change)
 {
     Q_CHECK(change->index == changes->last + 1);
-    struct change with_events = *change;
+    struct recent_change with_events = *change;
     with_events.events = events_of(change->op, change->is_gone);
-    add(&groups->change_memory, changes, &with_events);
+    append_change(&groups->change_memory, changes, &with_events);
     keep_within_limit(&groups->change_memory);
 }
 
@@ -136,10 +138,11 @@ void changes_note(struct replica *replica, raft_index index)
     struct changes *changes = &replica->changes;
     if (index != changes->last + 1) {
         /* The state came by a snapshot, or this is the first entry since the start. */
-        begin_anew(&replica->groups->change_memory, changes, index);
+        reset_changes(&replica->groups->change_memory, changes, index);
     }
     struct change_memory *memory = &replica->groups->change_memory;
-    struct change change = {.index = index, .version = {replica->machine.entry_hlc, ORIGIN_RAFT}};
+    struct recent_change change = {.index = index,
+                                   .version = {replica->machine.entry_hlc, ORIGIN_RAFT}};
     struct reader notifications = notifications_take(&replica->machine);
     struct notification next;
     bool has_next = notification_read(&notifications, &next);
@@ -156,14 +159,14 @@ void changes_note(struct replica *replica, raft_index index)
         change.is_gone = written.is_gone;
         change.key = written.key;
         change.events = is_same_key ? next.events : 0;
-        add(memory, changes, &change);
+        append_change(memory, changes, &change);
         has_next = is_same_key ? notification_read(&notifications, &next) : has_next;
     }
     change.is_only_event = true;
     for (; has_next; has_next = notification_read(&notifications, &next)) {
         change.key = next.key;
         change.events = next.events;
-        add(memory, changes, &change);
+        append_change(memory, changes, &change);
     }
     if (machine_has_flushed(&replica->machine)) {
         changes->flushed = index;
@@ -184,7 +187,7 @@ static const char *change_name(enum op op, bool is_gone)
     return op_infos[op].event != NULL ? op_infos[op].event : "changed";
 }
 
-static bool next_record(struct reader *r, struct change *out_change)
+static bool next_record(struct reader *r, struct recent_change *out_change)
 {
     if (reader_left(r) == 0) {
         return false;
@@ -202,7 +205,7 @@ static bool next_record(struct reader *r, struct change *out_change)
     return true;
 }
 
-struct page {
+struct changes_page {
     struct buf records; /* Of the reply. */
     size_t count;
     size_t count_max;
@@ -210,7 +213,7 @@ struct page {
     uint32_t view; /* CHANGES_AS_EVENTS, CHANGES_OF_ANY_KIND or neither. */
 };
 
-static void take_change(const struct change *change, struct page *page)
+static void take_change(const struct recent_change *change, struct changes_page *page)
 {
     struct change_event event = {.key = change->key, .version = change->version};
     if (page->view == CHANGES_AS_EVENTS) {
@@ -230,10 +233,10 @@ static void take_change(const struct change *change, struct page *page)
 static bool take_block(const struct change_block *block,
                        raft_index from,
                        struct bytes prefix,
-                       struct page *page)
+                       struct changes_page *page)
 {
     struct reader r = reader_of(buf_bytes(&block->records));
-    struct change change;
+    struct recent_change change;
     while (next_record(&r, &change)) {
         if (change.index < from) {
             continue;
@@ -256,7 +259,7 @@ static bool take_block(const struct change_block *block,
 static void fill_page(const struct changes *changes,
                       raft_index from,
                       struct bytes prefix,
-                      struct page *page)
+                      struct changes_page *page)
 {
     const struct list *end = &changes->blocks;
     for (struct list *link = end->next; link != end; link = link->next) {
@@ -278,7 +281,7 @@ static bool block_touches(const struct change_block *block,
                           size_t count)
 {
     struct reader r = reader_of(buf_bytes(&block->records));
-    struct change change;
+    struct recent_change change;
     while (next_record(&r, &change)) {
         const struct absent_key wanted = {.key = change.key};
         const struct absent_key *found =
@@ -326,7 +329,7 @@ uint64_t changes_expired_count(const struct groups *groups)
 void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied)
 {
     if (changes->last != applied) {
-        begin_anew(&groups->change_memory, changes, applied + 1);
+        reset_changes(&groups->change_memory, changes, applied + 1);
     }
 }
 
@@ -336,9 +339,9 @@ struct change_page changes_page(const struct changes *changes,
 {
     const raft_index from = asked->a > 0 ? (raft_index)asked->a : changes->last + 1;
     const size_t wanted = asked->b == CHANGES_WAIT ? CHANGES_WAIT_PAGE : (size_t)asked->b;
-    struct page page = {.next = from,
-                        .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX,
-                        .view = asked->flags & (CHANGES_AS_EVENTS | CHANGES_OF_ANY_KIND)};
+    struct changes_page page = {.next = from,
+                                .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX,
+                                .view = asked->flags & (CHANGES_AS_EVENTS | CHANGES_OF_ANY_KIND)};
     /* A flush is a gap in a change feed. It has no notifications, as in Redis. */
     const bool has_gap = page.view != CHANGES_AS_EVENTS && changes->flushed >= changes->first;
     const raft_index first = has_gap ? changes->flushed + 1 : changes->first;

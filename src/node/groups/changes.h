@@ -37,7 +37,7 @@ struct replica;
 #define CHANGES_PAGE_SIZE ((size_t)1024 * 1024)
 #define CHANGES_WAIT_PAGE 100 /* In the answer to who has waited. */
 
-struct change {
+struct recent_change {
     raft_index index; /* Of its entry. */
     struct dot version;
     enum op op;
@@ -68,7 +68,9 @@ void changes_init(struct changes *changes);
 /* Forgets all; the next entry is the first. */
 void changes_clear(struct groups *groups, struct changes *changes);
 /* Remembers the only change of entry changes->last + 1. */
-void changes_add(struct groups *groups, struct changes *changes, const struct change *change);
+void changes_add(struct groups *groups,
+                 struct changes *changes,
+                 const struct recent_change *change);
 /* The machine has just applied the entry, and not committed its batch. */
 void changes_note(struct replica *replica, raft_index index);
 /* Keys that the Raft replicas here have removed since the start because they had expired. */

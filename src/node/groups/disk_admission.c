@@ -21,10 +21,10 @@
 /* ---- sizes ---- */
 
 /* Whether the log and a flush can both hold `size` bytes now, whatever compactions will need. */
-static bool is_writable(const struct disk_status *status, uint64_t size, enum intake_kind kind)
+static bool is_writable(const struct disk_status *status, uint64_t size, enum admission_kind kind)
 {
     const uint64_t margin = status->usage.margin;
-    const uint64_t kept = margin / (kind == INTAKE_FREEING ? LAST_PART : DELETION_PART);
+    const uint64_t kept = margin / (kind == ADMISSION_FREEING ? LAST_PART : DELETION_PART);
     return margin == 0 || status->writable >= 2 * size + kept;
 }
 
@@ -40,7 +40,7 @@ static bool has_room_for(const struct disk_status *status, uint64_t size)
            status->room + status->retained_bytes >= room_for(status, size);
 }
 
-static void block(struct groups *groups, struct route *route, uint64_t wanted_size)
+static void block_shard(struct groups *groups, struct route *route, uint64_t wanted_size)
 {
     route->space.is_blocked = true;
     route->space.wanted_size = wanted_size;
@@ -51,36 +51,40 @@ static void block(struct groups *groups, struct route *route, uint64_t wanted_si
 static bool is_ample(const struct disk_space *space, uint64_t size)
 {
     return space->status.level != DISK_EXHAUSTED && !space->status.is_blocked &&
-           is_writable(&space->status, size, INTAKE_BACKLOG);
+           is_writable(&space->status, size, ADMISSION_BACKLOG);
 }
 
 /* `is_needed`: the shard has no quorum without this replica. */
-static bool takes(struct groups *groups,
-                  struct route *route,
-                  enum intake_kind kind,
-                  uint64_t size,
-                  bool is_needed)
+static bool admits_data(struct groups *groups,
+                        struct route *route,
+                        enum admission_kind kind,
+                        uint64_t size,
+                        bool is_needed)
 {
     const struct disk_status *status = &groups->disk_space->status;
     /* The backlog of other shards must not take the space that a drop has made for a snapshot. */
-    const uint64_t promised = kind == INTAKE_BACKLOG ? groups->disk_space->refill_size : 0;
+    const uint64_t promised = kind == ADMISSION_BACKLOG ? groups->disk_space->refill_size : 0;
     const bool has_room =
         promised > 0 ? has_room_for(status, promised) : status->level != DISK_EXHAUSTED;
     const bool is_near_floor = status->room + status->usage.margin / 2 >= status->usage.floor;
     const bool is_exempt =
-        kind == INTAKE_FREEING || (is_needed && (kind == INTAKE_AWAITED || is_near_floor));
+        kind == ADMISSION_FREEING || (is_needed && (kind == ADMISSION_AWAITED || is_near_floor));
     if ((has_room || is_exempt) && is_writable(status, size, kind)) {
         return true;
     }
-    block(groups, route, size + promised);
+    block_shard(groups, route, size + promised);
     return false;
 }
 
-bool disk_intake_takes(struct groups *groups, group_id group, enum intake_kind kind, uint64_t size)
+bool disk_admission_takes(struct groups *groups,
+                          group_id group,
+                          enum admission_kind kind,
+                          uint64_t size)
 {
     disk_space_charge(groups, size);
-    return is_ample(groups->disk_space, size) || takes(groups, groups_route(groups, group), kind,
-                                                       size, disk_space_is_needed(groups, group));
+    return is_ample(groups->disk_space, size) ||
+           admits_data(groups, groups_route(groups, group), kind, size,
+                       disk_space_is_needed(groups, group));
 }
 
 /* ---- Raft ---- */
@@ -94,10 +98,10 @@ static bool entry_adds_data(struct node_context *ctx, const struct raft_entry *e
                                    REQUEST_ARGS_MAX - request.arg_count));
 }
 
-static enum intake_kind kind_of_append(const struct replica *replica,
-                                       const struct raft_message *append,
-                                       const struct raft_entry *entries,
-                                       bool is_needed)
+static enum admission_kind kind_of_append(const struct replica *replica,
+                                          const struct raft_message *append,
+                                          const struct raft_entry *entries,
+                                          bool is_needed)
 {
     const struct disk_status *status = &replica->groups->disk_space->status;
     /* Tombstones take space too, until they are compacted. */
@@ -106,10 +110,10 @@ static enum intake_kind kind_of_append(const struct replica *replica,
         frees = !entry_adds_data(replica->ctx, &entries[i]);
     }
     if (frees) {
-        return INTAKE_FREEING;
+        return ADMISSION_FREEING;
     }
-    return append->prev_index + append->entry_count <= append->commit ? INTAKE_BACKLOG
-                                                                      : INTAKE_AWAITED;
+    return append->prev_index + append->entry_count <= append->commit ? ADMISSION_BACKLOG
+                                                                      : ADMISSION_AWAITED;
 }
 
 Q_NOINLINE static bool takes_append(struct replica *replica,
@@ -138,8 +142,8 @@ Q_NOINLINE static bool takes_append(struct replica *replica,
     }
     /* Only a replica that lacks entries can be dropped. */
     if ((own->asks_to_drop && !is_needed) ||
-        !takes(groups, route, kind_of_append(replica, append, entries, is_needed), size,
-               is_needed)) {
+        !admits_data(groups, route, kind_of_append(replica, append, entries, is_needed), size,
+                     is_needed)) {
         own->declined_at_ms = own->declined_at_ms > 0 ? own->declined_at_ms : groups->ctx->now_ms;
         return false;
     }
@@ -148,9 +152,9 @@ Q_NOINLINE static bool takes_append(struct replica *replica,
     return true;
 }
 
-bool disk_intake_takes_append(struct replica *replica,
-                              const struct raft_message *append,
-                              const struct raft_entry *entries)
+bool disk_admission_takes_append(struct replica *replica,
+                                 const struct raft_message *append,
+                                 const struct raft_entry *entries)
 {
     uint64_t size = 0;
     for (size_t i = 0; i < append->entry_count; i++) {
@@ -161,10 +165,10 @@ bool disk_intake_takes_append(struct replica *replica,
            takes_append(replica, append, entries, size);
 }
 
-bool disk_intake_takes_snapshot(struct groups *groups,
-                                group_id group,
-                                uint64_t total,
-                                uint64_t stored)
+bool disk_admission_takes_snapshot(struct groups *groups,
+                                   group_id group,
+                                   uint64_t total,
+                                   uint64_t stored)
 {
     const struct disk_status *status = &groups->disk_space->status;
     struct route *route = groups_route(groups, group);
@@ -176,13 +180,13 @@ bool disk_intake_takes_snapshot(struct groups *groups,
     const bool fits =
         node_has_version(groups->ctx, CLUSTER_VERSION_5)
             ? status->room + status->retained_bytes + stored >= room_for(status, total) &&
-                  is_writable(status, 0, INTAKE_BACKLOG)
+                  is_writable(status, 0, ADMISSION_BACKLOG)
             : disk_space_fits(groups, total - stored);
     if (fits) {
         own->is_blocked &= total == 0;
         return true;
     }
-    block(groups, route, total > 0 ? total : own->wanted_size);
+    block_shard(groups, route, total > 0 ? total : own->wanted_size);
     if (total > 0 && stored == 0 && status->level == DISK_OK) {
         own->live_size = total; /* Peers report sizes only to a node below its reserve. */
         own->live_until_ms = groups->ctx->now_ms + OFFER_VALID_MS;
@@ -190,7 +194,7 @@ bool disk_intake_takes_snapshot(struct groups *groups,
     return false;
 }
 
-raft_index disk_intake_applicable(struct replica *replica, raft_index first, raft_index last)
+raft_index disk_admission_applicable(struct replica *replica, raft_index first, raft_index last)
 {
     struct groups *groups = replica->groups;
     const struct disk_status *status = &groups->disk_space->status;
@@ -209,14 +213,14 @@ raft_index disk_intake_applicable(struct replica *replica, raft_index first, raf
         next++;
     }
     if (next == first) {
-        block(groups, groups_route(groups, replica->group), 0);
+        block_shard(groups, groups_route(groups, replica->group), 0);
     }
     return next - 1;
 }
 
 /* ---- whether the live data fits ---- */
 
-uint64_t disk_intake_live_size(const struct groups *groups, const struct route *route)
+uint64_t disk_admission_live_size(const struct groups *groups, const struct route *route)
 {
     if (groups->ctx->now_ms < route->space.live_until_ms || route->space.awaits_snapshot) {
         return route->space.live_size;
@@ -261,7 +265,7 @@ static void review_route(const struct groups *groups, struct route *route)
     own->declined_at_ms = own->is_blocked ? own->declined_at_ms : 0;
 }
 
-void disk_intake_review(struct groups *groups, uint64_t elapsed_ms)
+void disk_admission_review(struct groups *groups, uint64_t elapsed_ms)
 {
     struct disk_space *space = groups->disk_space;
     struct disk_status *status = &space->status;
@@ -276,7 +280,7 @@ void disk_intake_review(struct groups *groups, uint64_t elapsed_ms)
         if (route->space.is_blocked || route->space.awaits_snapshot) {
             has_any = true;
             current = minus_u64(current, disk_space_shard_size(groups, route->group));
-            missing += disk_intake_live_size(groups, route);
+            missing += disk_admission_live_size(groups, route);
             refill_size += route->space.awaits_snapshot ? route->space.live_size : 0;
         }
         if (route->space.is_blocked) {
@@ -297,12 +301,12 @@ void disk_intake_review(struct groups *groups, uint64_t elapsed_ms)
     status->needed = shortfall > 0 ? shortfall : minus_u64(room_wanted, status->room);
 }
 
-bool disk_intake_is_stuck(const struct groups *groups)
+bool disk_admission_is_stuck(const struct groups *groups)
 {
     return groups->disk_space->stuck_ms >= STUCK_AFTER_MS;
 }
 
-void disk_intake_note_freed(struct groups *groups)
+void disk_admission_note_freed(struct groups *groups)
 {
     groups->disk_space->stuck_ms = 0;
 }

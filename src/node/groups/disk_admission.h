@@ -13,38 +13,41 @@
 
 #include "node/raft/replica.h"
 
-enum intake_kind {
-    INTAKE_BACKLOG, /* Data that no client waits for. */
-    INTAKE_AWAITED, /* A write that has no quorum yet. */
-    INTAKE_FREEING  /* Adds no data. */
+enum admission_kind {
+    ADMISSION_BACKLOG, /* Data that no client waits for. */
+    ADMISSION_AWAITED, /* A write that has no quorum yet. */
+    ADMISSION_FREEING  /* Adds no data. */
 };
 
 /* Whether `size` bytes of the shard may be logged. If not, its replica is blocked. */
-bool disk_intake_takes(struct groups *groups, group_id group, enum intake_kind kind, uint64_t size);
+bool disk_admission_takes(struct groups *groups,
+                          group_id group,
+                          enum admission_kind kind,
+                          uint64_t size);
 /* The same for a Raft append. An empty one is declined if its answer would only make the leader
  * repeat declined entries. */
-bool disk_intake_takes_append(struct replica *replica,
-                              const struct raft_message *append,
-                              const struct raft_entry *entries);
+bool disk_admission_takes_append(struct replica *replica,
+                                 const struct raft_message *append,
+                                 const struct raft_entry *entries);
 /* The same for a snapshot of `total` bytes, of which `stored` are on the disk already. A total of 0
  * is not known yet. */
-bool disk_intake_takes_snapshot(struct groups *groups,
-                                group_id group,
-                                uint64_t total,
-                                uint64_t stored);
+bool disk_admission_takes_snapshot(struct groups *groups,
+                                   group_id group,
+                                   uint64_t total,
+                                   uint64_t stored);
 /* The last of the committed entries [first, last] that may be applied now; first - 1 if none. A
  * small entry, such as COPY, can have a large result. */
-raft_index disk_intake_applicable(struct replica *replica, raft_index first, raft_index last);
+raft_index disk_admission_applicable(struct replica *replica, raft_index first, raft_index last);
 
 /* Unblocks the replicas that have room again, and updates the disk's status. `elapsed_ms` is the
  * time since the last call. */
-void disk_intake_review(struct groups *groups, uint64_t elapsed_ms);
+void disk_admission_review(struct groups *groups, uint64_t elapsed_ms);
 /* The size that the local replica will have once it is current, as far as that is known. */
-uint64_t disk_intake_live_size(const struct groups *groups, const struct route *route);
+uint64_t disk_admission_live_size(const struct groups *groups, const struct route *route);
 /* Whether replicas are blocked although the live data would fit, and compactions have not helped.
  */
-bool disk_intake_is_stuck(const struct groups *groups);
+bool disk_admission_is_stuck(const struct groups *groups);
 /* Outdated data was deleted. The node is not stuck until compactions have had their time again. */
-void disk_intake_note_freed(struct groups *groups);
+void disk_admission_note_freed(struct groups *groups);
 
 #endif

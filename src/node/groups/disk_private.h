@@ -18,9 +18,9 @@ struct disk_space {
     uint32_t report_count;
     uint64_t short_until_ms; /* Until then some peer may be short of space. */
     uint64_t calm_since_ms;  /* Little was logged since then, ... */
-    wal_ticket calm_from;    /* ... when the log had come so far. */
+    wal_lsn calm_from;       /* ... when the log had come so far. */
     uint64_t refill_size;    /* Of the snapshots that dropped replicas wait for. */
-    uint64_t stuck_ms;       /* See disk_intake_is_stuck. */
+    uint64_t stuck_ms;       /* See disk_admission_is_stuck. */
     struct {
         keyspace_id id;
         uint64_t size;

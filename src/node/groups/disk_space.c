@@ -220,10 +220,10 @@ static void append_sizes(const struct groups *groups, node_id to, struct buf *ou
     }
 }
 
-static void report(struct groups *groups)
+static void send_reports(struct groups *groups)
 {
     struct disk_space *space = groups->disk_space;
-    if (!node_has_version(groups->ctx, CLUSTER_VERSION_2) || !groups_any_takes_part(groups)) {
+    if (!node_has_version(groups->ctx, CLUSTER_VERSION_2) || !groups_any_is_active(groups)) {
         return;
     }
     const bool has_news = space->status.level != DISK_OK || space->reports_left > 0;
@@ -313,7 +313,7 @@ Q_NOINLINE static struct census take_census(const struct groups *groups,
 }
 
 /* A leader cannot decline entries, so one that is short of space hands over. */
-static void hand_over(struct replica *replica)
+static void transfer_leadership(struct replica *replica)
 {
     struct groups *groups = replica->groups;
     const struct raft *raft = &replica->raft;
@@ -406,12 +406,12 @@ Q_NOINLINE void disk_space_tick(struct groups *groups)
     if (space->probe.size_of != NULL) {
         measure_keyspaces(groups);
     }
-    disk_intake_review(groups, min_u64(groups->ctx->now_ms - space->reported_at_ms, REPORT_MS));
+    disk_admission_review(groups, min_u64(groups->ctx->now_ms - space->reported_at_ms, REPORT_MS));
     space->reported_at_ms = groups->ctx->now_ms;
-    report(groups);
+    send_reports(groups);
     space->report_count++;
     for (size_t i = 0; i < groups_replica_count(groups) && space->status.level != DISK_OK; i++) {
-        hand_over(groups_replica_at(groups, i));
+        transfer_leadership(groups_replica_at(groups, i));
     }
 }
 

@@ -95,7 +95,7 @@ void groups_free(struct groups *groups)
     log_sender_deinit(groups);
     archive_holds_deinit(groups);
     heap_free(groups->log_tails.items);
-    outcomes_expire(groups, UINT64_MAX);
+    reply_cache_expire(groups, UINT64_MAX);
     timer_heap_deinit(&groups->timers);
     buf_deinit(&groups->replies);
     long_entry_free(groups->long_entry);
@@ -222,7 +222,7 @@ void groups_add(struct groups *groups, struct replica *replica)
 {
     struct route *route = groups_route(groups, replica->group);
     Q_CHECK(route != NULL && route->replica == NULL);
-    groups->has_taken_part = node_takes_part(groups);
+    groups->has_taken_part = node_is_active(groups);
     route->replica = replica;
     route->announced = NODE_NONE; /* No notice updates it from now on. */
     size_t place = groups->replica_count++;
@@ -244,11 +244,11 @@ static bool lets_node_take_part(const struct replica *replica)
            (ctx->options.resume_alone && ctx->now_ms >= replica->resume.grace_until_ms);
 }
 
-void groups_take_out(struct groups *groups, struct replica *replica)
+void groups_detach_replica(struct groups *groups, struct replica *replica)
 {
     snapshot_send_leave(replica);
     snapshot_receive_leave(replica);
-    checks_leave(replica);
+    checksum_leave(replica);
     list_remove(&replica->fence.link);
     liveness_leave(replica);
     log_sender_leave(replica);
@@ -262,7 +262,7 @@ void groups_take_out(struct groups *groups, struct replica *replica)
             (groups->replica_count - place) * sizeof(struct replica *));
 }
 
-bool groups_any_takes_part(const struct groups *groups)
+bool groups_any_is_active(const struct groups *groups)
 {
     size_t place = 0;
     while (place < groups->replica_count && !lets_node_take_part(groups->replicas[place])) {
@@ -271,7 +271,7 @@ bool groups_any_takes_part(const struct groups *groups)
     return place < groups->replica_count || place == 0 || groups->has_taken_part;
 }
 
-bool groups_take_part(const struct groups *groups)
+bool groups_are_active(const struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count && !groups->has_taken_part; i++) {
         if (!lets_node_take_part(groups->replicas[i])) {
@@ -281,9 +281,9 @@ bool groups_take_part(const struct groups *groups)
     return true;
 }
 
-bool node_takes_part(const struct groups *groups)
+bool node_is_active(const struct groups *groups)
 {
-    return groups->ctx->booted && groups_take_part(groups);
+    return groups->ctx->booted && groups_are_active(groups);
 }
 
 int groups_delete_rows(struct node_context *ctx, group_id group)

@@ -44,16 +44,16 @@ size_t route_place(const struct groups *groups, group_id group);
 struct replica *groups_replica(const struct groups *groups, group_id group);
 void groups_add(struct groups *groups, struct replica *replica);
 /* Takes the replica out of the table, and ends its snapshots and checks. */
-void groups_take_out(struct groups *groups, struct replica *replica);
+void groups_detach_replica(struct groups *groups, struct replica *replica);
 /* Whether the map assigns a replica of the group to this node, now or as a target. */
 bool groups_wants_replica(const struct node_context *ctx, group_id group);
 /* Whether an existing replica must stay: it is wanted, or the map has not released it yet. */
 bool groups_keeps_replica(const struct node_context *ctx, group_id group);
 /* Whether all local replicas have passed the rollback check. */
-bool groups_take_part(const struct groups *groups);
+bool groups_are_active(const struct groups *groups);
 /* Whether any local replica has passed the rollback check, or there is none. Peers may then know of
  * this incarnation. */
-bool groups_any_takes_part(const struct groups *groups);
+bool groups_any_is_active(const struct groups *groups);
 /* Deletes all rows of a group. */
 int groups_delete_rows(struct node_context *ctx, group_id group);
 

@@ -48,11 +48,11 @@ struct leaderless_shards {
     struct list news;
     struct median_clock clock;
     struct stable stable;
-    wal_ticket clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
-    hlc_time low;            /* This node's last reported bound on the stable time. */
-    hlc_time newest;         /* The latest write known, of any origin. */
-    hlc_time cleaned;        /* The stable time at the last purge, ... */
-    uint64_t clean_at_ms;    /* ... and when the next key may be due, in ms since 1970; 0 = none. */
+    wal_lsn clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
+    hlc_time low;         /* This node's last reported bound on the stable time. */
+    hlc_time newest;      /* The latest write known, of any origin. */
+    hlc_time cleaned;     /* The stable time at the last purge, ... */
+    uint64_t clean_at_ms; /* ... and when the next key may be due, in ms since 1970; 0 = none. */
     uint64_t wanted_until_ms;  /* The clock is in use. */
     uint64_t busy_until_ms;    /* Something is written, read or moved. */
     bool is_moving;            /* A replica here moves, joins, resyncs or is resharded. */
@@ -68,19 +68,19 @@ struct leaderless_shards {
     uint64_t part_ended_ms; /* When the last such part was applied. */
     uint64_t fill_at_ms;    /* A successor or a state transfer here can go on. */
     size_t own_pages;       /* Read for successors here, in this turn. */
-    size_t stretch_max;     /* See leaderless_set_stretch_max; 0 = not set. */
+    size_t stretch_max;     /* See leaderless_set_range_max; 0 = not set. */
     size_t page_keys_max;   /* See page_set_keys_max; 0 = not set. */
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
     uint64_t life_at_ms;
-    wal_ticket drained_ticket; /* The last that any replica was given, also one that has gone. */
+    wal_lsn drained_ticket; /* The last that any replica was given, also one that has gone. */
     struct list retries;
     uint64_t retry_at_ms; /* None of them has a step due before. */
     struct scrubs scrubs;
     struct stranded stranded;
     struct list talking;                 /* Peers with messages that have not left yet. */
     struct rounds *rounds;               /* Owned. */
-    struct merging *merging;             /* Owned. */
+    struct crdt_store *merging;          /* Owned. */
     struct hints *hints;                 /* Owned. */
     struct origin_operation *operations; /* Owned: scratch for messages. */
     uint32_t fetches;                    /* The last number given to one. */

@@ -51,7 +51,7 @@ struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
     shards->apply_at_ms = UINT64_MAX;
     shards->scrubs.look_at_ms = UINT64_MAX;
     median_clock_init(&shards->clock, NULL, false);
-    shards->merging = merging_new();
+    shards->merging = crdt_store_new();
     shards->hints = hints_new();
     rounds_init(shards);
     router_set_leaderless(router, &LEADERLESS_OPS, shards);
@@ -68,7 +68,7 @@ void leaderless_shards_stop(struct leaderless_shards *shards)
 void leaderless_shards_free(struct leaderless_shards *shards)
 {
     rounds_deinit(shards);
-    merging_free(shards->merging);
+    crdt_store_free(shards->merging);
     hints_free(shards->hints);
     heap_free(shards->operations);
     conflicts_free(shards->conflicts);
@@ -135,7 +135,7 @@ struct holders leaderless_holders(const struct leaderless_shards *shards, group_
 
 bool leaderless_shards_may_run(const struct leaderless_shards *shards)
 {
-    return shards->ctx->booted && groups_take_part(shards->groups);
+    return shards->ctx->booted && groups_are_active(shards->groups);
 }
 
 bool leaderless_replica_is_member(const struct leaderless_replica *replica)
@@ -259,17 +259,17 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
         leaderless_shards_are_busy(shards);
         shards->beat_at_ms = shards->ctx->now_ms; /* A move may wait for this node's report. */
     }
-    rounds_hurry(shards);
+    rounds_wake(shards);
 }
 
 /* ---- life ---- */
 
 /* Q_OK, or Q_ECORRUPT with a text when db/ and wal/ cannot belong together. */
-static int judge(const struct leaderless_replica *replica,
-                 const struct leaderless_log_found *found,
-                 raft_index log_first,
-                 char *error,
-                 size_t error_size)
+static int check_log_against_state(const struct leaderless_replica *replica,
+                                   const struct leaderless_log_found *found,
+                                   raft_index log_first,
+                                   char *error,
+                                   size_t error_size)
 {
     const raft_index applied = replica->machine.meta.applied_index;
     const raft_index released = replica->first - 1;
@@ -294,8 +294,8 @@ static raft_index take_entries(struct leaderless_replica *replica,
 {
     for (size_t i = 0; i < found->count; i++) {
         const struct raft_entry *entry = &found->entries[i];
-        leaderless_log_again(replica, (enum leaderless_entry_kind)entry->kind,
-                             payload_of(entry->payload));
+        leaderless_log_restore(replica, (enum leaderless_entry_kind)entry->kind,
+                               payload_of(entry->payload));
     }
     return found->count > 0 ? found->first : replica->first;
 }
@@ -350,7 +350,7 @@ static struct leaderless_replica *leaderless_replica_new(struct leaderless_shard
     return replica;
 }
 
-static void add(struct leaderless_replica *replica)
+static void add_replica(struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = replica->shards;
     struct route *route = groups_route(replica->shards->groups, replica->group);
@@ -424,7 +424,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
                        "the state of shard %u in db/ cannot be read: %s (%s); " ADVICE, group,
                        err_text(err), shards->ctx->engine->ops->error_text(shards->ctx->engine));
     } else {
-        err = judge(replica, found, log_first, error, error_size);
+        err = check_log_against_state(replica, found, log_first, error, error_size);
     }
     if (err == Q_OK) {
         add_origins(replica);
@@ -447,7 +447,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     } else if (leaderless_has_state(replica)) {
         replica->life.rollback = rollback_baseline(&replica->core);
     }
-    add(replica);
+    add_replica(replica);
     return Q_OK;
 }
 
@@ -497,13 +497,13 @@ void leaderless_replica_free(struct leaderless_replica *replica)
 
 /* ---- turns ---- */
 
-void leaderless_shards_met(struct leaderless_shards *shards, node_id peer)
+void leaderless_shards_on_peer_connected(struct leaderless_shards *shards, node_id peer)
 {
     struct peer *met = links_peer(shards->links, peer);
     if (met != NULL) {
         met->leaderless->is_greeted = false;
     }
-    hints_met(shards, peer);
+    hints_on_peer_connected(shards, peer);
 }
 
 /* Even when all is quiet: one of the two may have lost something, or been away for long. */
@@ -539,14 +539,14 @@ static void tick_liveness(struct leaderless_shards *shards)
         const struct peer *peer = links_peer_at(shards->links, i);
         if (peer->leaderless->shares_shard && peer->connected &&
             shards->ctx->now_ms >= peer->sent_at_ms + every_ms) {
-            liveness_say(shards->groups, peer->id);
+            liveness_send(shards->groups, peer->id);
         }
     }
 }
 
 /* Successors go on by themselves: a page after the other, and not all of them in one turn. They
  * take turns, because one that waited for another's whole scan would fall behind the streams. */
-static void fill(struct leaderless_shards *shards)
+static void fill_successors(struct leaderless_shards *shards)
 {
     shards->fill_at_ms = UINT64_MAX;
     shards->own_pages = 0;
@@ -583,9 +583,9 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
     greet_peers(shards);
     if (pace_ms > 0 && shards->ctx->now_ms >= shards->beat_at_ms) {
         shards->beat_at_ms = shards->ctx->now_ms + pace_ms;
-        leaderless_shards_beat(shards);
+        leaderless_send_heartbeats(shards);
         leaderless_shards_report(shards);
-        fill(shards);
+        fill_successors(shards);
         shards->has_departed = false;
         size_t new_count = 0;
         shards->is_moving = false;
@@ -599,7 +599,7 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
         }
         shards->new_count = new_count;
     } else if (shards->ctx->now_ms >= shards->fill_at_ms) {
-        fill(shards);
+        fill_successors(shards);
     }
     scrubs_turn(shards);
     stranded_turn(shards);

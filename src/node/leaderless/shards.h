@@ -36,7 +36,7 @@
 struct transfer;
 struct moving;
 struct filling;
-struct merging;
+struct crdt_store;
 struct hints;
 struct write_round;
 
@@ -73,7 +73,7 @@ struct leaderless_replica {
     struct transfer *transfer;  /* Owned; NULL = none is under way. */
     struct moving *moving;      /* Owned; NULL = it stays where it is. */
     uint64_t ask_at_ms;         /* Peers are not asked before for what they have of others. */
-    wal_ticket drained_ticket;  /* Of the STATE that retires the replica; 0 = none. */
+    wal_lsn drained_ticket;     /* Of the STATE that retires the replica; 0 = none. */
     raft_index jump_index;      /* The last JUMP that this process has logged. */
     raft_index transfer_index;  /* `last` when a state transfer last ended. */
     raft_index departure_index; /* `last` when a peer last left the shard. */
@@ -116,7 +116,7 @@ void leaderless_shards_peer_freed(struct peer *peer);
 /* The peer's writes are not taken before then (node_options.resume_delay_ms). */
 void leaderless_ignore_peer_until(struct peer *peer, uint64_t at_ms);
 /* For tests with tiny disks: lowers the size of a stream's messages. */
-void leaderless_set_stretch_max(struct leaderless_shards *shards, size_t size);
+void leaderless_set_range_max(struct leaderless_shards *shards, size_t size);
 size_t leaderless_shards_count(const struct leaderless_shards *shards);
 /* Starts one, with what the log has of it. Takes the payloads. */
 int leaderless_replica_start(struct leaderless_shards *shards,
@@ -133,7 +133,7 @@ void leaderless_replica_free(struct leaderless_replica *replica);
 /* Updates each replica's peers, and the nodes that the stable time depends on, from the map. */
 void leaderless_shards_follow_map(struct leaderless_shards *shards);
 /* A connection came up. */
-void leaderless_shards_met(struct leaderless_shards *shards, node_id peer);
+void leaderless_shards_on_peer_connected(struct leaderless_shards *shards, node_id peer);
 void leaderless_shards_turn(struct leaderless_shards *shards);
 uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards);
 /* Asserts the invariants of the clock and all replicas, between two turns. */
@@ -162,9 +162,9 @@ void leaderless_log_append(struct leaderless_replica *replica,
 /* A LEADERLESS_ENTRY_JUMP: the replica has all that a replica with that vector had. */
 void leaderless_log_jump(struct leaderless_replica *replica, const struct vector *to);
 /* As leaderless_log_append, for what the log has already: at start. */
-void leaderless_log_again(struct leaderless_replica *replica,
-                          enum leaderless_entry_kind kind,
-                          struct payload *payload);
+void leaderless_log_restore(struct leaderless_replica *replica,
+                            enum leaderless_entry_kind kind,
+                            struct payload *payload);
 /* Applies what is durable by now. */
 void leaderless_shards_log_done(struct leaderless_shards *shards);
 /* The same at start. Q_OK, or why the state cannot be used. */
@@ -191,7 +191,7 @@ void leaderless_log_trim(struct leaderless_replica *replica, uint64_t keep_bytes
 /* The same for all replicas. */
 void leaderless_shards_trim(struct leaderless_shards *shards, uint64_t keep_bytes);
 /* The log wants the segment back in which entries up to `index` are. */
-void leaderless_log_let_go(struct leaderless_replica *replica, raft_index index);
+void leaderless_log_release(struct leaderless_replica *replica, raft_index index);
 /* Room for that many more operations of an origin. */
 void leaderless_make_stream_room(struct leaderless_replica *replica,
                                  origin_id origin,
@@ -219,7 +219,7 @@ void leaderless_shards_flush(struct leaderless_shards *shards);
 void leaderless_replica_push(struct leaderless_replica *replica, size_t place);
 void leaderless_replica_report(struct leaderless_replica *replica, node_id to, bool asks);
 /* Send heartbeats, and each replica's V and the stable time. */
-void leaderless_shards_beat(struct leaderless_shards *shards);
+void leaderless_send_heartbeats(struct leaderless_shards *shards);
 void leaderless_shards_report(struct leaderless_shards *shards);
 /* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
 void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time);
@@ -229,7 +229,7 @@ void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time);
 /* Peers and watchers may lack something: they are sent it within linger_ms. */
 void leaderless_replica_touch(struct leaderless_replica *replica);
 /* A durable write waits for that level: the stream leaves in this turn for the peers it needs. */
-void leaderless_replica_hurry(struct leaderless_replica *replica, enum leaderless_level level);
+void leaderless_replica_send_now(struct leaderless_replica *replica, enum leaderless_level level);
 /* A quorum write is acknowledged: the replicas that have not confirmed it are spare. */
 void leaderless_note_quorum(struct leaderless_shards *shards,
                             const struct holders *holders,

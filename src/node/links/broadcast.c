@@ -161,7 +161,7 @@ static void follow_peers(struct links *links)
 }
 
 /* The exchange with the sender of a message; NULL when that is of an earlier process. */
-static struct exchange *meet(struct links *links, node_id from, uint64_t incarnation)
+static struct exchange *exchange_of_sender(struct links *links, node_id from, uint64_t incarnation)
 {
     struct broadcasts *all = links->broadcasts;
     follow_peers(links);
@@ -378,7 +378,7 @@ void broadcasts_acknowledged(struct links *links,
     if (!has_items(*r, count) || asker != links->ctx->identity.incarnation) {
         return;
     }
-    struct exchange *exchange = meet(links, from, header->from_incarnation);
+    struct exchange *exchange = exchange_of_sender(links, from, header->from_incarnation);
     if (exchange == NULL) {
         return;
     }
@@ -439,7 +439,7 @@ void broadcasts_receive(struct links *links,
     if (!has_items(*r, count) || first == 0 || first > INT64_MAX) {
         return;
     }
-    struct exchange *exchange = meet(links, from, header->from_incarnation);
+    struct exchange *exchange = exchange_of_sender(links, from, header->from_incarnation);
     if (exchange == NULL) {
         return;
     }

@@ -11,7 +11,7 @@
 
 enum kind { KIND_QUERY = 0, KIND_RECEIPT = 1, KIND_KEEPALIVE = 2 };
 
-static void send(struct links *links, node_id to, enum kind kind, uint64_t silent_ms)
+static void send_message(struct links *links, node_id to, enum kind kind, uint64_t silent_ms)
 {
     const enum channel channel = kind == KIND_KEEPALIVE ? CHANNEL_DATA : CHANNEL_CONTROL;
     struct buf *out = links_send_begin_on(links, to, PEER_CHANNELS, channel);
@@ -56,7 +56,7 @@ void link_channels_note_data(struct links *links, node_id from, bool is_in_large
 void link_channels_query(struct links *links, node_id to)
 {
     if (link_channels_are_separate(links->ctx)) {
-        send(links, to, KIND_QUERY, 0);
+        send_message(links, to, KIND_QUERY, 0);
     }
 }
 
@@ -71,8 +71,8 @@ void link_channels_receive(struct links *links, node_id from, struct reader *r)
     const uint64_t now_ms = links->ctx->now_ms;
     const uint64_t incoming_silent_ms = now_ms - channels->data_heard_at_ms;
     if (kind == KIND_QUERY) {
-        send(links, from, KIND_RECEIPT, incoming_silent_ms);
-        send(links, from, KIND_KEEPALIVE, 0);
+        send_message(links, from, KIND_RECEIPT, incoming_silent_ms);
+        send_message(links, from, KIND_KEEPALIVE, 0);
     } else if (kind == KIND_KEEPALIVE) {
         channels->data_heard_at_ms = now_ms;
     } else if (kind == KIND_RECEIPT && outgoing_silent_ms < SILENT_MS) {
@@ -90,9 +90,10 @@ void link_channels_receive(struct links *links, node_id from, struct reader *r)
 static void answer_unasked(struct links *links, const struct peer *peer)
 {
     if (peer->channels.failed_checks == 1) {
-        send(links, peer->id, KIND_RECEIPT, links->ctx->now_ms - peer->channels.data_heard_at_ms);
+        send_message(links, peer->id, KIND_RECEIPT,
+                     links->ctx->now_ms - peer->channels.data_heard_at_ms);
     }
-    send(links, peer->id, KIND_KEEPALIVE, 0);
+    send_message(links, peer->id, KIND_KEEPALIVE, 0);
     /* Nobody may hear of this node's start before it takes part (docs/decisions/0013). */
     if (links->events.takes_part(links->events.owner) &&
         links_send_begin(links, peer->id, PEER_ALIVE) != NULL) {

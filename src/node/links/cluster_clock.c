@@ -26,7 +26,7 @@
  * been corrected since. */
 #define STEP_MS 1000
 
-static int64_t distance(int64_t a, int64_t b)
+static int64_t distance_ms(int64_t a, int64_t b)
 {
     return a > b ? a - b : b - a;
 }
@@ -55,7 +55,7 @@ void cluster_clock_poll(struct links *links, uint64_t since_ms)
 static bool majority_agrees(const struct links *links, int64_t offset_ms, uint64_t since_ms)
 {
     const struct cluster_clock *clock = &links->clock;
-    size_t count = distance(clock->wall_offset_ms, offset_ms) <= CLOCK_TOLERANCE_MS;
+    size_t count = distance_ms(clock->wall_offset_ms, offset_ms) <= CLOCK_TOLERANCE_MS;
     for (size_t i = 0; i < links->peer_count; i++) {
         const struct peer_clock *peer = &links->peers[i]->clock;
         count += has_valid_sample(links->ctx, peer) && peer->sampled_at_ms >= since_ms &&
@@ -97,7 +97,7 @@ static bool must_verify_step(struct links *links, int64_t offset_ms)
            !majority_agrees(links, offset_ms, clock->step_seen_at_ms);
 }
 
-static void log_if_off(struct cluster_clock *clock)
+static void log_clock_skew(struct cluster_clock *clock)
 {
     const long long off_ms = clock->wall_offset_ms - clock->offset_ms;
     if (!clock->is_confirmed || clock->is_outvoted == clock->is_logged_off) {
@@ -128,7 +128,7 @@ static void touch_leaders(struct links *links)
     links->events.clock_changed(links->events.owner);
 }
 
-Q_NOINLINE static void vote(struct links *links)
+Q_NOINLINE static void vote_on_time(struct links *links)
 {
     struct cluster_clock *clock = &links->clock;
     const int64_t before_ms = clock->offset_ms;
@@ -147,8 +147,8 @@ Q_NOINLINE static void vote(struct links *links)
     clock->is_outvoted = !own_agrees;
     clock->is_confirmed = majority_agrees(links, offset_ms, 0);
     clock->was_confirmed = clock->was_confirmed || clock->is_confirmed;
-    log_if_off(clock);
-    if (clock->is_touch_due || distance(before_ms, offset_ms) > CLOCK_TOLERANCE_MS / 2) {
+    log_clock_skew(clock);
+    if (clock->is_touch_due || distance_ms(before_ms, offset_ms) > CLOCK_TOLERANCE_MS / 2) {
         touch_leaders(links);
     }
 }
@@ -163,15 +163,15 @@ static uint64_t read_wall(struct links *links)
     const uint64_t wall_ms = env->wall_ms(env->context);
     const int64_t slack_ms = CLOCK_TOLERANCE_MS / 2;
     if (!clock->is_started ||
-        distance((int64_t)(wall_ms - links->ctx->now_ms), clock->wall_offset_ms) <= slack_ms) {
+        distance_ms((int64_t)(wall_ms - links->ctx->now_ms), clock->wall_offset_ms) <= slack_ms) {
         return wall_ms;
     }
     /* `now_ms` may just be old. */
     const int64_t offset_ms = (int64_t)(wall_ms - env->monotonic_ms(env->context));
-    if (distance(offset_ms, clock->wall_offset_ms) > slack_ms) {
+    if (distance_ms(offset_ms, clock->wall_offset_ms) > slack_ms) {
         clock->wall_offset_ms = offset_ms;
         cluster_clock_poll(links, links->ctx->now_ms + 1); /* The questions announce the step. */
-        vote(links);
+        vote_on_time(links);
     }
     return wall_ms;
 }
@@ -265,7 +265,7 @@ void cluster_clock_receive(struct links *links, node_id from, struct reader *r)
     peer->sampled_at_ms = asked_at_ms;
     peer->has_sample = true;
     peer->awaited_since_ms = 0;
-    vote(links);
+    vote_on_time(links);
 }
 
 /* Asks the peer if a sample is wanted; returns when to look again. */
@@ -326,7 +326,7 @@ static void count_voters(struct links *links)
     }
 }
 
-static void start(struct links *links)
+static void start_clock(struct links *links)
 {
     const struct env *env = links->ctx->env;
     struct cluster_clock *clock = &links->clock;
@@ -345,12 +345,12 @@ void cluster_clock_tick(struct links *links)
         return;
     }
     if (!clock->is_started) {
-        start(links);
+        start_clock(links);
     }
     if (clock->map_version != links->ctx->view.map->version ||
         links->ctx->now_ms >= clock->vote_at_ms) {
         count_voters(links);
-        vote(links);
+        vote_on_time(links);
     }
     (void)read_wall(links); /* For its side effect. */
     if (links->ctx->now_ms >= clock->polled_at_ms + REFRESH_MS) {

@@ -15,7 +15,7 @@ static void read_address(struct reader *r, struct cluster_address *out_address)
     r->failed = r->failed || cluster_address_set(out_address, text) != Q_OK;
 }
 
-void join_wish_write(struct writer *w, const struct join_wish *wish)
+void join_request_write(struct writer *w, const struct join_request *wish)
 {
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_JOIN, .node = wish->node};
     const bool has_alias = wish->alias.text[0] != '\0';
@@ -27,7 +27,7 @@ void join_wish_write(struct writer *w, const struct join_wish *wish)
     cluster_command_write(w, &command);
 }
 
-void join_wish_read(struct reader *r, struct join_wish *out_wish)
+void join_request_read(struct reader *r, struct join_request *out_wish)
 {
     const uint8_t flags = read_u8(r);
     struct cluster_address alias = {0};
@@ -42,10 +42,10 @@ void join_wish_read(struct reader *r, struct join_wish *out_wish)
         r->failed = true;
         return;
     }
-    *out_wish = (struct join_wish){.is_member = (flags & IS_MEMBER) != 0,
-                                   .lost_disk = (flags & LOST_DISK) != 0,
-                                   .node = command.node,
-                                   .alias = alias};
+    *out_wish = (struct join_request){.is_member = (flags & IS_MEMBER) != 0,
+                                      .lost_disk = (flags & LOST_DISK) != 0,
+                                      .node = command.node,
+                                      .alias = alias};
 }
 
 void join_invitation_write(struct writer *w, const struct join_invitation *invitation)

@@ -29,16 +29,16 @@
 /* In front of the map. */
 #define INVITE_HEADER_SIZE 12
 
-struct join_wish {
+struct join_request {
     bool is_member; /* It has a number already, that of the message's sender. */
     bool lost_disk; /* Its address is a member's, whose data directory it no longer has. */
     struct cluster_node node;     /* nonce, first_cell, zone, peer; the rest is zero. */
     struct cluster_address alias; /* Under which it was invited; empty = unknown. */
 };
 
-void join_wish_write(struct writer *w, const struct join_wish *wish);
+void join_request_write(struct writer *w, const struct join_request *wish);
 /* Reads to the end. Sets r->failed on unknown flags and on anything but a well-formed command. */
-void join_wish_read(struct reader *r, struct join_wish *out_wish);
+void join_request_read(struct reader *r, struct join_request *out_wish);
 
 struct join_invitation {
     node_id id;

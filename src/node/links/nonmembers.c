@@ -17,7 +17,7 @@ static struct nonmember *find_address(const struct links *links,
     return NULL;
 }
 
-static void drop(struct links *links, size_t place)
+static void drop_link(struct links *links, size_t place)
 {
     struct nonmembers *nonmembers = &links->nonmembers;
     buf_deinit(&nonmembers->all[place].message);
@@ -39,10 +39,11 @@ static void make_room(struct links *links)
     for (size_t i = 1; i < nonmembers->count; i++) {
         oldest = nonmembers->all[i].until_ms < nonmembers->all[oldest].until_ms ? i : oldest;
     }
-    drop(links, oldest);
+    drop_link(links, oldest);
 }
 
-static struct nonmember *get(struct links *links, const struct cluster_address *address)
+static struct nonmember *find_or_add_link(struct links *links,
+                                          const struct cluster_address *address)
 {
     struct nonmembers *nonmembers = &links->nonmembers;
     struct nonmember *found = find_address(links, address);
@@ -78,15 +79,15 @@ static void send_waiting(struct links *links, struct nonmember *nonmember)
 
 void nonmembers_keep(struct links *links, const struct cluster_address *address)
 {
-    get(links, address)->until_ms = UINT64_MAX;
+    find_or_add_link(links, address)->until_ms = UINT64_MAX;
 }
 
-void nonmembers_tell(struct links *links,
+void nonmembers_send(struct links *links,
                      const struct cluster_address *address,
                      enum peer_message_type type,
                      struct bytes body)
 {
-    struct nonmember *nonmember = get(links, address);
+    struct nonmember *nonmember = find_or_add_link(links, address);
     if (nonmember->until_ms != UINT64_MAX) {
         nonmember->until_ms = links->ctx->now_ms + NONMEMBER_STAYS_MS;
     }
@@ -97,9 +98,9 @@ void nonmembers_tell(struct links *links,
     send_waiting(links, nonmember);
 }
 
-void nonmembers_unsay(struct links *links,
-                      const struct cluster_address *address,
-                      enum peer_message_type type)
+void nonmembers_cancel_send(struct links *links,
+                            const struct cluster_address *address,
+                            enum peer_message_type type)
 {
     struct nonmember *nonmember = find_address(links, address);
     if (nonmember != NULL && nonmember->has_message && nonmember->type == type) {
@@ -123,7 +124,7 @@ void nonmembers_tick(struct links *links)
 {
     for (size_t i = links->nonmembers.count; i > 0; i--) {
         if (links->nonmembers.all[i - 1].until_ms <= links->ctx->now_ms) {
-            drop(links, i - 1);
+            drop_link(links, i - 1);
         }
     }
 }
@@ -140,7 +141,7 @@ uint64_t nonmembers_deadline(const struct links *links)
 void nonmembers_forget(struct links *links)
 {
     while (links->nonmembers.count > 0) {
-        drop(links, links->nonmembers.count - 1);
+        drop_link(links, links->nonmembers.count - 1);
     }
     heap_free(links->nonmembers.all);
     links->nonmembers.all = NULL;

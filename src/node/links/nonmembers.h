@@ -38,14 +38,14 @@ struct nonmembers {
 /* Keeps a link to that address; nothing when there is one already. */
 void nonmembers_keep(struct links *links, const struct cluster_address *address);
 /* Sends the message now, or when a link to that address is up. `body` is copied. */
-void nonmembers_tell(struct links *links,
+void nonmembers_send(struct links *links,
                      const struct cluster_address *address,
                      enum peer_message_type type,
                      struct bytes body);
 /* A message of that type that still waits for a link to the address is not sent any more. */
-void nonmembers_unsay(struct links *links,
-                      const struct cluster_address *address,
-                      enum peer_message_type type);
+void nonmembers_cancel_send(struct links *links,
+                            const struct cluster_address *address,
+                            enum peer_message_type type);
 void nonmembers_changed(struct links *links, node_id id, bool connected);
 /* Lets those go whose time is up. */
 void nonmembers_tick(struct links *links);

@@ -126,14 +126,14 @@ void snapshot_ack_read(struct reader *r, struct snapshot_ack *out_ack)
     out_ack->status = (enum snapshot_status)status;
 }
 
-void resume_row_write(struct writer *w, const struct resume_row *row)
+void rollback_row_write(struct writer *w, const struct rollback_row *row)
 {
     write_u32(w, row->group);
     write_u64(w, row->term);
     write_u64(w, row->index);
 }
 
-bool resume_row_read(struct reader *r, struct resume_row *out_row)
+bool rollback_row_read(struct reader *r, struct rollback_row *out_row)
 {
     if (reader_left(r) == 0) {
         return false;
@@ -144,13 +144,13 @@ bool resume_row_read(struct reader *r, struct resume_row *out_row)
     return !r->failed;
 }
 
-void resume_answer_write(struct writer *w, const struct resume_answer *answer)
+void rollback_answer_write(struct writer *w, const struct rollback_answer *answer)
 {
     write_u64(w, answer->asker);
     write_u64(w, answer->incarnation);
 }
 
-void resume_answer_read(struct reader *r, struct resume_answer *out_answer)
+void rollback_answer_read(struct reader *r, struct rollback_answer *out_answer)
 {
     out_answer->asker = read_u64(r);
     out_answer->incarnation = read_u64(r);

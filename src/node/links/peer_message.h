@@ -13,8 +13,8 @@
  *     FORWARD_REPLY    request id u64, status u8, reply
  *     SNAPSHOT_CHUNK   struct snapshot_chunk
  *     SNAPSHOT_ACK     struct snapshot_ack
- *     RESUME           rows (struct resume_row), one for each group asked about
- *     RESUME_ANSWER    struct resume_answer, rows
+ *     RESUME           rows (struct rollback_row), one for each group asked about
+ *     RESUME_ANSWER    struct rollback_answer, rows
  *     ABOUT            client addresses of the sender (node/control/membership/advertise.h)
  *     MAP_ASK          version u64: what changed since?
  *     MAP              what changed, or the whole map (core/cluster/map: cluster_map_delta)
@@ -174,14 +174,14 @@ struct snapshot_ack {
 /* "What do you remember of me?" (core/cluster/boot/rollback_check), for many groups at once. In the
  * question: what the asker's log holds, for the log of the one asked. In the answer: the largest
  * promise that is remembered of an earlier process of the asker. */
-struct resume_row {
+struct rollback_row {
     group_id group;
     raft_term term;
     raft_index index;
 };
 
 /* What is in front of the rows of an answer. */
-struct resume_answer {
+struct rollback_answer {
     uint64_t asker;       /* Incarnation of the question. */
     uint64_t incarnation; /* The newest heard of but that one; 0 = none. */
 };
@@ -242,13 +242,13 @@ void checksum_report_read(struct reader *r, struct checksum_report *out_report);
 void checksum_verdict_write(struct writer *w, const struct checksum_verdict *verdict);
 void checksum_verdict_read(struct reader *r, struct checksum_verdict *out_verdict);
 
-#define RESUME_ROW_SIZE    20
-#define RESUME_ANSWER_SIZE 16
-void resume_row_write(struct writer *w, const struct resume_row *row);
+#define ROLLBACK_ROW_SIZE    20
+#define ROLLBACK_ANSWER_SIZE 16
+void rollback_row_write(struct writer *w, const struct rollback_row *row);
 /* False at the end of the rows, or when the last one is not whole: then r->failed. */
-bool resume_row_read(struct reader *r, struct resume_row *out_row);
-void resume_answer_write(struct writer *w, const struct resume_answer *answer);
-void resume_answer_read(struct reader *r, struct resume_answer *out_answer);
+bool rollback_row_read(struct reader *r, struct rollback_row *out_row);
+void rollback_answer_write(struct writer *w, const struct rollback_answer *answer);
+void rollback_answer_read(struct reader *r, struct rollback_answer *out_answer);
 void snapshot_chunk_write(struct writer *w, const struct snapshot_chunk *chunk); /* Without data. */
 void snapshot_chunk_read(struct reader *r, struct snapshot_chunk *out_chunk);
 void snapshot_ack_write(struct writer *w, const struct snapshot_ack *ack);

@@ -62,7 +62,7 @@ static void peer_free(struct links *links, struct peer *peer)
     heap_free(peer);
 }
 
-static void add(struct links *links, const struct wanted *wanted)
+static void add_peer(struct links *links, const struct wanted *wanted)
 {
     struct peer *peer = heap_alloc(sizeof *peer);
     peer->id = wanted->id;
@@ -79,7 +79,7 @@ static void add(struct links *links, const struct wanted *wanted)
     links->peers_version++;
 }
 
-static void drop(struct links *links, struct peer *peer)
+static void drop_peer(struct links *links, struct peer *peer)
 {
     const size_t place = place_of(links, peer->id);
     links->peer_count--;
@@ -91,7 +91,7 @@ static void drop(struct links *links, struct peer *peer)
 }
 
 /* `wanted` is sorted by id. */
-static void follow(struct links *links, const struct wanted *wanted, size_t count)
+static void sync_peers(struct links *links, const struct wanted *wanted, size_t count)
 {
     size_t place = 0;
     size_t i = 0;
@@ -101,7 +101,7 @@ static void follow(struct links *links, const struct wanted *wanted, size_t coun
             i++;
         }
         if (i == count || wanted[i].id != peer->id) {
-            drop(links, peer);
+            drop_peer(links, peer);
             continue;
         }
         if (cluster_address_compare(&peer->listed, wanted[i].address) != 0) {
@@ -113,7 +113,7 @@ static void follow(struct links *links, const struct wanted *wanted, size_t coun
     }
     for (i = 0; i < count; i++) {
         if (links_peer(links, wanted[i].id) == NULL) {
-            add(links, &wanted[i]);
+            add_peer(links, &wanted[i]);
         }
     }
 }
@@ -128,7 +128,7 @@ void peers_follow_list(struct links *links)
             wanted[count++] = (struct wanted){id, &links->ctx->list.addresses[i]};
         }
     }
-    follow(links, wanted, count);
+    sync_peers(links, wanted, count);
 }
 
 void peers_follow_map(struct links *links)
@@ -141,7 +141,7 @@ void peers_follow_map(struct links *links)
             wanted[count++] = (struct wanted){map->nodes[i].id, &map->nodes[i].peer};
         }
     }
-    follow(links, wanted, count);
+    sync_peers(links, wanted, count);
 }
 
 void peers_redirect(struct links *links,

@@ -290,7 +290,7 @@ static void note_taken(
 /* ---- receiving ---- */
 
 /* False when the piece is of an older message than the last one. */
-static bool follow(struct lane *lane, uint64_t incarnation, uint64_t id)
+static bool follow_message(struct lane *lane, uint64_t incarnation, uint64_t id)
 {
     const bool is_same_start = incarnation == lane->from_incarnation;
     if (is_same_start ? id > lane->from_id : incarnation > lane->from_incarnation) {
@@ -334,7 +334,7 @@ bool pieces_receive(struct links *links,
     const struct bytes data = read_bytes(&r, reader_left(&r));
     if (r.failed || kind != KIND_PIECE || to_incarnation != links->ctx->identity.incarnation ||
         size > MESSAGE_SIZE_MAX || offset >= size || data.size == 0 || data.size > size - offset ||
-        !follow(lane, incarnation, id)) {
+        !follow_message(lane, incarnation, id)) {
         return false;
     }
     const bool is_next = offset == lane->arrived && offset == buf_size(&lane->incoming);

@@ -46,7 +46,10 @@ static bool may_be_relayed(enum peer_message_type type)
            type == PEER_PIECE;
 }
 
-static void pass_on(struct links *links, node_id sender, node_id receiver, struct bytes message)
+static void forward_envelope(struct links *links,
+                             node_id sender,
+                             node_id receiver,
+                             struct bytes message)
 {
     /* An envelope is a sign of life of this node, which it may give only once it takes part. */
     struct buf *out = links->events.takes_part(links->events.owner)
@@ -71,7 +74,7 @@ bool relay_open(struct links *links,
         return false;
     }
     if (sender == from) {
-        pass_on(links, sender, receiver, read_bytes(r, reader_left(r)));
+        forward_envelope(links, sender, receiver, read_bytes(r, reader_left(r)));
         return false;
     }
     peer_header_read(r, out_header);

@@ -104,7 +104,7 @@ static bool is_pending(const struct node_context *ctx)
            ctx->options.version_max > node_cluster_version(ctx);
 }
 
-static void announce(struct links *links, node_id to)
+static void announce_version(struct links *links, node_id to)
 {
     struct buf *out = links_send_begin(links, to, PEER_VERSION);
     if (out != NULL) {
@@ -120,7 +120,7 @@ void upgrade_turn(struct links *links)
     }
     links->upgrade->announce_at_ms = links->ctx->now_ms + UPGRADE_ANNOUNCE_EVERY_MS;
     for (size_t i = 0; i < links->peer_count; i++) {
-        announce(links, links->peers[i]->id);
+        announce_version(links, links->peers[i]->id);
     }
 }
 
@@ -171,13 +171,13 @@ static void note_support(struct links *links,
 }
 
 /* A supported program that only missed the finalization learns of it from the answer's header. */
-static void refuse(struct links *links, struct peer *peer, uint64_t incarnation)
+static void refuse_peer(struct links *links, struct peer *peer, uint64_t incarnation)
 {
     if (links->ctx->now_ms < peer->version_tell_at_ms) {
         return;
     }
     peer->version_tell_at_ms = links->ctx->now_ms + UPGRADE_TELL_EVERY_MS;
-    announce(links, peer->id);
+    announce_version(links, peer->id);
     if (peer->refusal_logged_for != incarnation) {
         peer->refusal_logged_for = incarnation;
         log_event(LOG_WARN, "peer_version_refused",
@@ -207,7 +207,7 @@ bool upgrade_admits(struct links *links,
     if (required == CLUSTER_VERSION_1 || stated >= required || has_announced) {
         return true;
     }
-    refuse(links, peer, header->from_incarnation);
+    refuse_peer(links, peer, header->from_incarnation);
     return false;
 }
 

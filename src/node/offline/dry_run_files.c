@@ -4,7 +4,7 @@
 
 static struct files *below(void *context)
 {
-    return ((struct frozen_files *)context)->below;
+    return ((struct dry_run_files *)context)->below;
 }
 
 /* A file that is created is none: NULL. */
@@ -90,20 +90,20 @@ static int frozen_list(void *context,
     return below(context)->list(below(context)->context, directory, visit, visit_context);
 }
 
-void frozen_files_init(struct frozen_files *frozen, struct files *below_it)
+void dry_run_files_init(struct dry_run_files *frozen, struct files *below_it)
 {
-    *frozen = (struct frozen_files){.files = {.context = frozen,
-                                              .open = frozen_open,
-                                              .close = frozen_close,
-                                              .size = frozen_size,
-                                              .read = frozen_read,
-                                              .write = frozen_write,
-                                              .sync = frozen_sync,
-                                              .truncate = frozen_truncate,
-                                              .rename = frozen_rename,
-                                              .remove = frozen_path,
-                                              .make_directory = frozen_path,
-                                              .sync_directory = frozen_path,
-                                              .list = frozen_list},
-                                    .below = below_it};
+    *frozen = (struct dry_run_files){.files = {.context = frozen,
+                                               .open = frozen_open,
+                                               .close = frozen_close,
+                                               .size = frozen_size,
+                                               .read = frozen_read,
+                                               .write = frozen_write,
+                                               .sync = frozen_sync,
+                                               .truncate = frozen_truncate,
+                                               .rename = frozen_rename,
+                                               .remove = frozen_path,
+                                               .make_directory = frozen_path,
+                                               .sync_directory = frozen_path,
+                                               .list = frozen_list},
+                                     .below = below_it};
 }

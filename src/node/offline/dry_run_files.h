@@ -8,11 +8,11 @@
 
 #include "store/file.h"
 
-struct frozen_files {
+struct dry_run_files {
     struct files files;  /* For the reader. */
     struct files *below; /* Borrowed. */
 };
 
-void frozen_files_init(struct frozen_files *frozen, struct files *below_it);
+void dry_run_files_init(struct dry_run_files *frozen, struct files *below_it);
 
 #endif

@@ -31,7 +31,8 @@ static void no_log(void *context)
 }
 
 /* As it was started when the cluster formed; everything else is in the directory. */
-struct node_options *jar_options_new(const struct identity *identity, uint64_t segment_size)
+struct node_options *offline_node_options_new(const struct identity *identity,
+                                              uint64_t segment_size)
 {
     struct node_options *options = heap_alloc(sizeof *options);
     *options = (struct node_options){
@@ -58,34 +59,34 @@ struct node_options *jar_options_new(const struct identity *identity, uint64_t s
     return options;
 }
 
-int jar_open(struct jar *jar,
-             const struct rescue_disk *disk,
-             const struct identity *identity,
-             char *error,
-             size_t error_size)
+int offline_node_open(struct offline_node *jar,
+                      const struct recover_disk *disk,
+                      const struct identity *identity,
+                      char *error,
+                      size_t error_size)
 {
     Q_CHECK(identity->cluster_id != 0);
-    *jar = (struct jar){.env = {.context = jar,
-                                .files = disk->files,
-                                .engine = disk->engine,
-                                .monotonic_ms = no_time,
-                                .wall_ms = no_time,
-                                .peer_begin = no_peer,
-                                .peer_end = nothing_sent,
-                                .log_start = no_log}};
-    struct node_options *options = jar_options_new(identity, disk->wal_segment_size);
+    *jar = (struct offline_node){.env = {.context = jar,
+                                         .files = disk->files,
+                                         .engine = disk->engine,
+                                         .monotonic_ms = no_time,
+                                         .wall_ms = no_time,
+                                         .peer_begin = no_peer,
+                                         .peer_end = nothing_sent,
+                                         .log_start = no_log}};
+    struct node_options *options = offline_node_options_new(identity, disk->wal_segment_size);
     const int err = node_start(options, &jar->env, &jar->node, error, error_size);
     heap_free(options);
     return err;
 }
 
-void jar_close(struct jar *jar)
+void offline_node_close(struct offline_node *jar)
 {
     node_free(jar->node);
     jar->node = NULL;
 }
 
-int jar_write_log(struct jar *jar)
+int offline_node_write_log(struct offline_node *jar)
 {
     struct wal *wal = node_wal(jar->node->ctx);
     if (!wal_job_begin(wal)) {

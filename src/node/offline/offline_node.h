@@ -11,22 +11,23 @@
 #include "node/env.h"
 #include "node/node.h"
 
-struct jar {
+struct offline_node {
     struct env env;
     struct node *node; /* Owned. */
 };
 
-/* The options that jar_open uses. The caller owns them. */
-struct node_options *jar_options_new(const struct identity *identity, uint64_t segment_size);
+/* The options that offline_node_open uses. The caller owns them. */
+struct node_options *offline_node_options_new(const struct identity *identity,
+                                              uint64_t segment_size);
 /* Q_OK, or the error of node_start with its text. `identity` is that of the directory, which
  * belongs to a cluster. */
-int jar_open(struct jar *jar,
-             const struct rescue_disk *disk,
-             const struct identity *identity,
-             char *error,
-             size_t error_size);
-void jar_close(struct jar *jar);
+int offline_node_open(struct offline_node *jar,
+                      const struct recover_disk *disk,
+                      const struct identity *identity,
+                      char *error,
+                      size_t error_size);
+void offline_node_close(struct offline_node *jar);
 /* Makes everything appended to the node's log durable. Q_OK or the log's error. */
-int jar_write_log(struct jar *jar);
+int offline_node_write_log(struct offline_node *jar);
 
 #endif

@@ -44,10 +44,10 @@ uint32_t liveness_quiet_after_ms(const struct node_context *ctx)
 
 /* ---- which replicas rest on whom ---- */
 
-static void rest_on(struct replica *replica, struct peer *peer)
+static void watch_peer(struct replica *replica, struct peer *peer)
 {
     struct groups *groups = replica->groups;
-    struct watch *watch = &replica->watches.of[replica->watches.count++];
+    struct liveness_watch *watch = &replica->watches.of[replica->watches.count++];
     watch->replica = replica;
     if (list_is_empty(&peer->raft->watched)) {
         list_append(&groups->lives, &peer->raft->life_link);
@@ -58,7 +58,7 @@ static void rest_on(struct replica *replica, struct peer *peer)
 
 /* A leader rests on all its followers, learners too: they wait for what it may have to send. A
  * follower rests on its leader. False when one of these is no peer (any more). */
-static bool enter(struct replica *replica)
+static bool start_watching(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     const struct groups *groups = replica->groups;
@@ -72,7 +72,7 @@ static bool enter(struct replica *replica)
         if (peer == NULL) {
             return false;
         }
-        rest_on(replica, peer);
+        watch_peer(replica, peer);
     }
     Q_MARK_IF(NODE_QUIET_LEADER, raft->role == RAFT_LEADER);
     Q_MARK_IF(NODE_QUIET_FOLLOWER, raft->role != RAFT_LEADER);
@@ -81,7 +81,7 @@ static bool enter(struct replica *replica)
 
 void liveness_leave(struct replica *replica)
 {
-    struct watches *watches = &replica->watches;
+    struct liveness_watches *watches = &replica->watches;
     for (uint32_t i = 0; i < watches->count; i++) {
         struct list *next = watches->of[i].link.next;
         list_remove(&watches->of[i].link);
@@ -101,7 +101,7 @@ void liveness_follow(struct replica *replica)
         return;
     }
     liveness_leave(replica);
-    if (raft->quiet && !enter(replica)) {
+    if (raft->quiet && !start_watching(replica)) {
         liveness_leave(replica);
         raft_wake(&replica->raft, replica->ctx->now_ms); /* Nobody would. */
     }
@@ -126,7 +126,7 @@ static struct replica *take_first(struct peer *peer)
     if (link == NULL) {
         return NULL;
     }
-    struct replica *replica = LIST_ITEM(link, struct watch, link)->replica;
+    struct replica *replica = LIST_ITEM(link, struct liveness_watch, link)->replica;
     liveness_leave(replica);
     replica_touch(replica);
     return replica;
@@ -156,14 +156,15 @@ static void fell_silent(struct node_context *ctx, struct peer *peer)
 /* While this node was held up it could not hear the peer, so the timeout begins again. */
 static uint64_t silent_at_ms(const struct groups *groups, const struct peer *peer)
 {
-    const uint64_t busy_ms = peer_was_silent_before_busy(groups, peer) ? 0 : groups->was_busy_at_ms;
+    const uint64_t busy_ms =
+        peer_was_silent_before_stall(groups, peer) ? 0 : groups->was_busy_at_ms;
     return (peer->heard_at_ms > busy_ms ? peer->heard_at_ms : busy_ms) +
            groups->ctx->options.election_min_ms;
 }
 
 /* ---- signs of life ---- */
 
-static void say(struct groups *groups, node_id to, bool asks)
+static void send_sign_of_life(struct groups *groups, node_id to, bool asks)
 {
     struct buf *out = links_send_begin(groups->links, to, PEER_ALIVE);
     if (out != NULL) {
@@ -181,24 +182,24 @@ static void give_sign(struct groups *groups, const struct peer *peer)
     if (groups->ctx->now_ms < peer->sent_at_ms + sign_every_ms(groups->ctx) / 2) {
         return;
     }
-    say(groups, peer->id, false);
+    send_sign_of_life(groups, peer->id, false);
 }
 
-void liveness_say(struct groups *groups, node_id to)
+void liveness_send(struct groups *groups, node_id to)
 {
-    say(groups, to, false);
+    send_sign_of_life(groups, to, false);
 }
 
-void liveness_ask(struct groups *groups, node_id to)
+void liveness_probe(struct groups *groups, node_id to)
 {
-    say(groups, to, true);
+    send_sign_of_life(groups, to, true);
 }
 
 void liveness_heard(struct groups *groups, node_id from, struct reader *r)
 {
     /* One that does not take part yet has not lived, as far as others remember. */
-    if (reader_left(r) > 0 && node_takes_part(groups)) {
-        say(groups, from, false);
+    if (reader_left(r) > 0 && node_is_active(groups)) {
+        send_sign_of_life(groups, from, false);
     }
 }
 

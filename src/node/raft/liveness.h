@@ -25,14 +25,14 @@ struct peer;
 struct replica;
 
 /* That a quiet replica rests on a peer's life. */
-struct watch {
+struct liveness_watch {
     struct list link; /* In the peer's `watched`. */
     struct replica *replica;
 };
 
 /* A replica's part: empty while it is not quiet. */
-struct watches {
-    struct watch of[REPLICAS_MAX];
+struct liveness_watches {
+    struct liveness_watch of[REPLICAS_MAX];
     uint32_t count;
     node_id leader; /* Who led when it went quiet. */
 };
@@ -47,13 +47,13 @@ void liveness_leave(struct replica *replica);
 /* The peer is a new process, or is no peer any more: wakes the groups that rest on it. */
 void liveness_renewed(struct node_context *ctx, struct peer *peer);
 /* Ends the quiet of a replica because something is asked of it: before raft_propose,
- * raft_propose_configuration, raft_read_index and raft_fence. */
+ * raft_propose_configuration, raft_read_index and raft_quarantine. */
 void replica_wake(struct replica *replica);
 /* Sends signs of life, and wakes the groups that rest on a peer that gives none. */
 void liveness_tick(struct groups *groups);
 /* Gives a peer a sign of life, and asks it for one. */
-void liveness_say(struct groups *groups, node_id to);
-void liveness_ask(struct groups *groups, node_id to);
+void liveness_send(struct groups *groups, node_id to);
+void liveness_probe(struct groups *groups, node_id to);
 /* A sign of life came, which may ask for one. */
 void liveness_heard(struct groups *groups, node_id from, struct reader *r);
 /* When liveness_tick will have something to do; UINT64_MAX while no group here is quiet. */

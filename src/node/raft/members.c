@@ -33,7 +33,7 @@ int replica_change_members(struct replica *replica,
     return Q_OK;
 }
 
-static void resign(struct replica *replica)
+static void resign_leadership(struct replica *replica)
 {
     struct node_context *ctx = replica->ctx;
     struct raft *raft = &replica->raft;
@@ -51,7 +51,7 @@ static void resign(struct replica *replica)
 void node_resign(struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
-        resign(groups->replicas[i]);
+        resign_leadership(groups->replicas[i]);
     }
 }
 

@@ -24,15 +24,15 @@ struct raft_peer {
     struct raft_batch batches[CHANNEL_COUNT];
     struct list batch_link; /* In groups->batches. */
 
-    struct linger_peer linger;
+    struct append_batching_peer linger;
 
     uint64_t memory_limit;       /* As it has reported (memory_limits.h), ... */
     uint64_t memory_incarnation; /* ... in this incarnation; 0 = it has not. */
 
     /* The rollback check (rollback_driver.h). */
-    struct witness witness;     /* The peer's starts; each replica records its promises. */
-    struct buf resume_rows;     /* Queries that are sent as one message. */
-    uint64_t stale_incarnation; /* An incarnation found to run on an old directory. */
+    struct high_water_tracker witness; /* The peer's starts; each replica records its promises. */
+    struct buf resume_rows;            /* Queries that are sent as one message. */
+    uint64_t stale_incarnation;        /* An incarnation found to run on an old directory. */
 
     uint64_t stream_after_ms;     /* After a failed snapshot, no other is sent to it before then. */
     uint8_t disk_level;           /* As it has reported (disk_space.h). */
@@ -54,9 +54,9 @@ struct groups {
     struct list batches;      /* Peers with messages of Raft that have not left yet. */
     struct list saving;       /* Replicas that wait for the log device. */
     struct timer_heap timers; /* Of the replicas. */
-    struct linger linger;
+    struct append_batching linger;
     struct leader_notices leader_notices;
-    struct gathering gathering;
+    struct group_commit gathering;
     struct log_sender *log_sender;       /* Owned. */
     struct archive_holds *archive_holds; /* Owned. */
     struct raft_trace *trace;            /* Owned; NULL unless the lab records a group (trace.h). */
@@ -64,7 +64,7 @@ struct groups {
     struct memory_limits memory_limits;
     struct long_entry *long_entry; /* Owned; NULL until an entry needs it. */
     uint64_t long_entry_began_ms;
-    uint64_t announce_at_ms;     /* busy_announce sends nothing before. */
+    uint64_t announce_at_ms;     /* stall_announce sends nothing before. */
     struct list lives;           /* Peers that quiet replicas monitor. */
     uint64_t lives_at_ms;        /* When `lives` is checked next. */
     uint64_t was_busy_at_ms;     /* When the event loop last resumed after a stall. */
@@ -121,13 +121,13 @@ void snapshot_send_leave(struct replica *replica);
 /* install.c */
 /* Whether the replica's log must not change, because it will restart after the snapshot that is
  * being installed. */
-bool snapshot_is_deaf(const struct replica *replica);
+bool snapshot_freezes_log(const struct replica *replica);
 
 /* snapshot/receive.c */
 void snapshot_receive_leave(const struct replica *replica);
 
 /* Whether the peer had been silent for an election timeout when this node last read its messages
  * between two pieces of long work. Further work then gives it no more time (stall_keepalive.c). */
-bool peer_was_silent_before_busy(const struct groups *groups, const struct peer *peer);
+bool peer_was_silent_before_stall(const struct groups *groups, const struct peer *peer);
 
 #endif

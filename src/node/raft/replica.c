@@ -72,7 +72,7 @@ bool group_state_read(struct bytes in, struct group_state *out_state)
     return is_known && reader_is_done(&r);
 }
 
-wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard)
+wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
 {
     const struct raft *raft = &replica->raft;
     /* Of what is durable here, or a crash might leave other entries under these numbers. */
@@ -283,7 +283,7 @@ static bool receive_in(struct replica *replica,
     }
     const bool wanted = err == Q_OK && message.from == from && message.to == groups->ctx->self;
     if (wanted) {
-        resume_driver_note(replica, from, &message);
+        rollback_driver_note_message(replica, from, &message);
     }
     if (wanted && message.entry_count > 0 &&
         (log_is_behind(groups->ctx) ||
@@ -291,16 +291,16 @@ static bool receive_in(struct replica *replica,
         return true;
     }
     if (wanted && message.kind == RAFT_MSG_APPEND &&
-        !disk_intake_takes_append(replica, &message, entries)) {
+        !disk_admission_takes_append(replica, &message, entries)) {
         return true;
     }
     if (!wanted || !replica->resume.is_done ||
-        (snapshot_is_deaf(replica) && !is_welcome_while_installing(message.kind))) {
+        (snapshot_freezes_log(replica) && !is_welcome_while_installing(message.kind))) {
         Q_MARK_IF(REPLICA_INSTALLING_DEAF, wanted && replica->resume.is_done);
         return true;
     }
     copy_entries(entries, message.entry_count, room.blocks);
-    if (snapshot_is_deaf(replica)) {
+    if (snapshot_freezes_log(replica)) {
         message.commit = 0;
     }
     if (message.kind == RAFT_MSG_APPEND_REPLY && message.reject) {
@@ -316,7 +316,7 @@ static bool receive_in(struct replica *replica,
     }
     replica_touch(replica);
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
-        linger_note_reply(replica, from);
+        append_batching_note_reply(replica, from);
         groups->events.replica_acknowledged(groups->events.owner, replica);
     } else if (message.kind == RAFT_MSG_HEARTBEAT_REPLY) {
         follower_lag_note_reply(replica, &message);
@@ -380,7 +380,7 @@ static void do_save(struct replica *replica, const struct raft_effect *effect)
         (void)replica_save_state(replica, replica->raft.saved_hard);
     }
     replica_log_entries(replica, effect->first, effect->last);
-    const wal_ticket ticket = wal_appended(replica->ctx->wal);
+    const wal_lsn ticket = wal_appended(replica->ctx->wal);
     Q_CHECK(replica->save_count < RAFT_SAVES_MAX);
     if (replica->save_count == 0) {
         list_append(&replica->groups->saving, &replica->saving_link);
@@ -590,7 +590,7 @@ bool replica_collect(struct replica *replica)
 void replica_log_done(struct replica *replica)
 {
     struct groups *groups = replica->groups;
-    const wal_ticket durable = wal_durable(groups->ctx->wal);
+    const wal_lsn durable = wal_durable(groups->ctx->wal);
     while (replica->save_count > 0 && replica->saves[replica->save_first].ticket <= durable) {
         const uint64_t number = replica->saves[replica->save_first].number;
         replica->save_first = (replica->save_first + 1) % RAFT_SAVES_MAX;
@@ -675,7 +675,7 @@ static void note_last_commit(struct replica *replica)
 void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
 {
     uint64_t at_ms = UINT64_MAX;
-    linger_note(replica);
+    append_batching_note(replica);
     liveness_follow(replica);
     note_last_commit(replica);
     if (replica_is_running(replica)) {
@@ -726,12 +726,12 @@ struct replica *replica_new(struct groups *groups, group_id group)
     list_init(&replica->saving_link);
     list_init(&replica->linger_link);
     list_init(&replica->gated);
-    checks_init(&replica->checks);
-    fence_init(&replica->fence);
+    checksum_init(&replica->checks);
+    quarantine_init(&replica->fence);
     list_init(&replica->stream_link);
     changes_init(&replica->changes);
     list_init(&replica->messages.records);
-    outcomes_init(&replica->outcomes);
+    reply_cache_init(&replica->outcomes);
     groups->events.replica_added(replica);
     return replica;
 }
@@ -755,7 +755,7 @@ void replica_free(struct replica *replica)
     groups->ctx->log_memory -= replica->log_memory_noted;
     changes_clear(replica->groups, &replica->changes);
     recent_messages_clear(replica);
-    outcomes_clear(replica);
+    reply_cache_clear(replica);
     machine_deinit(&replica->machine);
     groups->events.replica_freed(replica);
     heap_free(replica->witnesses);

@@ -25,7 +25,7 @@
 /* A SAVE effect of Raft, and the log position at which it is durable. */
 struct save_ticket {
     uint64_t number;
-    wal_ticket ticket;
+    wal_lsn ticket;
 };
 
 /* A message that must not leave before a save is durable. */
@@ -39,9 +39,9 @@ struct gated_message {
 };
 
 /* What the node remembers of the promises a peer has made to one group. */
-struct group_witness {
+struct group_high_water_mark {
     node_id peer;
-    struct witness witness;
+    struct high_water_tracker witness;
 };
 
 /* One group's raft, log, and state machine on this node. */
@@ -58,7 +58,7 @@ struct replica {
     struct machine machine;
     struct hlc clock;
     struct shard_clock shard_clock;
-    struct maintenance maintenance;
+    struct layout_migration maintenance;
     struct logged_limit logged_limit;
     struct save_ticket saves[RAFT_SAVES_MAX];
     size_t save_first;
@@ -85,22 +85,22 @@ struct replica {
     uint64_t logged_since_noted; /* Memory that recovery needs for entries after that record. */
     uint64_t log_memory_noted;   /* Its part of ctx->log_memory. */
 
-    struct resume resume; /* The rollback check. Raft messages are blocked until it ends. */
-    struct group_witness *witnesses; /* Owned: one for each peer that has been heard. */
+    struct rollback_check resume; /* The rollback check. Raft messages are blocked until it ends. */
+    struct group_high_water_mark *witnesses; /* Owned: one for each peer that has been heard. */
     size_t witness_count;
     struct follower_lag *follower_lags; /* Owned; see follower_lag.h. */
     size_t follower_lag_count;
 
-    struct checks checks;
-    struct fence fence;
+    struct replica_checksums checks;
+    struct quarantine fence;
     bool is_leaving;           /* groups_retire has been called. */
     uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 
     struct changes changes; /* What its entries have changed lately. */
     struct recent_messages messages;
-    struct outcomes outcomes;
+    struct reply_cache outcomes;
     struct role_history role_history;
-    struct watches watches; /* The peers that a quiet replica monitors (liveness.h). */
+    struct liveness_watches watches; /* The peers that a quiet replica monitors (liveness.h). */
 
     struct list dirty_link;   /* In groups->dirty: Raft may have effects. */
     struct list saving_link;  /* In groups->saving: saves are in flight. */
@@ -113,7 +113,7 @@ struct replica {
 
     /* The state that higher parts keep of this replica; they own it. */
     struct router_replica *requests;
-    struct placing *placing;
+    struct reconfig *placing;
     struct resharding_job *resharding; /* While it leads and has keys to hand over. */
 };
 
@@ -179,7 +179,7 @@ bool replica_is_filling(const struct replica *replica);
 /* Updates the node's totals after the size of the replica's log has changed. */
 void replica_note_log(struct replica *replica);
 /* Writes term, vote, the log's start and its members as the group's STATE record. */
-wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard);
+wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard);
 /* Age of local state in ms, as told by the leader; UINT64_MAX when never heard. */
 uint64_t replica_age_ms(const struct replica *replica);
 /* apply/apply.c: while entries are applied, appends the reply of a read between the last one and
@@ -192,7 +192,7 @@ struct group_state {
     struct raft_hard_state hard;
     raft_index start_index;
     raft_term start_term;
-    raft_index fenced_at;    /* struct fence: at. */
+    raft_index fenced_at;    /* struct quarantine: at. */
     raft_term promised_term; /* raft_recover_promise. */
     raft_index promised_index;
     bool is_retired; /* There is no replica any more: no entry before this record counts. */

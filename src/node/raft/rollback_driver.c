@@ -24,7 +24,8 @@
 
 /* ---- what peers have promised ---- */
 
-static struct group_witness *find_witness(const struct replica *replica, node_id peer)
+static struct group_high_water_mark *find_high_water_mark(const struct replica *replica,
+                                                          node_id peer)
 {
     for (size_t i = 0; i < replica->witness_count; i++) {
         if (replica->witnesses[i].peer == peer) {
@@ -34,9 +35,9 @@ static struct group_witness *find_witness(const struct replica *replica, node_id
     return NULL;
 }
 
-static struct group_witness *get_witness(struct replica *replica, node_id peer)
+static struct group_high_water_mark *get_witness(struct replica *replica, node_id peer)
 {
-    struct group_witness *found = find_witness(replica, peer);
+    struct group_high_water_mark *found = find_high_water_mark(replica, peer);
     if (found != NULL) {
         return found;
     }
@@ -44,59 +45,63 @@ static struct group_witness *get_witness(struct replica *replica, node_id peer)
     replica->witnesses =
         heap_realloc(replica->witnesses, replica->witness_count * sizeof *replica->witnesses);
     /* Which processes there were is known of the peer; it has promised this group nothing yet. */
-    replica->witnesses[count] = (struct group_witness){
+    replica->witnesses[count] = (struct group_high_water_mark){
         .peer = peer, .witness = links_peer(replica->groups->links, peer)->raft->witness};
     return &replica->witnesses[count];
 }
 
-void resume_driver_note(struct replica *replica, node_id from, const struct raft_message *message)
+void rollback_driver_note_message(struct replica *replica,
+                                  node_id from,
+                                  const struct raft_message *message)
 {
-    struct witness_promise promise;
-    if (witness_promise_of(message, &promise)) {
-        witness_hear(&get_witness(replica, from)->witness, promise);
+    struct high_water_promise promise;
+    if (high_water_promise_of(message, &promise)) {
+        high_water_note_promise(&get_witness(replica, from)->witness, promise);
     }
 }
 
-void resume_driver_meet(struct groups *groups, node_id from, uint64_t incarnation)
+void rollback_driver_on_peer_restart(struct groups *groups, node_id from, uint64_t incarnation)
 {
-    witness_meet(&links_peer(groups->links, from)->raft->witness, incarnation);
+    high_water_note_incarnation(&links_peer(groups->links, from)->raft->witness, incarnation);
     for (size_t i = 0; i < groups->replica_count; i++) {
-        struct group_witness *witness = find_witness(groups->replicas[i], from);
+        struct group_high_water_mark *witness = find_high_water_mark(groups->replicas[i], from);
         if (witness != NULL) {
-            witness_meet(&witness->witness, incarnation);
+            high_water_note_incarnation(&witness->witness, incarnation);
         }
     }
 }
 
-static struct testimony testify(const struct replica *replica, node_id about, uint64_t asker)
+static struct high_water_mark report_high_water_mark(const struct replica *replica,
+                                                     node_id about,
+                                                     uint64_t asker)
 {
-    const struct group_witness *witness = find_witness(replica, about);
-    return witness_testify(witness != NULL
-                               ? &witness->witness
-                               : &links_peer(replica->groups->links, about)->raft->witness,
-                           asker);
+    const struct group_high_water_mark *witness = find_high_water_mark(replica, about);
+    return high_water_mark_for(witness != NULL
+                                   ? &witness->witness
+                                   : &links_peer(replica->groups->links, about)->raft->witness,
+                               asker);
 }
 
 /* ---- asking ---- */
 
-_Static_assert(REPLICAS_MAX <= RESUME_PEERS_MAX, "every member of a group can be asked");
+_Static_assert(REPLICAS_MAX <= ROLLBACK_CHECK_PEERS_MAX, "every member of a group can be asked");
 
-static struct resume_row row_found(const struct replica *replica)
+static struct rollback_row row_found(const struct replica *replica)
 {
-    return (struct resume_row){.group = replica->group,
-                               .term = replica->resume.found.term,
-                               .index = replica->resume.found.last_index};
+    return (struct rollback_row){.group = replica->group,
+                                 .term = replica->resume.found.term,
+                                 .index = replica->resume.found.last_index};
 }
 
 /* While a promise of an earlier life is held, its entries count as if they were still here. */
-static struct resume_state state_found(const struct replica *replica)
+static struct directory_state state_found(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     const raft_index last = raft->log.last_index;
-    return (struct resume_state){.incarnation = replica->ctx->identity.incarnation,
-                                 .term = raft->hard.term,
-                                 .last_index =
-                                     raft->promised_index > last ? raft->promised_index : last};
+    return (struct directory_state){.incarnation = replica->ctx->identity.incarnation,
+                                    .term = raft->hard.term,
+                                    .last_index =
+                                        raft->promised_index > last ? raft->promised_index : last};
 }
 
 static size_t add_member(node_id *members, size_t count, node_id id)
@@ -107,13 +112,13 @@ static size_t add_member(node_id *members, size_t count, node_id id)
         }
     }
     members[count] = id;
-    return count < RESUME_PEERS_MAX ? count + 1 : count;
+    return count < ROLLBACK_CHECK_PEERS_MAX ? count + 1 : count;
 }
 
 /* The nodes that may remember something: all that the map names for the group. During a move the
  * map lags behind the group, whose voters may already include new or abandoned nodes. Another cell
  * of this process that is not a replica yet is left out, because it was on the same disk. */
-static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEERS_MAX + 1])
+static size_t witnesses_of(const struct replica *replica, node_id out[ROLLBACK_CHECK_PEERS_MAX + 1])
 {
     const struct node_context *ctx = replica->ctx;
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
@@ -178,11 +183,11 @@ static size_t answers_needed(const struct replica *replica, const node_id *witne
     return needed;
 }
 
-static void ask_anew(struct replica *replica, const node_id *members, size_t count)
+static void restart_check(struct replica *replica, const node_id *members, size_t count)
 {
     struct groups *groups = replica->groups;
-    const struct resume_state found = state_found(replica);
-    node_id others[RESUME_PEERS_MAX + 1];
+    const struct directory_state found = state_found(replica);
+    node_id others[ROLLBACK_CHECK_PEERS_MAX + 1];
     const size_t needed = answers_needed(replica, members, count);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
@@ -190,7 +195,7 @@ static void ask_anew(struct replica *replica, const node_id *members, size_t cou
             others[kept++] = members[i];
         }
     }
-    resume_init(&replica->resume, &found, others, kept, needed, groups->ctx->now_ms);
+    rollback_check_init(&replica->resume, &found, others, kept, needed, groups->ctx->now_ms);
     groups->resume_log_at_ms = groups->ctx->now_ms + BOOT_LOG_EVERY_MS;
     groups->resume_at_ms = 0;
     if (replica->resume.is_done) {
@@ -199,17 +204,17 @@ static void ask_anew(struct replica *replica, const node_id *members, size_t cou
     }
 }
 
-void resume_driver_start(struct replica *replica)
+void rollback_driver_start(struct replica *replica)
 {
-    node_id members[RESUME_PEERS_MAX + 1];
+    node_id members[ROLLBACK_CHECK_PEERS_MAX + 1];
     const size_t count = witnesses_of(replica, members);
-    ask_anew(replica, members, count);
+    restart_check(replica, members, count);
 }
 
 /* True when the witnesses, or the answers needed of them, have changed. */
 static bool has_other_witnesses(const struct replica *replica, const node_id *members, size_t count)
 {
-    const struct resume *resume = &replica->resume;
+    const struct rollback_check *resume = &replica->resume;
     size_t others = 0;
     for (size_t i = 0; i < count; i++) {
         bool is_asked = !may_remember(replica->ctx, members[i]);
@@ -225,14 +230,14 @@ static bool has_other_witnesses(const struct replica *replica, const node_id *me
            answers_needed(replica, members, count) != resume->needed;
 }
 
-void resume_driver_follow_map(struct groups *groups)
+void rollback_driver_follow_map(struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
         struct replica *replica = groups->replicas[i];
-        node_id members[RESUME_PEERS_MAX + 1];
+        node_id members[ROLLBACK_CHECK_PEERS_MAX + 1];
         const size_t count = replica->resume.is_done ? 0 : witnesses_of(replica, members);
         if (!replica->resume.is_done && has_other_witnesses(replica, members, count)) {
-            ask_anew(replica, members, count);
+            restart_check(replica, members, count);
         }
     }
 }
@@ -240,15 +245,15 @@ void resume_driver_follow_map(struct groups *groups)
 static bool waits_for(const struct groups *groups, node_id id)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
-        const struct resume *resume = &groups->replicas[i]->resume;
-        if (!resume->is_done && resume_waits_for(resume, id)) {
+        const struct rollback_check *resume = &groups->replicas[i]->resume;
+        if (!resume->is_done && rollback_check_waits_for(resume, id)) {
             return true;
         }
     }
     return false;
 }
 
-size_t resume_driver_text(const struct groups *groups, char *out, size_t size)
+size_t rollback_driver_text(const struct groups *groups, char *out, size_t size)
 {
     size_t used = (size_t)snprintf(out, size, "waiting for");
     for (size_t i = 0; i < links_peer_count(groups->links) && used < size; i++) {
@@ -264,15 +269,15 @@ size_t resume_driver_text(const struct groups *groups, char *out, size_t size)
     return used < size ? used : size - 1;
 }
 
-static void append_row(struct buf *out, const struct resume_row *row)
+static void append_row(struct buf *out, const struct rollback_row *row)
 {
-    struct writer w = writer_of(buf_reserve(out, RESUME_ROW_SIZE), RESUME_ROW_SIZE);
-    resume_row_write(&w, row);
+    struct writer w = writer_of(buf_reserve(out, ROLLBACK_ROW_SIZE), ROLLBACK_ROW_SIZE);
+    rollback_row_write(&w, row);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
 }
 
-static void ask(struct groups *groups, node_id to, struct bytes rows)
+static void send_questions(struct groups *groups, node_id to, struct bytes rows)
 {
     struct buf *out = rows.size > 0 ? links_send_begin(groups->links, to, PEER_RESUME) : NULL;
     if (out != NULL) {
@@ -284,7 +289,7 @@ static void ask(struct groups *groups, node_id to, struct bytes rows)
 /* Promises are remembered in memory only, so a stopped peer has nothing to tell. */
 static bool has_heard_all_that_run(const struct replica *replica)
 {
-    const struct resume *resume = &replica->resume;
+    const struct rollback_check *resume = &replica->resume;
     for (size_t i = 0; i < resume->peer_count; i++) {
         const struct peer *peer = links_peer(replica->groups->links, resume->peers[i]);
         if (!resume->answered[i] && (peer == NULL || !peer_is_stopped(peer))) {
@@ -298,14 +303,14 @@ static bool has_heard_all_that_run(const struct replica *replica)
 static void tick_one(struct replica *replica)
 {
     struct groups *groups = replica->groups;
-    struct resume *resume = &replica->resume;
-    node_id to[RESUME_PEERS_MAX];
+    struct rollback_check *resume = &replica->resume;
+    node_id to[ROLLBACK_CHECK_PEERS_MAX];
     const bool was_done = resume->is_done;
     if (groups->ctx->now_ms < resume->grace_until_ms && has_heard_all_that_run(replica)) {
         resume->grace_until_ms = groups->ctx->now_ms;
     }
-    const size_t count = resume_tick(resume, groups->ctx->now_ms, to);
-    const struct resume_row row = row_found(replica);
+    const size_t count = rollback_check_tick(resume, groups->ctx->now_ms, to);
+    const struct rollback_row row = row_found(replica);
     for (size_t i = 0; i < count; i++) {
         struct peer *peer = links_peer(groups->links, to[i]);
         if (peer != NULL) {
@@ -313,13 +318,13 @@ static void tick_one(struct replica *replica)
         }
     }
     if (resume->is_done && !was_done) {
-        Q_MARK_IF(RESUME_GRACE_ENDS, resume_next_deadline(resume) != UINT64_MAX);
+        Q_MARK_IF(RESUME_GRACE_ENDS, rollback_check_next_deadline(resume) != UINT64_MAX);
         raft_resume(&replica->raft, groups->ctx->now_ms);
         replica_touch(replica);
     }
 }
 
-void resume_driver_hurry(struct groups *groups)
+void rollback_driver_ask_now(struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
         groups->replicas[i]->resume.ask_at_ms = groups->ctx->now_ms;
@@ -327,7 +332,7 @@ void resume_driver_hurry(struct groups *groups)
     groups->resume_at_ms = groups->ctx->now_ms;
 }
 
-void resume_driver_tick(struct groups *groups)
+void rollback_driver_tick(struct groups *groups)
 {
     if (groups->ctx->now_ms < groups->resume_at_ms) {
         return;
@@ -337,18 +342,18 @@ void resume_driver_tick(struct groups *groups)
     for (size_t i = 0; i < groups->replica_count; i++) {
         struct replica *replica = groups->replicas[i];
         tick_one(replica);
-        const uint64_t next_ms = resume_next_deadline(&replica->resume);
+        const uint64_t next_ms = rollback_check_next_deadline(&replica->resume);
         groups->resume_at_ms = next_ms < groups->resume_at_ms ? next_ms : groups->resume_at_ms;
         all_done = all_done && replica->resume.is_done;
     }
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
         struct peer *peer = links_peer_at(groups->links, i);
-        ask(groups, peer->id, buf_bytes(&peer->raft->resume_rows));
+        send_questions(groups, peer->id, buf_bytes(&peer->raft->resume_rows));
         buf_deinit(&peer->raft->resume_rows);
     }
     if (!all_done && groups->ctx->now_ms >= groups->resume_log_at_ms) {
         char text[BOOT_TEXT_SIZE_MAX];
-        (void)resume_driver_text(groups, text, sizeof text);
+        (void)rollback_driver_text(groups, text, sizeof text);
         log_event(LOG_WARN, "node_resumes", "state=\"%s\"", text);
         groups->resume_log_at_ms = groups->ctx->now_ms + BOOT_LOG_EVERY_MS;
     }
@@ -357,16 +362,17 @@ void resume_driver_tick(struct groups *groups)
 /* ---- being asked ---- */
 
 /* The other side also says so: whoever runs the cluster may look there first. */
-static void look_at_asker(struct links *links,
-                          node_id from,
-                          uint64_t incarnation,
-                          const struct resume_row *question,
-                          const struct testimony *said)
+static void check_asker(struct links *links,
+                        node_id from,
+                        uint64_t incarnation,
+                        const struct rollback_row *question,
+                        const struct high_water_mark *said)
 {
     struct peer *peer = links_peer(links, from);
-    const struct resume_state found = {
+    const struct directory_state found = {
         .incarnation = incarnation, .term = question->term, .last_index = question->index};
-    if (resume_judge(&found, said) == RESUME_FINE || peer->raft->stale_incarnation == incarnation) {
+    if (rollback_check_compare(&found, said) == ROLLBACK_CHECK_OK ||
+        peer->raft->stale_incarnation == incarnation) {
         return;
     }
     peer->raft->stale_incarnation = incarnation;
@@ -378,22 +384,22 @@ static void look_at_asker(struct links *links,
               (unsigned long long)said->promise.index);
 }
 
-void resume_driver_question(struct groups *groups,
-                            node_id from,
-                            const struct peer_header *header,
-                            struct reader *r)
+void rollback_driver_receive_question(struct groups *groups,
+                                      node_id from,
+                                      const struct peer_header *header,
+                                      struct reader *r)
 {
     const uint64_t asker = header->from_incarnation;
     struct buf rows = {0};
-    struct resume_row question;
-    while (resume_row_read(r, &question)) {
+    struct rollback_row question;
+    while (rollback_row_read(r, &question)) {
         const struct replica *replica = groups_replica(groups, question.group);
         if (replica == NULL) {
             continue; /* Somebody else has to say it. */
         }
-        const struct testimony said = testify(replica, from, asker);
-        look_at_asker(groups->links, from, asker, &question, &said);
-        const struct resume_row row = {
+        const struct high_water_mark said = report_high_water_mark(replica, from, asker);
+        check_asker(groups->links, from, asker, &question, &said);
+        const struct rollback_row row = {
             .group = question.group, .term = said.promise.term, .index = said.promise.index};
         append_row(&rows, &row);
     }
@@ -401,12 +407,13 @@ void resume_driver_question(struct groups *groups,
                           ? NULL
                           : links_send_begin(groups->links, from, PEER_RESUME_ANSWER);
     if (out != NULL) {
-        const struct resume_answer answer = {
+        const struct rollback_answer answer = {
             .asker = asker,
-            .incarnation = witness_testify(&links_peer(groups->links, from)->raft->witness, asker)
-                               .incarnation};
-        struct writer w = writer_of(buf_reserve(out, RESUME_ANSWER_SIZE), RESUME_ANSWER_SIZE);
-        resume_answer_write(&w, &answer);
+            .incarnation =
+                high_water_mark_for(&links_peer(groups->links, from)->raft->witness, asker)
+                    .incarnation};
+        struct writer w = writer_of(buf_reserve(out, ROLLBACK_ANSWER_SIZE), ROLLBACK_ANSWER_SIZE);
+        rollback_answer_write(&w, &answer);
         Q_CHECK(!w.failed);
         buf_added(out, writer_size(&w));
         buf_append(out, buf_bytes(&rows));
@@ -417,19 +424,19 @@ void resume_driver_question(struct groups *groups,
 
 /* ---- being answered ---- */
 
-static void halt(const struct replica *replica,
-                 node_id from,
-                 enum resume_verdict verdict,
-                 const struct testimony *said)
+static void halt_node(const struct replica *replica,
+                      node_id from,
+                      enum rollback_check_result verdict,
+                      const struct high_water_mark *said)
 {
     struct groups *groups = replica->groups;
-    static const char *const FORGOTTEN[] = {[RESUME_FINE] = "",
-                                            [RESUME_START_FORGOTTEN] = "a later start",
-                                            [RESUME_TERM_FORGOTTEN] = "a later term",
-                                            [RESUME_ENTRIES_FORGOTTEN] = "more log entries"};
-    Q_MARK_IF(RESUME_START_FORGOTTEN, verdict == RESUME_START_FORGOTTEN);
-    Q_MARK_IF(RESUME_TERM_FORGOTTEN, verdict == RESUME_TERM_FORGOTTEN);
-    Q_MARK_IF(RESUME_ENTRIES_FORGOTTEN, verdict == RESUME_ENTRIES_FORGOTTEN);
+    static const char *const FORGOTTEN[] = {[ROLLBACK_CHECK_OK] = "",
+                                            [ROLLBACK_START_LOST] = "a later start",
+                                            [ROLLBACK_TERM_LOST] = "a later term",
+                                            [ROLLBACK_ENTRIES_LOST] = "more log entries"};
+    Q_MARK_IF(ROLLBACK_START_LOST, verdict == ROLLBACK_START_LOST);
+    Q_MARK_IF(ROLLBACK_TERM_LOST, verdict == ROLLBACK_TERM_LOST);
+    Q_MARK_IF(ROLLBACK_ENTRIES_LOST, verdict == ROLLBACK_ENTRIES_LOST);
     /* This start does not count: the next one must not look newer than what the witness saw. What
      * cannot be stored now is no worse than a start more. */
     groups->ctx->identity.incarnation = groups->ctx->incarnation_before;
@@ -445,30 +452,31 @@ static void halt(const struct replica *replica,
               (unsigned long long)replica->resume.found.last_index);
 }
 
-void resume_driver_answer(struct groups *groups, node_id from, struct reader *r)
+void rollback_driver_receive_answer(struct groups *groups, node_id from, struct reader *r)
 {
-    struct resume_answer answer;
-    resume_answer_read(r, &answer);
+    struct rollback_answer answer;
+    rollback_answer_read(r, &answer);
     if (r->failed || answer.asker != groups->ctx->identity.incarnation) {
         return;
     }
-    struct resume_row row;
-    while (groups->ctx->failure == Q_OK && resume_row_read(r, &row)) {
+    struct rollback_row row;
+    while (groups->ctx->failure == Q_OK && rollback_row_read(r, &row)) {
         struct replica *replica = groups_replica(groups, row.group);
         if (replica == NULL) {
             continue;
         }
-        const struct testimony said = {.incarnation = answer.incarnation,
-                                       .promise = {.term = row.term, .index = row.index}};
-        const enum resume_verdict verdict = resume_hear(&replica->resume, from, &said);
-        if (verdict != RESUME_FINE) {
-            halt(replica, from, verdict, &said);
+        const struct high_water_mark said = {.incarnation = answer.incarnation,
+                                             .promise = {.term = row.term, .index = row.index}};
+        const enum rollback_check_result verdict =
+            rollback_check_on_answer(&replica->resume, from, &said);
+        if (verdict != ROLLBACK_CHECK_OK) {
+            halt_node(replica, from, verdict, &said);
         }
     }
     groups->resume_at_ms = groups->ctx->now_ms;
 }
 
-uint64_t resume_driver_deadline(const struct groups *groups)
+uint64_t rollback_driver_deadline(const struct groups *groups)
 {
     return groups->resume_at_ms;
 }

@@ -12,23 +12,23 @@
 /* The sender still sends its Raft messages, so only requests get more time. */
 #define FLAG_LOOP_RUNS 1
 
-bool node_write_busy(const struct groups *groups, node_id to, struct buf *out)
+bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct buf *out)
 {
     const struct peer *peer = links_peer(groups->links, to);
     if (peer == NULL || !node_has_version(groups->ctx, CLUSTER_VERSION_2) ||
-        !groups_take_part(groups)) {
+        !groups_are_active(groups)) {
         return false;
     }
     links_write_header(groups->links, out, PEER_BUSY, peer->incarnation);
     return true;
 }
 
-void busy_note_own(struct node_context *ctx)
+void stall_note_own(struct node_context *ctx)
 {
     ctx->busy_until_ms = ctx->env->monotonic_ms(ctx->env->context) + AFTERMATH_MS;
 }
 
-void busy_announce(struct groups *groups)
+void stall_announce(struct groups *groups)
 {
     struct node_context *ctx = groups->ctx;
     if (ctx->now_ms < groups->announce_at_ms) {
@@ -36,8 +36,8 @@ void busy_announce(struct groups *groups)
     }
     groups->announce_at_ms = ctx->now_ms + ANNOUNCE_EVERY_MS;
     const bool has_flags = node_has_version(ctx, CLUSTER_VERSION_4);
-    busy_note_own(ctx);
-    for (size_t i = 0; i < links_peer_count(groups->links) && groups_take_part(groups); i++) {
+    stall_note_own(ctx);
+    for (size_t i = 0; i < links_peer_count(groups->links) && groups_are_active(groups); i++) {
         const node_id to = links_peer_at(groups->links, i)->id;
         /* A leader whose messages do not arrive here must not count this node as active. */
         const bool is_heard = links_silent_ms(groups->links, to) < ctx->options.election_max_ms;
@@ -52,7 +52,7 @@ void busy_announce(struct groups *groups)
     }
 }
 
-bool peer_was_silent_before_busy(const struct groups *groups, const struct peer *peer)
+bool peer_was_silent_before_stall(const struct groups *groups, const struct peer *peer)
 {
     return groups->was_busy_before_ms >= peer->heard_at_ms + groups->ctx->options.election_min_ms;
 }
@@ -62,14 +62,14 @@ static bool follows_silent_leader(const struct groups *groups, const struct raft
 {
     const struct peer *leader =
         raft->role == RAFT_FOLLOWER ? links_peer(groups->links, raft->leader) : NULL;
-    return leader != NULL && peer_was_silent_before_busy(groups, leader);
+    return leader != NULL && peer_was_silent_before_stall(groups, leader);
 }
 
 /* Its timer may wake a replica at its old deadline; it then finds nothing due. */
-void node_was_busy(struct groups *groups)
+void node_note_stall(struct groups *groups)
 {
     groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);
-    busy_note_own(groups->ctx);
+    stall_note_own(groups->ctx);
     groups->was_busy_before_ms = groups->was_busy_at_ms;
     groups->was_busy_at_ms = groups->ctx->now_ms;
     for (size_t i = 0; i < groups_replica_count(groups); i++) {
@@ -82,7 +82,7 @@ void node_was_busy(struct groups *groups)
     }
 }
 
-void busy_receive(struct groups *groups, node_id from, struct reader *r)
+void stall_receive(struct groups *groups, node_id from, struct reader *r)
 {
     struct peer *peer = links_peer(groups->links, from);
     if (peer != NULL) {
@@ -96,7 +96,7 @@ void busy_receive(struct groups *groups, node_id from, struct reader *r)
     }
 }
 
-bool busy_holds_up_group(const struct groups *groups, group_id group)
+bool stall_holds_up_group(const struct groups *groups, group_id group)
 {
     const struct cluster_shard *shard =
         groups->ctx->booted ? cluster_map_shard(groups->ctx->view.map, group) : NULL;
@@ -108,7 +108,7 @@ bool busy_holds_up_group(const struct groups *groups, group_id group)
     return is_held_up;
 }
 
-bool busy_holds_up_leader(const struct groups *groups, group_id group)
+bool stall_holds_up_leader(const struct groups *groups, group_id group)
 {
     const struct node_context *ctx = groups->ctx;
     const struct route *route = groups_route(groups, group);
@@ -125,7 +125,7 @@ bool busy_holds_up_leader(const struct groups *groups, group_id group)
                                : peer != NULL && ctx->now_ms < peer->busy_until_ms;
 }
 
-bool busy_holds_up_any_node(const struct groups *groups)
+bool stall_holds_up_any_node(const struct groups *groups)
 {
     bool is_held_up = groups->ctx->now_ms < groups->ctx->busy_until_ms;
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {

@@ -14,19 +14,19 @@
 
 /* Appends the body of a BUSY for that peer; it may be sent any number of times. False: none may be
  * sent yet. */
-bool node_write_busy(const struct groups *groups, node_id to, struct buf *out);
+bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct buf *out);
 /* Right after a long piece of work. */
-void busy_note_own(struct node_context *ctx);
+void stall_note_own(struct node_context *ctx);
 /* Call it for each slice of a long script or entry: gives the waiting requests more time, on all
  * nodes. It sends at most twice a second. */
-void busy_announce(struct groups *groups);
+void stall_announce(struct groups *groups);
 /* Before the first turn after BUSY was sent. */
-void node_was_busy(struct groups *groups);
-void busy_receive(struct groups *groups, node_id from, struct reader *r);
+void node_note_stall(struct groups *groups);
+void stall_receive(struct groups *groups, node_id from, struct reader *r);
 /* Whether a replica of the Raft group is held up, here or elsewhere, or was a moment ago. */
-bool busy_holds_up_group(const struct groups *groups, group_id group);
+bool stall_holds_up_group(const struct groups *groups, group_id group);
 /* Whether the group has a known leader, and that node is busy. The group is then slow, not down. */
-bool busy_holds_up_leader(const struct groups *groups, group_id group);
-bool busy_holds_up_any_node(const struct groups *groups);
+bool stall_holds_up_leader(const struct groups *groups, group_id group);
+bool stall_holds_up_any_node(const struct groups *groups);
 
 #endif

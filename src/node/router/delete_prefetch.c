@@ -25,7 +25,7 @@ struct inner_page {
     uint64_t number;
 };
 
-struct clean_ahead {
+struct delete_prefetch {
     struct replica *replica;
     struct bulk_scan *scan; /* Owned. */
     group_id group;
@@ -40,7 +40,9 @@ struct clean_ahead {
 };
 
 /* Deleting a collection reads its inner pages, but no leaves. */
-static void push_children(struct clean_ahead *ahead, uint64_t collection, const struct page *page)
+static void push_children(struct delete_prefetch *ahead,
+                          uint64_t collection,
+                          const struct page *page)
 {
     for (size_t i = 0; page != NULL && page->level > 1 && i < page->count &&
                        buf_size(&ahead->stack) < STACK_SIZE_MAX;
@@ -50,7 +52,7 @@ static void push_children(struct clean_ahead *ahead, uint64_t collection, const 
     }
 }
 
-static void push_roots(struct clean_ahead *ahead, struct engine *view, struct bytes row)
+static void push_roots(struct delete_prefetch *ahead, struct engine *view, struct bytes row)
 {
     struct reader r = reader_of(row);
     struct value_header header;
@@ -66,7 +68,7 @@ static void push_roots(struct clean_ahead *ahead, struct engine *view, struct by
     (void)collection_close(&collection); /* Damage is for the deletion to report. */
 }
 
-static int read_pages(struct clean_ahead *ahead, struct engine *view)
+static int read_pages(struct delete_prefetch *ahead, struct engine *view)
 {
     for (int i = 0; i < SLICE_PAGES && buf_size(&ahead->stack) > 0; i++) {
         struct inner_page top;
@@ -89,7 +91,7 @@ static int read_pages(struct clean_ahead *ahead, struct engine *view)
     return Q_OK;
 }
 
-static int read_keys(struct clean_ahead *ahead, struct engine *view)
+static int read_keys(struct delete_prefetch *ahead, struct engine *view)
 {
     const struct engine_ops *ops = view->ops;
     struct storage_key from;
@@ -115,13 +117,13 @@ static int read_keys(struct clean_ahead *ahead, struct engine *view)
 
 static int read_slice(void *owner, struct engine *view)
 {
-    struct clean_ahead *ahead = owner;
+    struct delete_prefetch *ahead = owner;
     return ahead->keys_are_due ? read_keys(ahead, view) : read_pages(ahead, view);
 }
 
 static void on_slice_read(void *owner, int err)
 {
-    struct clean_ahead *ahead = owner;
+    struct delete_prefetch *ahead = owner;
     ahead->keys_are_due = false;
     if (err == Q_OK && buf_size(&ahead->stack) > 0) {
         bulk_scan_request(ahead->scan, PAGES_WAIT_MS);
@@ -134,15 +136,15 @@ static void on_slice_read(void *owner, int err)
         replica_touch(ahead->replica);
     }
     if (err == Q_OK) {
-        clean_ahead_follow(ahead->replica);
+        delete_prefetch_follow(ahead->replica);
     }
 }
 
-static struct clean_ahead *state_of(struct replica *replica)
+static struct delete_prefetch *state_of(struct replica *replica)
 {
     static const struct bulk_scan_ops ops = {.read = read_slice, .end = on_slice_read};
     if (replica->requests->clean_ahead == NULL) {
-        struct clean_ahead *ahead = heap_alloc(sizeof *ahead);
+        struct delete_prefetch *ahead = heap_alloc(sizeof *ahead);
         ahead->replica = replica;
         ahead->group = replica->group;
         ahead->scan = bulk_scan_new(replica->ctx, JOB_FOLLOWER, &ops, ahead);
@@ -151,29 +153,29 @@ static struct clean_ahead *state_of(struct replica *replica)
     return replica->requests->clean_ahead;
 }
 
-void clean_ahead_follow(struct replica *replica)
+void delete_prefetch_follow(struct replica *replica)
 {
-    const struct handover *handover = &replica->machine.handover;
-    if (handover->tables == NULL || handover->cleaned >= KEY_PLACE_END ||
+    const struct slot_ownership *ownership = &replica->machine.ownership;
+    if (ownership->tables == NULL || ownership->cleaned >= KEY_PLACE_END ||
         replica->raft.role == RAFT_LEADER || replica->ctx->env->fetcher == NULL) {
         return;
     }
-    struct clean_ahead *ahead = state_of(replica);
+    struct delete_prefetch *ahead = state_of(replica);
     if (bulk_scan_is_running(ahead->scan) || ahead->keys_are_due) {
         return;
     }
-    if (ahead->reshard != handover_job(handover)) {
-        ahead->reshard = handover_job(handover);
+    if (ahead->reshard != migration_job(ownership)) {
+        ahead->reshard = migration_job(ownership);
         ahead->trigger = 0;
         ahead->place = 0;
         ahead->ready = 0;
     }
-    if (handover->cleaned < ahead->trigger) {
+    if (ownership->cleaned < ahead->trigger) {
         return;
     }
-    ahead->trigger = max_u64(ahead->place, handover->cleaned);
+    ahead->trigger = max_u64(ahead->place, ownership->cleaned);
     const uint16_t slot =
-        handover_next_leaving(handover, (uint16_t)(ahead->trigger >> KEY_PLACE_HASH_BITS));
+        slot_ownership_next_leaving(ownership, (uint16_t)(ahead->trigger >> KEY_PLACE_HASH_BITS));
     ahead->place = max_u64(ahead->trigger, (uint64_t)slot << KEY_PLACE_HASH_BITS);
     if (slot < SLOT_COUNT) {
         ahead->keys_are_due = true;
@@ -181,20 +183,20 @@ void clean_ahead_follow(struct replica *replica)
     }
 }
 
-bool clean_ahead_holds(struct replica *replica, const struct raft_entry *entry)
+bool delete_prefetch_holds(struct replica *replica, const struct raft_entry *entry)
 {
     const enum op op =
         entry->kind == RAFT_ENTRY_COMMAND ? request_peek_op(entry->payload) : OP_LIMIT;
     if ((op != OP_CLEAN && op != OP_HAND_OVER) || replica->raft.role == RAFT_LEADER) {
         return false;
     }
-    clean_ahead_follow(replica);
-    struct clean_ahead *ahead = replica->requests->clean_ahead;
+    delete_prefetch_follow(replica);
+    struct delete_prefetch *ahead = replica->requests->clean_ahead;
     /* An entry deletes only in slots that were frozen before it. */
-    const struct handover *handover = &replica->machine.handover;
-    const uint64_t end = (uint64_t)handover->frozen << KEY_PLACE_HASH_BITS;
+    const struct slot_ownership *ownership = &replica->machine.ownership;
+    const uint64_t end = (uint64_t)ownership->frozen << KEY_PLACE_HASH_BITS;
     if (ahead == NULL || bulk_scan_is_idle(ahead->scan) ||
-        end <= max_u64(ahead->ready, handover->cleaned)) {
+        end <= max_u64(ahead->ready, ownership->cleaned)) {
         return false;
     }
     const uint64_t now_ms = replica->ctx->now_ms;
@@ -210,7 +212,7 @@ bool clean_ahead_holds(struct replica *replica, const struct raft_entry *entry)
     return !ahead->has_hold_expired;
 }
 
-void clean_ahead_free(struct clean_ahead *ahead)
+void delete_prefetch_free(struct delete_prefetch *ahead)
 {
     if (ahead != NULL) {
         bulk_scan_free(ahead->scan);

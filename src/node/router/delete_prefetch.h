@@ -5,15 +5,15 @@
 
 #include <stdbool.h>
 
-struct clean_ahead;
+struct delete_prefetch;
 struct raft_entry;
 struct replica;
 
 /* Call it when a replica that knows of a reshard has logged entries. */
-void clean_ahead_follow(struct replica *replica);
+void delete_prefetch_follow(struct replica *replica);
 /* Whether applying the entry should wait, because it may delete keys that are still being read.
  * The replica is touched after each slice. Call it only if the replica knows of a reshard. */
-bool clean_ahead_holds(struct replica *replica, const struct raft_entry *entry);
-void clean_ahead_free(struct clean_ahead *ahead);
+bool delete_prefetch_holds(struct replica *replica, const struct raft_entry *entry);
+void delete_prefetch_free(struct delete_prefetch *ahead);
 
 #endif

@@ -7,12 +7,12 @@
 /* Any number of replies may grow to this part of the ledger's room for a command. */
 #define SMALL_PART 64
 
-static struct assembly *assembly_at(struct list *link)
+static struct gather_memory *assembly_at(struct list *link)
 {
-    return LIST_ITEM(link, struct assembly, link);
+    return LIST_ITEM(link, struct gather_memory, link);
 }
 
-static void enlist(struct router *router, struct assembly *assembly)
+static void enlist_gather(struct router *router, struct gather_memory *assembly)
 {
     if (assembly->claim == 0) {
         assembly->claim = ledger_claim_of(CLAIM_GATHERING, ++router->last_request_id);
@@ -21,7 +21,7 @@ static void enlist(struct router *router, struct assembly *assembly)
 }
 
 /* The one that may grow, or NULL. */
-static const struct assembly *first_growing(const struct router *router)
+static const struct gather_memory *first_growing(const struct router *router)
 {
     for (struct list *link = router->assemblies.next; link != &router->assemblies;
          link = link->next) {
@@ -33,12 +33,12 @@ static const struct assembly *first_growing(const struct router *router)
 }
 
 /* The oldest one whose wait is over, or NULL. */
-static struct assembly *first_due(struct router *router)
+static struct gather_memory *first_due(struct router *router)
 {
-    const struct assembly *growing = first_growing(router);
+    const struct gather_memory *growing = first_growing(router);
     for (struct list *link = router->assemblies.next; link != &router->assemblies;
          link = link->next) {
-        struct assembly *assembly = assembly_at(link);
+        struct gather_memory *assembly = assembly_at(link);
         if (assembly->is_waiting && (!assembly->is_growing || assembly == growing) &&
             !ledger_is_waiting(router->ctx->ledger, assembly->claim)) {
             return assembly;
@@ -47,48 +47,48 @@ static struct assembly *first_due(struct router *router)
     return NULL;
 }
 
-static void resume(struct assembly *assembly)
+static void resume(struct gather_memory *assembly)
 {
     assembly->is_waiting = false;
     assembly->resume(assembly);
 }
 
-bool assembly_reserve(struct router *router,
-                      struct assembly *assembly,
-                      uint64_t bytes,
-                      uint64_t allocated)
+bool gather_memory_reserve(struct router *router,
+                           struct gather_memory *assembly,
+                           uint64_t bytes,
+                           uint64_t allocated)
 {
     if (assembly->is_exempt) {
         return true;
     }
-    enlist(router, assembly);
+    enlist_gather(router, assembly);
     assembly->is_waiting = !ledger_reserve(router->ctx->ledger, assembly->claim, bytes, allocated);
     return !assembly->is_waiting;
 }
 
-enum assembly_verdict assembly_grow(struct router *router,
-                                    struct assembly *assembly,
-                                    uint64_t bytes,
-                                    uint64_t bytes_max)
+enum gather_memory_verdict gather_memory_grow(struct router *router,
+                                              struct gather_memory *assembly,
+                                              uint64_t bytes,
+                                              uint64_t bytes_max)
 {
     const uint64_t room = ledger_room(router->ctx->ledger, 0);
     if (assembly->is_exempt || bytes <= room / SMALL_PART) {
-        return ASSEMBLY_GOES_ON;
+        return GATHER_MEMORY_GOES_ON;
     }
-    enlist(router, assembly);
+    enlist_gather(router, assembly);
     assembly->is_growing = true;
     if (first_growing(router) != assembly) {
         assembly->is_waiting = true;
-        return ASSEMBLY_QUEUED;
+        return GATHER_MEMORY_QUEUED;
     }
     /* It keeps its parts while it waits, so it claims the most that it can need. */
     return bytes <= room ||
-                   assembly_reserve(router, assembly, bytes_max, bytes / METER_REPLY_COPIES)
-               ? ASSEMBLY_GOES_ON
-               : ASSEMBLY_WAITS;
+                   gather_memory_reserve(router, assembly, bytes_max, bytes / METER_REPLY_COPIES)
+               ? GATHER_MEMORY_GOES_ON
+               : GATHER_MEMORY_WAITS;
 }
 
-void assembly_end(struct router *router, struct assembly *assembly)
+void gather_memory_end(struct router *router, struct gather_memory *assembly)
 {
     if (assembly->claim != 0) {
         ledger_release(router->ctx->ledger, assembly->claim);
@@ -97,24 +97,24 @@ void assembly_end(struct router *router, struct assembly *assembly)
     }
 }
 
-void assemblies_poll(struct router *router)
+void gather_memory_poll(struct router *router)
 {
     /* An answer may end others, so each search starts over. */
-    for (struct assembly *due = first_due(router); due != NULL; due = first_due(router)) {
+    for (struct gather_memory *due = first_due(router); due != NULL; due = first_due(router)) {
         resume(due);
     }
 }
 
-bool assemblies_exist(const struct router *router)
+bool gather_memory_is_used(const struct router *router)
 {
     return !list_is_empty(&router->assemblies);
 }
 
-void assemblies_stop(struct router *router)
+void gather_memory_stop(struct router *router)
 {
     while (!list_is_empty(&router->assemblies)) {
-        struct assembly *assembly = assembly_at(router->assemblies.next);
-        assembly_end(router, assembly);
+        struct gather_memory *assembly = assembly_at(router->assemblies.next);
+        gather_memory_end(router, assembly);
         assembly->is_exempt = true;
         if (assembly->is_waiting) {
             resume(assembly);

@@ -10,9 +10,9 @@
 struct router;
 
 /* Embedded in the owner of the reply, which zeroes it and sets `resume`. */
-struct assembly {
+struct gather_memory {
     /* Called when a wait is over. The owner then asks again. */
-    void (*resume)(struct assembly *assembly);
+    void (*resume)(struct gather_memory *assembly);
     struct list link;      /* In router->assemblies while `claim` is not 0. */
     ledger_claim_id claim; /* Its name in the ledger. */
     bool is_growing;
@@ -20,31 +20,31 @@ struct assembly {
     bool is_exempt; /* The node is stopping, so nothing waits any more. */
 };
 
-enum assembly_verdict {
-    ASSEMBLY_GOES_ON,
-    ASSEMBLY_WAITS,
-    ASSEMBLY_QUEUED /* It waits behind another one, and must free what it has. */
+enum gather_memory_verdict {
+    GATHER_MEMORY_GOES_ON,
+    GATHER_MEMORY_WAITS,
+    GATHER_MEMORY_QUEUED /* It waits behind another one, and must free what it has. */
 };
 
 /* For a reply whose parts have all come, as ledger_reserve. False: it waits. */
-bool assembly_reserve(struct router *router,
-                      struct assembly *assembly,
-                      uint64_t bytes,
-                      uint64_t allocated);
+bool gather_memory_reserve(struct router *router,
+                           struct gather_memory *assembly,
+                           uint64_t bytes,
+                           uint64_t allocated);
 /* For a reply that would take `bytes` if it ended now, and `bytes_max` at most. Call it after each
  * part. Beyond a small size, only one such reply grows at a time. */
-enum assembly_verdict assembly_grow(struct router *router,
-                                    struct assembly *assembly,
-                                    uint64_t bytes,
-                                    uint64_t bytes_max);
+enum gather_memory_verdict gather_memory_grow(struct router *router,
+                                              struct gather_memory *assembly,
+                                              uint64_t bytes,
+                                              uint64_t bytes_max);
 /* Releases its place and its claim, if it has any. */
-void assembly_end(struct router *router, struct assembly *assembly);
+void gather_memory_end(struct router *router, struct gather_memory *assembly);
 
 /* After each tick of the ledger: resumes those that need wait no longer. */
-void assemblies_poll(struct router *router);
+void gather_memory_poll(struct router *router);
 /* Whether the ledger must keep ticking for them. */
-bool assemblies_exist(const struct router *router);
+bool gather_memory_is_used(const struct router *router);
 /* Resumes all that wait. */
-void assemblies_stop(struct router *router);
+void gather_memory_stop(struct router *router);
 
 #endif

@@ -19,7 +19,7 @@ static void request_done(struct node_request *request, struct bytes reply);
 /* ---- the end ---- */
 
 /* The caller has set change->text. */
-static void finish(struct map_change *change, int result)
+static void finish_change(struct map_change *change, int result)
 {
     change->result = result;
     change->router = NULL;
@@ -42,7 +42,7 @@ static void name_voters(const struct node_context *ctx, char *out, size_t size)
 }
 
 /* The time is up, or the node stops. */
-static void give_up(struct map_change *change)
+static void abandon_change(struct map_change *change)
 {
     char voters[128];
     name_voters(change->router->ctx, voters, sizeof voters);
@@ -53,7 +53,7 @@ static void give_up(struct map_change *change)
                        "one within %u ms: it may or may not take effect; look at the cluster map "
                        "before you try again",
                        voters, change->timeout_ms);
-        finish(change, Q_EUNKNOWN);
+        finish_change(change, Q_EUNKNOWN);
         return;
     }
     (void)snprintf(change->text, sizeof change->text,
@@ -61,22 +61,22 @@ static void give_up(struct map_change *change)
                    "found within %u ms: nothing was done; start those that are down, or mend the "
                    "network between them, and try again",
                    voters, change->timeout_ms);
-    finish(change, Q_EUNAVAILABLE);
+    finish_change(change, Q_EUNAVAILABLE);
 }
 
-static void refuse(struct map_change *change, int result, struct bytes text)
+static void refuse_change(struct map_change *change, int result, struct bytes text)
 {
     /* A retry may be refused because the attempt in doubt has taken effect. */
     static const char DOUBT[] = "an earlier try of this change may or may not have taken effect; "
                                 "look at the cluster map (the last try was answered: ";
     (void)snprintf(change->text, sizeof change->text, "%s%.*s%s", change->in_doubt ? DOUBT : "",
                    (int)text.size, (const char *)text.data, change->in_doubt ? ")" : "");
-    finish(change, change->in_doubt ? Q_EUNKNOWN : result);
+    finish_change(change, change->in_doubt ? Q_EUNKNOWN : result);
 }
 
 /* ---- tries ---- */
 
-static void submit(struct map_change *change)
+static void submit_change(struct map_change *change)
 {
     struct router *router = change->router;
     const struct bytes args[] = {buf_bytes(&change->command)};
@@ -87,7 +87,7 @@ static void submit(struct map_change *change)
     request_submit(router, &change->request, CLUSTER_GROUP_ROOT);
 }
 
-static void again(struct map_change *change)
+static void retry_change(struct map_change *change)
 {
     struct router *router = change->router;
     Q_MARK(MAP_CHANGE_AGAIN);
@@ -106,13 +106,13 @@ static void take_answer(struct map_change *change, struct reader *r)
         (void)snprintf(change->text, sizeof change->text,
                        "the leader answered in a way this version does not understand; look at "
                        "the cluster map");
-        finish(change, Q_EUNKNOWN);
+        finish_change(change, Q_EUNKNOWN);
         return;
     }
     change->id = (uint32_t)id.integer;
     change->version = (uint64_t)version.integer;
     change->text[0] = '\0';
-    finish(change, Q_OK);
+    finish_change(change, Q_OK);
 }
 
 /* Cuts the first word off and compares it. */
@@ -139,16 +139,16 @@ static void request_done(struct node_request *request, struct bytes reply)
     }
     struct bytes text = item.bytes;
     if (takes_prefix(&text, "STALE")) {
-        refuse(change, Q_ESTALE, text);
+        refuse_change(change, Q_ESTALE, text);
     } else if (takes_prefix(&text, "REFUSED") || takes_prefix(&text, "ERR")) {
-        refuse(change, Q_EINVAL, text);
+        refuse_change(change, Q_EINVAL, text);
     } else {
         /* OUTCOMEUNKNOWN; or CLUSTERDOWN, BUSY, TRYAGAIN: nothing was done now. */
         change->in_doubt |= reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT;
         if (ctx->failure == Q_OK && ctx->now_ms + AGAIN_MS < change->deadline_ms) {
-            again(change);
+            retry_change(change);
         } else {
-            give_up(change);
+            abandon_change(change);
         }
     }
 }
@@ -175,7 +175,7 @@ void router_change_map(struct router *router,
         (void)snprintf(change->text, sizeof change->text,
                        "this node does not know its cluster yet, nothing was done; /status says "
                        "what it waits for");
-        finish(change, Q_EUNAVAILABLE);
+        finish_change(change, Q_EUNAVAILABLE);
         return;
     }
     const size_t size = CLUSTER_COMMAND_HEAD_MAX + command->splits.size + command->seats.size;
@@ -186,10 +186,10 @@ void router_change_map(struct router *router,
     /* Once committed, a command that cannot be decoded would stop every replica of the map. */
     struct cluster_command decoded;
     if (cluster_command_read(buf_bytes(&change->command), &decoded) != Q_OK) {
-        refuse(change, Q_EINVAL, bytes_of_text("this is no command for the cluster map"));
+        refuse_change(change, Q_EINVAL, bytes_of_text("this is no command for the cluster map"));
         return;
     }
-    submit(change);
+    submit_change(change);
 }
 
 void router_change_map_cancel(struct router *router, struct map_change *change)
@@ -226,9 +226,9 @@ void map_change_turn(struct router *router)
         struct map_change *change = LIST_ITEM(link, struct map_change, link);
         list_remove(link);
         if (router->ctx->now_ms < change->deadline_ms) {
-            submit(change);
+            submit_change(change);
         } else {
-            give_up(change);
+            abandon_change(change);
         }
         link = list_first(&due);
     }
@@ -243,7 +243,7 @@ void map_change_stop(struct router *router)
 {
     struct list *link = list_first(&router->map_retries);
     while (link != NULL) {
-        give_up(LIST_ITEM(link, struct map_change, link));
+        abandon_change(LIST_ITEM(link, struct map_change, link));
         link = list_first(&router->map_retries);
     }
 }

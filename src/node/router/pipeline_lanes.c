@@ -168,7 +168,7 @@ static bool try_queue(struct router *router, struct node_request *request)
 }
 
 /* A held request is started in the next turn, never from within another one's answer. */
-static void wake(struct router *router, struct node_request *request)
+static void wake_request(struct router *router, struct node_request *request)
 {
     if (request != NULL && request->state == REQUEST_HELD && list_is_empty(&request->link)) {
         list_append(&router->lanes.ready, &request->link);
@@ -211,7 +211,7 @@ static void barrier_done(struct node_request *barrier, struct bytes reply)
         head = head->order.previous;
     }
     if (is_settled || is_gone) {
-        wake(router, head);
+        wake_request(router, head);
     } else if (head != NULL && head->state == REQUEST_HELD && awaits_barrier(head)) {
         request_refuse(router, head, "CLUSTERDOWN",
                        "an earlier write of this connection is in doubt and its shard does not "
@@ -372,7 +372,7 @@ static void start_lane(struct router *router, struct node_request *head)
     for (uint32_t i = 0; i < window && next != NULL && next->state == REQUEST_HELD &&
                          group_of_held(router, next) == group;
          i++) {
-        wake(router, next);
+        wake_request(router, next);
         next = next->order.next;
     }
     start_held(router, head);
@@ -384,7 +384,7 @@ static void start_backlog(struct router *router, struct pipeline *pipeline)
     struct node_request *request = backlog_first(pipeline);
     while (request != NULL && try_queue(router, request)) {
         if (request->order.previous == NULL) {
-            wake(router, request);
+            wake_request(router, request);
         }
         request = backlog_first(pipeline);
     }
@@ -426,7 +426,7 @@ void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
     while (head != NULL && head->order.previous != NULL) {
         head = head->order.previous;
     }
-    wake(router, head);
+    wake_request(router, head);
 }
 
 bool lanes_have_work(const struct router *router)
@@ -482,11 +482,11 @@ void lanes_leave(struct router *router, struct node_request *request)
         place->next->order.previous = place->previous;
     }
     if (place->previous == NULL) {
-        wake(router, place->next);
+        wake_request(router, place->next);
     }
     pipeline->queued_count -= place->is_queued ? 1 : 0;
     if (pipeline->queued_count == 0) {
-        wake(router, backlog_first(pipeline));
+        wake_request(router, backlog_first(pipeline));
     }
     *place = (struct pipeline_place){0};
 }
@@ -533,7 +533,7 @@ void lanes_release_reads(struct router *router, const struct node_request *write
 {
     struct node_request *first = attached_reads_release(router, write);
     if (first != NULL && first->order.previous == NULL) {
-        wake(router, first);
+        wake_request(router, first);
     }
 }
 
@@ -614,7 +614,7 @@ bool lanes_accept_reply(struct router *router,
         request_unlink_state(router, request);
         if (!lanes_take_back(router, request)) {
             request_move(request, REQUEST_HELD);
-            wake(router, request);
+            wake_request(router, request);
         }
         return false;
     }
@@ -654,7 +654,7 @@ void lanes_hold_again(struct router *router, struct node_request *request)
     if (request->order.is_queued
             ? request->order.previous == NULL
             : pipeline->queued_count == 0 && backlog_first(pipeline) == request) {
-        wake(router, request); /* Those before it were cancelled. */
+        wake_request(router, request); /* Those before it were cancelled. */
     }
 }
 

@@ -6,7 +6,7 @@
 #include "node/router/router.h"
 
 /* The lanes of all connections of a node. */
-struct lanes {
+struct pipeline_lanes {
     struct hash_table tails; /* The last request of each lane, by pipeline and lane. */
     struct list ready;       /* Held requests whose turn has come. */
     uint64_t last_pipeline_id;

@@ -17,7 +17,7 @@
 /* The minimum size of the hash tables on the request path. */
 #define REQUEST_BUCKETS_MIN 4096
 
-struct reply_elsewhere;
+struct reply_redirect;
 
 struct router {
     /* The parts below; borrowed. */
@@ -38,12 +38,12 @@ struct router {
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
     struct list assemblies; /* See gather_memory.h. */
-    struct fetching fetching;
+    struct async_reads fetching;
     keyspace_id cross_slot;              /* See keyspace_note_cross_slot. */
     struct map_change cross_slot_change; /* Records `cross_slot` in the cluster map. */
     struct list map_retries; /* Changes of the cluster map that wait for their next attempt. */
     uint64_t map_retry_at_ms;
-    struct lanes lanes;
+    struct pipeline_lanes lanes;
     struct attached_reads attached;
     struct hash_table forwarded; /* By id. */
     struct list deferred_reads;  /* See large_replies.h. */
@@ -128,9 +128,9 @@ void request_start_read(struct router *router,
 /* Queues a read that may be served once `index` is applied. */
 void request_make_ready(struct replica *replica, struct node_request *request, raft_index index);
 /* Returns true, after rerouting or refusing the read, if the replica's state must not be read. */
-bool request_is_turned_away(struct router *router,
-                            struct replica *replica,
-                            struct node_request *request);
+bool request_divert_read(struct router *router,
+                         struct replica *replica,
+                         struct node_request *request);
 /* Answers from what the replica has applied, if that is fresh enough. */
 void request_read_local(struct router *router,
                         struct replica *replica,
@@ -143,7 +143,7 @@ void request_read_again(struct router *router,
 /* lease_read.c */
 /* Serves a read under the leader's lease, once the state has caught up. Returns false if the read
  * needs a ReadIndex round. */
-bool leasing_read(struct router *router, struct replica *replica, struct node_request *request);
+bool lease_read_try(struct router *router, struct replica *replica, struct node_request *request);
 
 /* request/completion.c */
 /* Takes the request out of all lists and releases its body. */
@@ -154,14 +154,14 @@ void request_enter_transaction(struct router *router,
                                struct member *member);
 void request_leave_transaction(struct router *router, struct node_request *request);
 /* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
-void request_refused_elsewhere(struct router *router,
-                               struct node_request *request,
-                               struct bytes reply);
-/* Whether request_unknown would retry or resolve this write instead of ending it. */
-bool request_survives_doubt(const struct node_request *request);
+void request_refuse_remotely(struct router *router,
+                             struct node_request *request,
+                             struct bytes reply);
+/* Whether request_handle_unknown would retry or resolve this write instead of ending it. */
+bool request_is_retryable(const struct node_request *request);
 /* Handles a write in doubt: retries it if that is safe, or resolves it, or else answers
  * OUTCOMEUNKNOWN. */
-void request_unknown(struct router *router, struct node_request *request);
+void request_handle_unknown(struct router *router, struct node_request *request);
 /* Routes the request again after an attempt that certainly had no effect. */
 void request_retry(struct router *router, struct node_request *request);
 
@@ -186,23 +186,23 @@ bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id);
 group_id keyspace_group_of(const struct node_context *ctx, const struct request *request);
 
 /* request/redirect.c */
-void elsewhere_init(struct router *router);
+void redirect_init(struct router *router);
 /* Routes the request again after a delay that grows with `turned_away`. */
-void request_wait_a_moment(struct router *router, struct node_request *request);
+void request_retry_later(struct router *router, struct node_request *request);
 /* Handles an ELSEWHERE reply: the shard did nothing, because the keys have moved or are locked. */
-void request_elsewhere(struct router *router,
-                       struct node_request *request,
-                       const struct reply_elsewhere *elsewhere);
+void request_redirect(struct router *router,
+                      struct node_request *request,
+                      const struct reply_redirect *elsewhere);
 /* Returns true, after rerouting the request, if this leader has handed its keys over or is about
  * to. */
-bool elsewhere_turns_away(struct router *router,
+bool redirect_if_migrated(struct router *router,
                           struct replica *replica,
                           struct node_request *request);
 /* Returns true, after telling it to retry, for a SCAN whose node may not know all shards that have
  * taken keys from this one. */
-bool elsewhere_delays_scan(struct router *router,
-                           struct replica *replica,
-                           struct node_request *request);
+bool redirect_delays_scan(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request);
 
 /* forwarding.c */
 /* The term that a write forwarded now would be bound to; 0 = none is known. */
@@ -222,7 +222,7 @@ void forward_note_chainable(struct router *router, const struct node_request *re
 typedef bool (*forward_filter_fn)(const struct router *router,
                                   const struct node_request *request,
                                   const void *context);
-size_t forward_give_up(struct router *router,
+size_t forward_abandon(struct router *router,
                        struct route *route,
                        forward_filter_fn is_lost,
                        const void *context);
@@ -234,11 +234,11 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
 /* wait_replicas.c */
 /* Answers OP_ACKNOWLEDGED once enough replicas have reached request->index, or at its deadline with
  * the current count. */
-void acknowledged_read(struct router *router,
-                       struct replica *replica,
-                       struct node_request *request,
-                       const struct request *asked);
-void acknowledged_time_is_up(struct router *router, struct node_request *request);
+void wait_replicas_read(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request,
+                        const struct request *asked);
+void wait_replicas_expire(struct router *router, struct node_request *request);
 
 /* watch_changes.c */
 /* Answers an unlisted OP_CHANGES as soon as there are changes. */
@@ -282,13 +282,13 @@ void scan_reply_at(const struct scan_stop *stop,
 bool scan_submit(struct router *router, struct node_request *whole);
 
 /* scan/key_count.c */
-void counting_start(struct router *router, struct replica *replica, struct node_request *request);
-void counting_stop(struct node_request *request);
+void key_count_start(struct router *router, struct replica *replica, struct node_request *request);
+void key_count_stop(struct node_request *request);
 
 /* time_tick.c */
 /* Defers an unlisted read until shard time reaches `due_ms`. Returns false if that is 0, or the
  * replica does not lead. */
-bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);
+bool time_tick_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);
 
 /* cross_slot.c */
 void cross_slot_turn(struct router *router);

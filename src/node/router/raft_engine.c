@@ -162,10 +162,11 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         shard_clock_observe_giver(replica, &request->request);
     }
     hlc_time hlc = shard_clock_stamp(replica);
-    struct payload *entry = op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
-                                    request_needs_evaluation(&request->request)
-                                ? scripting_evaluate(router, replica, request, &hlc)
-                                : maintenance_entry(replica, &request->request, request->payload);
+    struct payload *entry =
+        op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
+                request_needs_evaluation(&request->request)
+            ? scripting_evaluate(router, replica, request, &hlc)
+            : layout_migration_entry(replica, &request->request, request->payload);
     if (entry != NULL) {
         (void)request_append(router, replica, request, entry, hlc);
     }
@@ -193,7 +194,7 @@ static void take_as_leader(struct router *router,
 {
     if (!lanes_may_send(request, NODE_NONE, replica->raft.hard.term)) {
         request_park(router, request);
-    } else if (elsewhere_turns_away(router, replica, request)) {
+    } else if (redirect_if_migrated(router, replica, request)) {
         return;
     } else if (replica->is_log_held && request_is_write(request)) {
         request->waits_for_script = true;
@@ -254,7 +255,7 @@ Q_FLATTEN static void take(void *state, struct route *route, struct node_request
     causality_ask_leader(router->ctx, request);
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
     if (leads && !snapshot_is_installing(replica) && !replica->fence.is_up) {
-        resolver_note_attempt(router, route, request);
+        outcome_lookup_note_attempt(router, route, request);
         take_as_leader(router, replica, request);
         return;
     }

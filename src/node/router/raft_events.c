@@ -83,7 +83,7 @@ void requests_deliver(struct router *router, struct replica *replica)
             Q_MARK(REQUEST_OVERWRITTEN);
             request_retry(router, request);
         } else if (request->request.op == OP_RESOLVE) {
-            resolver_answer(router, replica, request);
+            outcome_lookup_answer(router, replica, request);
         } else {
             const struct bytes all = replica_batch_replies(replica);
             Q_CHECK(request->reply_start + request->reply_size <= all.size);
@@ -106,7 +106,7 @@ void requests_role_changed(struct router *router, struct replica *replica)
     }
 }
 
-void requests_fenced(struct router *router, struct replica *replica)
+void requests_on_quarantine(struct router *router, struct replica *replica)
 {
     attached_reads_fail(router, replica);
     requests_route_all(router, &replica->requests->reading);
@@ -125,21 +125,21 @@ void requests_fenced(struct router *router, struct replica *replica)
     }
     link = list_first(&counts);
     while (link != NULL) {
-        counting_stop(request_at(link));
+        key_count_stop(request_at(link));
         request_unlink_state(router, request_at(link));
-        (void)request_is_turned_away(router, replica, request_at(link));
+        (void)request_divert_read(router, replica, request_at(link));
         link = list_first(&counts);
     }
 }
 
-void requests_jumped(struct router *router, struct replica *replica, raft_index index)
+void requests_on_snapshot(struct router *router, struct replica *replica, raft_index index)
 {
     attached_reads_fail(router, replica);
     struct list *link = list_first(&replica->requests->proposed);
     while (link != NULL && request_at(link)->index <= index) {
         struct node_request *request = request_at(link);
         Q_MARK(REQUEST_JUMPED);
-        request_unknown(router, request);
+        request_handle_unknown(router, request);
         link = list_first(&replica->requests->proposed);
     }
     requests_serve_ready(router, replica);
@@ -152,7 +152,7 @@ void requests_leave(struct router *router, struct replica *replica)
     attached_reads_fail(router, replica);
     struct list *link = list_first(&replica->requests->proposed);
     while (link != NULL) {
-        request_unknown(router, request_at(link));
+        request_handle_unknown(router, request_at(link));
         link = list_first(&replica->requests->proposed);
     }
     requests_route_all(router, &replica->requests->reading);

@@ -37,7 +37,7 @@ void request_refuse_gone(struct router *router, struct node_request *request)
     request_refuse(router, request, "ERR", "the keyspace was dropped; nothing was done");
 }
 
-static void dispatch(struct router *router, struct node_request *request)
+static void dispatch_to_engine(struct router *router, struct node_request *request)
 {
     Q_CHECK(request->link.next == &request->link);
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
@@ -89,7 +89,7 @@ Q_NOINLINE void request_route(struct router *router, struct node_request *reques
 {
     request_move(request, REQUEST_SUBMITTED);
     if (!lanes_take_back(router, request)) {
-        dispatch(router, request);
+        dispatch_to_engine(router, request);
     }
 }
 
@@ -109,7 +109,7 @@ void request_first_try(struct router *router, struct node_request *request)
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         ask_one_replica(router, request);
     } else if (!reads_locally(router, request)) {
-        dispatch(router, request);
+        dispatch_to_engine(router, request);
     }
 }
 
@@ -156,7 +156,7 @@ bool requests_group_gone(struct router *router, group_id group)
     }
     /* Leaderless replicas answer for the last of their requests, too. */
     if (!route->is_leaderless) {
-        (void)forward_give_up(router, route, can_leave_group, NULL);
+        (void)forward_abandon(router, route, can_leave_group, NULL);
     }
-    return resolver_group_gone(router, group) && list_is_empty(&route->router->forwarded);
+    return outcome_lookup_group_gone(router, group) && list_is_empty(&route->router->forwarded);
 }

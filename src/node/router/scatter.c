@@ -58,7 +58,7 @@ struct part {
 struct scatter {
     struct router *router;      /* Borrowed. */
     struct node_request *whole; /* Borrowed. */
-    struct assembly assembly;
+    struct gather_memory assembly;
     enum op op;
     enum spread spread;
     struct part *parts; /* Owned. */
@@ -76,7 +76,7 @@ struct scatter {
 
 static void scatter_free(struct scatter *scatter)
 {
-    assembly_end(scatter->router, &scatter->assembly);
+    gather_memory_end(scatter->router, &scatter->assembly);
     for (size_t i = 0; i < scatter->part_count; i++) {
         buf_deinit(&scatter->parts[i].reply);
     }
@@ -287,11 +287,11 @@ static bool reserve_reply(struct scatter *scatter)
 {
     return scatter->value_bytes <= ledger_room(scatter->router->ctx->ledger, 0) ||
            find_outcome(scatter, OUTCOME_REFUSED) != NULL ||
-           assembly_reserve(scatter->router, &scatter->assembly, scatter->value_bytes,
-                            scatter->value_bytes / (1 + METER_REPLY_COPIES));
+           gather_memory_reserve(scatter->router, &scatter->assembly, scatter->value_bytes,
+                                 scatter->value_bytes / (1 + METER_REPLY_COPIES));
 }
 
-static void gather(struct scatter *scatter)
+static void gather_replies(struct scatter *scatter)
 {
     struct node_request *whole = scatter->whole;
     const struct part *refused = find_outcome(scatter, OUTCOME_REFUSED);
@@ -316,11 +316,11 @@ static void gather(struct scatter *scatter)
     buf_deinit(&reply);
 }
 
-static void on_memory(struct assembly *assembly)
+static void on_memory(struct gather_memory *assembly)
 {
     struct scatter *scatter = LIST_ITEM(assembly, struct scatter, assembly);
     if (reserve_reply(scatter)) {
-        gather(scatter);
+        gather_replies(scatter);
     }
 }
 
@@ -361,7 +361,7 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
     scatter->is_submitting = false;
     if (scatter->next == scatter->part_count && scatter->open_count == 0 &&
         reserve_reply(scatter)) {
-        gather(scatter);
+        gather_replies(scatter);
     }
 }
 

@@ -25,8 +25,8 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     router->forwarded.buckets_min = REQUEST_BUCKETS_MIN;
     lanes_init(router);
     attached_reads_init(router);
-    elsewhere_init(router);
-    fetching_init(router);
+    redirect_init(router);
+    async_read_init(router);
     long_scripts_init(router);
     key_stats_init(router);
     list_init(&router->map_retries);
@@ -41,7 +41,7 @@ void router_free(struct router *router)
     large_replies_deinit(router);
     lanes_deinit(router);
     attached_reads_deinit(router);
-    fetching_deinit(router);
+    async_read_deinit(router);
     key_stats_deinit(&router->key_stats);
     scripting_free(router->scripting);
     buf_deinit(&router->spare_reply);
@@ -102,6 +102,6 @@ void router_replica_freed(struct replica *replica)
     Q_CHECK(list_is_empty(&requests->proposed) && list_is_empty(&requests->completing));
     Q_CHECK(list_is_empty(&requests->reading) && list_is_empty(&requests->ready) &&
             list_is_empty(&requests->due_reads));
-    clean_ahead_free(requests->clean_ahead);
+    delete_prefetch_free(requests->clean_ahead);
     heap_free(requests);
 }

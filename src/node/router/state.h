@@ -75,7 +75,7 @@ struct router_replica {
     struct lock_gate lock_gate;
     uint64_t long_script_at_ms; /* The next one does not start before. */
 
-    struct clean_ahead *clean_ahead; /* Owned; NULL before the first reshard. */
+    struct delete_prefetch *clean_ahead; /* Owned; NULL before the first reshard. */
 };
 
 #endif

@@ -48,13 +48,13 @@ static bool check_flags(const struct options *options, const struct cluster_clie
                                            "reread-interval-s", "reread-rate"};
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
         if (options_is_set(options, settings[i]) && !options_switch(options, "follow")) {
-            cluster_complain(client, "--%s needs --follow", settings[i]);
+            cluster_error(client, "--%s needs --follow", settings[i]);
             return false;
         }
     }
     const char *problem = missing_flag(options);
     if (problem != NULL) {
-        cluster_complain(client, "%s", problem);
+        cluster_error(client, "%s", problem);
         return false;
     }
     if (mode_count(options) == 0) {
@@ -62,13 +62,13 @@ static bool check_flags(const struct options *options, const struct cluster_clie
     }
     if (mode_count(options) > 1 || options_switch(options, "verify") ||
         options_is_set(options, "keep") || options_is_set(options, "since")) {
-        cluster_complain(client, "give only one of --follow, --health, --list, --rebuild-catalog, "
-                                 "--retire, --since, --keep and --verify");
+        cluster_error(client, "give only one of --follow, --health, --list, --rebuild-catalog, "
+                              "--retire, --since, --keep and --verify");
         return false;
     }
     if (options_is_set(options, "keyspace") || options_switch(options, "no-users")) {
-        cluster_complain(client,
-                         "an archive holds the whole cluster: leave out --keyspace and --no-users");
+        cluster_error(client,
+                      "an archive holds the whole cluster: leave out --keyspace and --no-users");
         return false;
     }
     return true;
@@ -81,7 +81,7 @@ static enum cli_exit inspect(const struct options *options,
     char error[ARCHIVE_ERROR_SIZE];
     struct archive *archive = archive_open(store, error);
     if (archive == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return CLI_ERROR;
     }
     const enum cli_exit code = options_switch(options, "list") ? archive_list(client, archive)
@@ -106,13 +106,13 @@ static enum cli_exit run_on_store(const struct options *options,
     if (options_switch(options, "rebuild-catalog")) {
         char message[ARCHIVE_ERROR_SIZE];
         const bool is_sound = archive_rebuild_catalog(store, message);
-        cluster_complain(client, "%s", message);
+        cluster_error(client, "%s", message);
         return is_sound ? CLI_OK : CLI_ERROR;
     }
     if (mode_count(options) == 0) {
-        cluster_complain(client,
-                         "%s is an archive: continue it with --follow, or name another destination",
-                         object_store_location(store));
+        cluster_error(client,
+                      "%s is an archive: continue it with --follow, or name another destination",
+                      object_store_location(store));
         return CLI_ERROR;
     }
     if (!cluster_options_locate(options, client->locator)) {
@@ -161,7 +161,7 @@ bool archive_command_run(const struct options *options,
         object_store_open(options->operands[0], &request.storage, error, sizeof error);
     const bool is_archive = mode_count(options) > 0 || (store != NULL && archive_exists(store));
     if (is_archive && store == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         *out_code = CLI_ERROR;
     } else if (is_archive) {
         *out_code = run_on_store(options, &request, store);

@@ -115,7 +115,7 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
     const bool keeps = options_is_set(options, "keep");
     const bool verifies = options_switch(options, "verify");
     if ((int)keeps + (int)verifies + (int)options_is_set(options, "since") > 1) {
-        cluster_complain(client, "give only one of --since, --keep and --verify");
+        cluster_error(client, "give only one of --since, --keep and --verify");
         return CLI_USAGE;
     }
     enum cli_exit code = CLI_OK;
@@ -123,8 +123,8 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
         return code;
     }
     if (keeps && (options_is_set(options, "keyspace") || options_switch(options, "no-users"))) {
-        cluster_complain(client,
-                         "--keep takes whole backups only: a partial one must not replace them");
+        cluster_error(client,
+                      "--keep takes whole backups only: a partial one must not replace them");
         return CLI_USAGE;
     }
     if (verifies) {
@@ -238,7 +238,7 @@ static enum cli_exit restore_any(const struct options *options,
     struct object_store *store =
         object_store_open(request->directory, &request->storage, error, sizeof error);
     if (store == NULL) {
-        cluster_complain(&request->client, "%s", error);
+        cluster_error(&request->client, "%s", error);
         return CLI_ERROR;
     }
     const bool has_span = options_is_set(options, "span");
@@ -278,7 +278,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
     const char *bad_time =
         strcmp(at, "latest") != 0 ? rfc3339_read(bytes_of_text(at), &at_ms) : NULL;
     if (bad_time != NULL) {
-        cluster_complain(client, "--at: %s", bad_time);
+        cluster_error(client, "--at: %s", bad_time);
         return CLI_USAGE;
     }
     struct endpoint_flags flags = {0};
@@ -305,7 +305,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         .verify_only = options_switch(options, "verify-only")};
     const char *mistake = check_restore(&request, options_switch(options, "once"));
     if (mistake != NULL) {
-        cluster_complain(client, "%s", mistake);
+        cluster_error(client, "%s", mistake);
         return CLI_USAGE;
     }
     enum cli_exit code = CLI_OK;

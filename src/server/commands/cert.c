@@ -93,7 +93,7 @@ static enum cli_exit issue(const struct options *options,
     char error[700];
     const int result = cert_issue(&request, error, sizeof error);
     if (result != Q_OK) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return result == Q_EINVAL ? CLI_USAGE : CLI_ERROR;
     }
     char path[PATH_MAX];

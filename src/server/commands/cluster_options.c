@@ -201,7 +201,7 @@ static bool use_tls(const struct options *options, const struct url *url, char e
     return cli_tls_configure(&tls, error, ERROR_SIZE);
 }
 
-static void complain(const struct options *options, const char *about, const char *text)
+static void print_error(const struct options *options, const char *about, const char *text)
 {
     (void)fprintf(stderr, "quorate %s: %s%s", options->table->command, about,
                   about[0] != '\0' ? ": " : "");
@@ -215,30 +215,30 @@ static bool read_all(struct options *options, const char *operand, struct cluste
     char dev_nodes[DEV_LIST_SIZE];
     const struct source source = choose_source(options, operand, dev_nodes);
     if (!credentials_load(error, sizeof error)) {
-        complain(options, CREDENTIALS_PASSWORD_FILE, error);
+        print_error(options, CREDENTIALS_PASSWORD_FILE, error);
         return false;
     }
     if (cluster_options_has(options, "url") && older_flag(options, operand).text != NULL) {
-        complain(options, source.name, "--url names the cluster already; give one of the two");
+        print_error(options, source.name, "--url names the cluster already; give one of the two");
         return false;
     }
     if (source.is_host ? !read_host(options, source.text, url, error)
                        : !cluster_url_read(source.text, source.protocol, url, error, ERROR_SIZE)) {
-        complain(options, source.name, error);
+        print_error(options, source.name, error);
         return false;
     }
     const char *contradiction = merge_host(options, &url->shared);
     if (contradiction != NULL) {
-        complain(options, "--host contradicts --http", contradiction);
+        print_error(options, "--host contradicts --http", contradiction);
         return false;
     }
     if (!use_keyspace(options, &url->shared, error)) {
-        complain(options, cluster_options_has(options, "keyspace") ? "--keyspace" : source.name,
-                 error);
+        print_error(options, cluster_options_has(options, "keyspace") ? "--keyspace" : source.name,
+                    error);
         return false;
     }
     if (!use_tls(options, &url->shared, error)) {
-        complain(options, "", error);
+        print_error(options, "", error);
         return false;
     }
     use_login(options, &url->shared);
@@ -262,7 +262,7 @@ bool cluster_options_locate(const struct options *options, struct locator *locat
     char error[LOCATOR_ERROR_SIZE];
     const bool is_found = locator_find(locator, error);
     if (!is_found) {
-        complain(options, "", error);
+        print_error(options, "", error);
     }
     return is_found;
 }

@@ -74,7 +74,7 @@ static enum cli_exit read_request(const struct options *options,
     const bool has_database = options_is_set(options, "db");
     const bool has_backup = options_is_set(options, "backup");
     if (is_all && (has_database || strcmp(options_text(options, "keyspace"), "0") != 0)) {
-        cluster_complain(client, "--all does not go with --keyspace or --db");
+        cluster_error(client, "--all does not go with --keyspace or --db");
         return CLI_USAGE;
     }
     if (!has_backup && !cluster_options_locate(options, client->locator)) {
@@ -96,8 +96,8 @@ static enum cli_exit run_rdb(const struct options *options, const struct cluster
     struct export_server server = EXPORT_SERVER_ANY;
     if (options_is_set(options, "server") &&
         !export_server_read(options_text(options, "server"), &server)) {
-        cluster_complain(client, "--server takes redis-5 or later, or valkey-7 or later, such as "
-                                 "redis-7.4 or valkey-9.1");
+        cluster_error(client, "--server takes redis-5 or later, or valkey-7 or later, such as "
+                              "redis-7.4 or valkey-9.1");
         return CLI_USAGE;
     }
     struct export_request request;
@@ -117,9 +117,8 @@ static bool take_database(const struct url *url, struct export_request *request)
     if (!bytes_to_int64(bytes_of_text(url->database), &number) || number < 0 ||
         (request->keyspace == NULL && number != 0) ||
         (request->database >= 0 && request->database != number)) {
-        cluster_complain(
-            &request->client,
-            "the path of the target must be a database that agrees with --db or --all");
+        cluster_error(&request->client,
+                      "the path of the target must be a database that agrees with --db or --all");
         return false;
     }
     request->database = number;

@@ -107,7 +107,7 @@ static enum cli_exit run(const struct import_request *request,
                          const char *error)
 {
     if (source == NULL) {
-        cluster_complain(&request->client, "%s", error);
+        cluster_error(&request->client, "%s", error);
         return CLI_ERROR;
     }
     struct import_job job = {.source = source};
@@ -136,7 +136,7 @@ static enum cli_exit run_all(const struct import_request *request)
         import_redis_open_all(request->server, keyspace, filled, &count, error);
     json_decref(filled);
     if (jobs == NULL) {
-        cluster_complain(&request->client, "%s", error);
+        cluster_error(&request->client, "%s", error);
         return CLI_ERROR;
     }
     const enum cli_exit code = import_run(request, jobs, count);
@@ -153,7 +153,7 @@ static enum cli_exit run_check(const struct cluster_client *client,
     struct import_job one = {.source = is_all ? NULL : import_redis_open(source, error)};
     struct import_job *all = is_all ? import_redis_open_all(source, 0, NULL, &count, error) : NULL;
     if (all == NULL && one.source == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return CLI_ERROR;
     }
     const enum cli_exit code = import_redis_assess(client, is_all ? all : &one, count);
@@ -173,7 +173,7 @@ static bool is_sound(const struct options *options, const struct cluster_client 
     const char *chosen = NULL;
     for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
         if (is_on(options, modes[i]) && chosen != NULL) {
-            cluster_complain(client, "only one of --%s and --%s can be meant", chosen, modes[i]);
+            cluster_error(client, "only one of --%s and --%s can be meant", chosen, modes[i]);
             return false;
         }
         chosen = is_on(options, modes[i]) ? modes[i] : chosen;
@@ -191,7 +191,7 @@ static bool is_sound(const struct options *options, const struct cluster_client 
         problem = "--skip-replicas needs --cut-over or --reopen";
     }
     if (problem != NULL) {
-        cluster_complain(client, "%s", problem);
+        cluster_error(client, "%s", problem);
     }
     return problem == NULL;
 }
@@ -214,7 +214,7 @@ static const char *read_database(const struct options *options,
 
 static enum cli_exit refuse_source(const struct cluster_client *client, const char *problem)
 {
-    cluster_complain(client, "the source (HOST[:PORT] or a redis:// URL) is refused: %s", problem);
+    cluster_error(client, "the source (HOST[:PORT] or a redis:// URL) is refused: %s", problem);
     return CLI_USAGE;
 }
 
@@ -225,7 +225,7 @@ static enum cli_exit run_mode(const struct options *options,
     const bool is_all = options_switch(options, "all");
     const int pause_ms = (int)options_number(options, "pause-ms");
     if (is_all && source->database != 0) {
-        cluster_complain(client, "only one of --all and --db can be meant");
+        cluster_error(client, "only one of --all and --db can be meant");
         return CLI_USAGE;
     }
     const struct follow_request following = {.client = client,

@@ -75,20 +75,19 @@ enum cli_exit import_rdb_command(const struct options *options, const struct clu
         .skips_modules = options_switch(options, "skip-modules"),
         .skips_functions = options_switch(options, "skip-functions")};
     if (request.is_all && request.database != 0) {
-        cluster_complain(client, "--all does not go with --db");
+        cluster_error(client, "--all does not go with --db");
         return CLI_USAGE;
     }
     if ((request.prunes && !request.replaces) || (request.is_forced && !request.prunes)) {
-        cluster_complain(client,
-                         request.prunes ? "--prune needs --replace" : "--force needs --prune");
+        cluster_error(client, request.prunes ? "--prune needs --replace" : "--force needs --prune");
         return CLI_USAGE;
     }
     if (request.slots != NULL &&
         (!request.prunes || !parse_slots(bytes_of_text(options_text(options, "slots")), slots))) {
-        cluster_complain(
-            client, request.prunes
-                        ? "--slots takes numbers and ranges from 0 to 16383, such as 0-5460,6000"
-                        : "--slots needs --prune");
+        cluster_error(client,
+                      request.prunes
+                          ? "--slots takes numbers and ranges from 0 to 16383, such as 0-5460,6000"
+                          : "--slots needs --prune");
         return CLI_USAGE;
     }
     return rdb_import_run(&request);

@@ -94,7 +94,7 @@ static enum cli_exit run_ring(const struct options *options, const struct cluste
     char error[500];
     const char *path = options->operand_count > 0 ? options->operands[0] : RING_NODES_FILE;
     if (!ring_servers_read(path, &servers, error, sizeof error)) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return CLI_USAGE;
     }
     return ring_inspect(&servers, client->timeout_ms, client->out, client->errors);

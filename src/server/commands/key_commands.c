@@ -22,17 +22,18 @@
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for an answer", 1, 600000, NULL}
 /* clang-format on */
 
-static struct verb verb_of(const struct options *options, const struct cluster_client *client)
+static struct key_command verb_of(const struct options *options,
+                                  const struct cluster_client *client)
 {
-    return (struct verb){.command = client->command,
+    return (struct key_command){.command = client->command,
 
-                         .locator = client->locator,
-                         .level = options_text(options, "level"),
-                         .keyspace = options_text(options, "keyspace"),
-                         .timeout_ms = client->timeout_ms,
-                         .output = client->output,
-                         .out = client->out,
-                         .errors = client->errors};
+                                .locator = client->locator,
+                                .level = options_text(options, "level"),
+                                .keyspace = options_text(options, "keyspace"),
+                                .timeout_ms = client->timeout_ms,
+                                .output = client->output,
+                                .out = client->out,
+                                .errors = client->errors};
 }
 
 /* The second operand, or what stdin has when that is "-". False after saying that it cannot be
@@ -53,7 +54,7 @@ static bool take_value(const struct options *options,
     }
     *out_value = buf_bytes(memory);
     if (ferror(stdin) != 0) {
-        cluster_complain(client, "the value cannot be read from stdin; nothing was done");
+        cluster_error(client, "the value cannot be read from stdin; nothing was done");
         return false;
     }
     return true;
@@ -78,8 +79,8 @@ const struct option_table get_options = {
 
 static enum cli_exit run_get(const struct options *options, const struct cluster_client *client)
 {
-    const struct verb verb = verb_of(options, client);
-    return verb_get(&verb, bytes_of_text(options->operands[0]));
+    const struct key_command verb = verb_of(options, client);
+    return key_command_get(&verb, bytes_of_text(options->operands[0]));
 }
 
 /* ---- put ---- */
@@ -113,18 +114,18 @@ const struct option_table put_options = {
 static enum cli_exit run_put(const struct options *options, const struct cluster_client *client)
 {
     struct buf in = {0};
-    const struct verb verb = verb_of(options, client);
+    const struct key_command verb = verb_of(options, client);
     /* An empty value is one as well. */
     const bool has_expected = strcmp(options_origin(options, "if-value"), "default") != 0;
-    const struct verb_terms terms = {.only_new = options_switch(options, "if-new"),
-                                     .only_there = options_switch(options, "if-there"),
-                                     .expected =
-                                         has_expected ? options_text(options, "if-value") : NULL,
-                                     .expires_ms = options_number(options, "expires-ms")};
+    const struct key_command_terms terms = {
+        .only_new = options_switch(options, "if-new"),
+        .only_there = options_switch(options, "if-there"),
+        .expected = has_expected ? options_text(options, "if-value") : NULL,
+        .expires_ms = options_number(options, "expires-ms")};
     struct bytes value;
     const enum cli_exit code =
         take_value(options, client, &in, &value)
-            ? verb_put(&verb, bytes_of_text(options->operands[0]), value, &terms)
+            ? key_command_put(&verb, bytes_of_text(options->operands[0]), value, &terms)
             : CLI_ERROR;
     buf_deinit(&in);
     return code;
@@ -150,11 +151,12 @@ const struct option_table append_options = {
 static enum cli_exit run_append(const struct options *options, const struct cluster_client *client)
 {
     struct buf in = {0};
-    const struct verb verb = verb_of(options, client);
+    const struct key_command verb = verb_of(options, client);
     struct bytes value;
-    const enum cli_exit code = take_value(options, client, &in, &value)
-                                   ? verb_append(&verb, bytes_of_text(options->operands[0]), value)
-                                   : CLI_ERROR;
+    const enum cli_exit code =
+        take_value(options, client, &in, &value)
+            ? key_command_append(&verb, bytes_of_text(options->operands[0]), value)
+            : CLI_ERROR;
     buf_deinit(&in);
     return code;
 }
@@ -177,8 +179,8 @@ const struct option_table delete_options = {
 
 static enum cli_exit run_delete(const struct options *options, const struct cluster_client *client)
 {
-    const struct verb verb = verb_of(options, client);
-    return verb_delete(&verb, options->operands, options->operand_count);
+    const struct key_command verb = verb_of(options, client);
+    return key_command_delete(&verb, options->operands, options->operand_count);
 }
 
 /* ---- scan ---- */
@@ -199,8 +201,9 @@ const struct option_table scan_options = {
 
 static enum cli_exit run_scan(const struct options *options, const struct cluster_client *client)
 {
-    const struct verb verb = verb_of(options, client);
-    return verb_scan(&verb, bytes_of_text(options->operand_count > 0 ? options->operands[0] : ""));
+    const struct key_command verb = verb_of(options, client);
+    return key_command_scan(&verb,
+                            bytes_of_text(options->operand_count > 0 ? options->operands[0] : ""));
 }
 
 /* ---- all of them ---- */

@@ -273,8 +273,8 @@ static enum cli_exit run_alter(const struct options *options, const struct clust
     set_text(request.body, "name", options, "rename");
     set_text(request.body, "script_numbers", options, "script-numbers");
     if (json_object_size(request.body) == 0) {
-        cluster_complain(client,
-                         "give at least one setting to change: see quorate keyspace alter --help");
+        cluster_error(client,
+                      "give at least one setting to change: see quorate keyspace alter --help");
         json_decref(request.body);
         return CLI_USAGE;
     }

@@ -58,8 +58,8 @@ static bool read_number(const struct cluster_client *client,
         *out_number <= UINT32_MAX) {
         return true;
     }
-    cluster_complain(client, "'%.100s' is not the number of a %s: see quorate status", text,
-                     is_shard ? "shard" : "node");
+    cluster_error(client, "'%.100s' is not the number of a %s: see quorate status", text,
+                  is_shard ? "shard" : "node");
     return false;
 }
 
@@ -67,7 +67,7 @@ static enum cli_exit run_move(const struct options *options, const struct cluste
 {
     struct leader_request request = make_request(options, client);
     if (options->operand_count != (request.is_undo ? 1 : 2)) {
-        cluster_complain(client, "name a shard and a node, or a shard and --undo");
+        cluster_error(client, "name a shard and a node, or a shard and --undo");
         return CLI_USAGE;
     }
     const bool is_read =

@@ -155,7 +155,7 @@ static bool read_node(const struct cluster_client *client, const char *text, int
     if (bytes_to_int64(bytes_of_text(text), out_node) && *out_node > 0 && *out_node <= UINT32_MAX) {
         return true;
     }
-    cluster_complain(client, "'%.100s' is not the number of a node: see quorate member list", text);
+    cluster_error(client, "'%.100s' is not the number of a node: see quorate member list", text);
     return false;
 }
 
@@ -167,7 +167,7 @@ static bool read_peer(const struct cluster_client *client,
     struct address address;
     const char *problem = address_read(bytes_of_text(text), PORT_PEER, &address);
     if (problem != NULL) {
-        cluster_complain(client, "'%.100s' is not a peer address HOST:PORT: %s", text, problem);
+        cluster_error(client, "'%.100s' is not a peer address HOST:PORT: %s", text, problem);
         return false;
     }
     address_format(&address, out_address);

@@ -44,7 +44,7 @@ static int await_stop(const char *name, int timeout_ms, uint64_t wait_ms)
     const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
     uint64_t progress_at_ms = 0;
     char text[PROBE_TEXT_SIZE];
-    enum stop_verdict verdict = probe_ask_may_stop(name, timeout_ms, text);
+    enum stop_check verdict = probe_ask_may_stop(name, timeout_ms, text);
     while (verdict == STOP_NOT_YET && clock_monotonic_ms() < end_ms) {
         if (clock_monotonic_ms() >= progress_at_ms) {
             progress_at_ms = clock_monotonic_ms() + PROGRESS_EVERY_MS;

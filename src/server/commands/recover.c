@@ -85,17 +85,17 @@ static const struct option_table apply_options = {
 
 /* Would they and the directories together be a majority of a group that is to be forced? */
 static bool have_majority(const struct recover_case *all,
-                          const struct rescue_group *group,
+                          const struct recover_group *group,
                           const node_id *answering,
                           size_t count)
 {
     struct raft_tally there[CLUSTER_NODES_MAX];
-    const struct rescue_row *row = NULL;
+    const struct recover_row *row = NULL;
     size_t there_count = 0;
     for (size_t i = 0; i < all->count; i++) {
         there[there_count++] = (struct raft_tally){.id = all->surveys[i].self, .value = 1};
         if (all->surveys[i].self == group->source) {
-            row = rescue_survey_row(&all->surveys[i], group->group);
+            row = recover_survey_row(&all->surveys[i], group->group);
         }
     }
     for (size_t i = 0; i < count; i++) {
@@ -103,7 +103,7 @@ static bool have_majority(const struct recover_case *all,
             there[there_count++] = (struct raft_tally){.id = answering[i], .value = 1};
         }
     }
-    return group->fate == RESCUE_FORCED && row != NULL &&
+    return group->fate == RECOVER_FORCED && row != NULL &&
            raft_configuration_agreed(&row->members, there, there_count) > 0;
 }
 
@@ -131,21 +131,22 @@ static void ask_address(const struct recover_case *all,
                         const struct cluster_node *lost,
                         struct obstacles *obstacles)
 {
-    const struct occupant occupant = occupant_ask(lost->peer.text, all->client->timeout_ms);
+    const struct address_probe occupant =
+        address_probe_run(lost->peer.text, all->client->timeout_ms);
     const char *separator = buf_size(&obstacles->names) > 0 ? ", " : "";
     const char *other = NULL;
     switch (occupant.kind) {
-    case OCCUPANT_NONE:
-        cluster_complain(all->client, "node %u counts as lost: %s", lost->id, occupant.reason);
+    case ADDRESS_PROBE_NONE:
+        cluster_error(all->client, "node %u counts as lost: %s", lost->id, occupant.reason);
         return;
-    case OCCUPANT_UNKNOWN:
+    case ADDRESS_PROBE_UNKNOWN:
         obstacles->unknown_count++;
         buf_append_format(&obstacles->names, "%snode %u (%s) or whoever has its address (%s)",
                           separator, lost->id, lost->peer.text, occupant.reason);
         return;
-    case OCCUPANT_OTHER_PROGRAM: other = "another program"; break;
-    case OCCUPANT_EMPTY_NODE: other = "a node with an empty data directory"; break;
-    case OCCUPANT_MEMBER:
+    case ADDRESS_PROBE_OTHER_PROGRAM: other = "another program"; break;
+    case ADDRESS_PROBE_EMPTY_NODE: other = "a node with an empty data directory"; break;
+    case ADDRESS_PROBE_MEMBER:
         if (occupant.cluster_id == all->plan.map->cluster_id) {
             other = "a node of the recovered cluster";
         } else if (occupant.cluster_id != all->plan.former_id) {
@@ -158,8 +159,8 @@ static void ask_address(const struct recover_case *all,
         break;
     }
     if (other != NULL) {
-        cluster_complain(all->client, "node %u counts as lost: %s answers at %s", lost->id, other,
-                         lost->peer.text);
+        cluster_error(all->client, "node %u counts as lost: %s answers at %s", lost->id, other,
+                      lost->peer.text);
         return;
     }
     /* It may be a replacement that the surviving directories have not heard of. */
@@ -167,7 +168,7 @@ static void ask_address(const struct recover_case *all,
     buf_append_format(&obstacles->names, "%snode %u (%s)", separator, occupant.id, lost->peer.text);
 }
 
-static const char *advice_on(const struct recover_case *all, const struct obstacles *obstacles)
+static const char *choose_advice(const struct recover_case *all, const struct obstacles *obstacles)
 {
     if (any_has_majority(all, obstacles->members, obstacles->member_count)) {
         return ", and with these directories that is a majority: nothing is lost. Start the nodes "
@@ -203,13 +204,13 @@ static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
     }
     const struct bytes names = buf_bytes(&obstacles.names);
     if (names.size > 0 && is_forced) {
-        cluster_complain(all->client,
-                         "forced although there is an answer from %.*s: whoever it is must not "
-                         "serve this cluster any more",
-                         (int)names.size, (const char *)names.data);
+        cluster_error(all->client,
+                      "forced although there is an answer from %.*s: whoever it is must not "
+                      "serve this cluster any more",
+                      (int)names.size, (const char *)names.data);
     } else if (names.size > 0) {
-        cluster_complain(all->client, "refused: there is an answer from %.*s%s", (int)names.size,
-                         (const char *)names.data, advice_on(all, &obstacles));
+        cluster_error(all->client, "refused: there is an answer from %.*s%s", (int)names.size,
+                      (const char *)names.data, choose_advice(all, &obstacles));
     }
     buf_deinit(&obstacles.names);
     return names.size == 0 || is_forced ? CLI_OK : CLI_ERROR;
@@ -226,7 +227,7 @@ static enum cli_exit configure_tls(const struct options *options,
     const bool has_flag = tls.ca[0] != '\0' || tls.cert[0] != '\0' || tls.key[0] != '\0';
     char error[600];
     if (has_flag && !cli_tls_configure(&tls, error, sizeof error)) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         return CLI_USAGE;
     }
     return CLI_OK;
@@ -240,11 +241,11 @@ static enum cli_exit expect_all_cells(const struct recover_case *all)
         const node_id id = map->nodes[i].id;
         for (size_t j = 0; j < all->count && cluster_map_node(all->plan.map, id) == NULL; j++) {
             if (cluster_same_process(map, id, all->surveys[j].self)) {
-                cluster_complain(all->client,
-                                 "refused: node %u is a cell of the same process as node %u. Give "
-                                 "the directory of each cell (--data-dir DIR --data-dir DIR/cell-2 "
-                                 "...), or --force if it is lost",
-                                 id, all->surveys[j].self);
+                cluster_error(all->client,
+                              "refused: node %u is a cell of the same process as node %u. Give "
+                              "the directory of each cell (--data-dir DIR --data-dir DIR/cell-2 "
+                              "...), or --force if it is lost",
+                              id, all->surveys[j].self);
                 return CLI_ERROR;
             }
         }
@@ -267,7 +268,7 @@ static bool next_directory(const struct options *options, size_t at, char out[RE
     return true;
 }
 
-static enum cli_exit collect(struct recover_case *all, const struct options *options)
+static enum cli_exit collect_directories(struct recover_case *all, const struct options *options)
 {
     char path[RECOVER_PATH_MAX];
     enum cli_exit result = CLI_OK;
@@ -278,9 +279,9 @@ static enum cli_exit collect(struct recover_case *all, const struct options *opt
         result = recover_add_report(all, options->operands[i]);
     }
     if (result == CLI_OK && all->count == 0) {
-        cluster_complain(all->client,
-                         "nothing to look at: name the directories that are left with --data-dir, "
-                         "or reports of them");
+        cluster_error(all->client,
+                      "nothing to look at: name the directories that are left with --data-dir, "
+                      "or reports of them");
         result = CLI_USAGE;
     }
     return result;
@@ -291,7 +292,7 @@ static enum cli_exit run_plan(const struct options *options, const struct cluste
     struct recover_case *all = recover_case_new(client);
     enum cli_exit result = configure_tls(options, client);
     if (result == CLI_OK) {
-        result = collect(all, options);
+        result = collect_directories(all, options);
     }
     if (result == CLI_OK) {
         result = recover_decide(all);
@@ -317,7 +318,7 @@ static enum cli_exit run_plan(const struct options *options, const struct cluste
 static enum cli_exit check_plan(const struct recover_case *all, const char *path)
 {
     if (all->plan.hash != all->named_plan) {
-        cluster_complain(
+        cluster_error(
             all->client,
             "%s says plan %016llx, but its surveys lead to %016llx: it was changed, or made by "
             "another version of this program. Create it again with this version",
@@ -325,10 +326,10 @@ static enum cli_exit check_plan(const struct recover_case *all, const char *path
         return CLI_ERROR;
     }
     if (recover_is_needless(all)) {
-        cluster_complain(all->client,
-                         "refused: every group still has its majority on these disks. Start the "
-                         "nodes as they are; quorate member replace gives the lost ones' places to "
-                         "others");
+        cluster_error(all->client,
+                      "refused: every group still has its majority on these disks. Start the "
+                      "nodes as they are; quorate member replace gives the lost ones' places to "
+                      "others");
         return CLI_ERROR;
     }
     return CLI_OK;
@@ -338,7 +339,7 @@ static enum cli_exit run_apply(const struct options *options, const struct clust
 {
     char path[RECOVER_PATH_MAX];
     if (!next_directory(options, 0, path)) {
-        cluster_complain(client, "--data-dir says which directory is to be changed");
+        cluster_error(client, "--data-dir says which directory is to be changed");
         return CLI_USAGE;
     }
     struct recover_case *all = recover_case_new(client);

@@ -53,8 +53,8 @@ bool redis_peer_options_read(const struct options *options,
         problem = "the user or the password is too long";
     }
     if (problem != NULL) {
-        cluster_complain(client, "the %s (HOST[:PORT] or a redis:// URL) is refused: %s", role,
-                         problem);
+        cluster_error(client, "the %s (HOST[:PORT] or a redis:// URL) is refused: %s", role,
+                      problem);
         return false;
     }
     url->address.port = url->address.port != 0 ? url->address.port : REDIS_PORT;
@@ -62,7 +62,7 @@ bool redis_peer_options_read(const struct options *options,
         char error[IMPORT_ERROR_SIZE];
         peer.tls = renewing_tls_new(ca, cert, key, error, sizeof error);
         if (peer.tls == NULL) {
-            cluster_complain(client, "%s", error);
+            cluster_error(client, "%s", error);
             return false;
         }
     }

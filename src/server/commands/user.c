@@ -56,7 +56,7 @@ static bool check_name(const struct cluster_client *client, const char *name)
     if (cluster_user_name_is_valid(bytes_of_text(name))) {
         return true;
     }
-    cluster_complain(client, USER_NAME_RULE);
+    cluster_error(client, USER_NAME_RULE);
     return false;
 }
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #define LOOKUP_MS      1000
-#define PORTS_MAX      (RESP_LISTENERS_MAX + HTTP_DOORS_MAX + 1)
+#define PORTS_MAX      (RESP_LISTENERS_MAX + HTTP_LISTENERS_MAX + 1)
 #define SUSPICION_SIZE 700
 
 /* ---- two listeners on one port ---- */
@@ -22,7 +22,7 @@ static bool covers(const struct sockaddr_storage *a, const struct sockaddr_stora
     return address_is_wildcard(a) && (a->ss_family == AF_INET6 || b->ss_family == AF_INET);
 }
 
-static bool collide(const struct address *a, const struct address *b)
+static bool addresses_collide(const struct address *a, const struct address *b)
 {
     struct sockaddr_storage left;
     struct sockaddr_storage right;
@@ -51,7 +51,7 @@ static bool check_ports(const struct config *config, char *error, size_t error_s
     ports[count++] = (struct port){"peer", &config->peer};
     for (size_t i = 0; i < count; i++) {
         for (size_t k = i + 1; k < count; k++) {
-            if (collide(ports[i].address, ports[k].address)) {
+            if (addresses_collide(ports[i].address, ports[k].address)) {
                 (void)snprintf(error, error_size,
                                "%s and %s both want port %u of %s: give one of them another port",
                                ports[i].name, ports[k].name, ports[i].address->port,
@@ -126,7 +126,7 @@ static void list_others(const struct node_options *node, struct others *others)
     }
 }
 
-static void locate(struct others *others, bool asks_name_server)
+static void resolve_addresses(struct others *others, bool asks_name_server)
 {
     const struct loop_owner owner = {NULL, no_turn, no_deadline};
     struct loop *loop = loop_new(&owner);
@@ -216,7 +216,7 @@ static bool check_peer(struct options *options,
         }
         return true;
     }
-    locate(&others, has_name && !is_meant);
+    resolve_addresses(&others, has_name && !is_meant);
     const struct other *elsewhere = NULL;
     const struct other *unknown = NULL;
     for (size_t i = others.count; i > 0; i--) {

@@ -252,18 +252,18 @@ static bool read_native_http(const struct options *options,
     if (!options_is_set(options, "http")) {
         return true;
     }
-    struct http_door_config *door = &config->http[config->http_count++];
-    *door = (struct http_door_config){.advertise = door->advertise, /* Of --listener. */
-                                      .name = LISTENER_HTTP,
-                                      .kind = SESSION_HTTP,
-                                      .dialect = &http_native};
-    if (!check_exposure(options, "http", &door->listen, error, size)) {
+    struct http_listener_config *listener = &config->http[config->http_count++];
+    *listener = (struct http_listener_config){.advertise = listener->advertise, /* Of --listener. */
+                                              .name = LISTENER_HTTP,
+                                              .kind = SESSION_HTTP,
+                                              .dialect = &http_native};
+    if (!check_exposure(options, "http", &listener->listen, error, size)) {
         return false;
     }
     struct address own = {0};
     (void)address_parse(config->node.self, &own); /* read_cluster has looked at it. */
-    if (door->advertise.host[0] == '\0') {
-        door->advertise = listener_default_advertise(&door->listen, own.host);
+    if (listener->advertise.host[0] == '\0') {
+        listener->advertise = listener_default_advertise(&listener->listen, own.host);
     }
     return true;
 }
@@ -276,14 +276,14 @@ static bool read_profile_ports(const struct options *options,
                                char *error,
                                size_t size)
 {
-    struct http_door_config *door = &config->http[config->http_count++];
-    *door = (struct http_door_config){.name = profile->name,
-                                      .kind = profile->kind,
-                                      .dialect = profile->dialect,
-                                      .listen = start->own,
-                                      .advertise = start->own};
+    struct http_listener_config *listener = &config->http[config->http_count++];
+    *listener = (struct http_listener_config){.name = profile->name,
+                                              .kind = profile->kind,
+                                              .dialect = profile->dialect,
+                                              .listen = start->own,
+                                              .advertise = start->own};
     if (options_is_set(options, "bind")) {
-        (void)snprintf(door->listen.host, sizeof door->listen.host, "%s",
+        (void)snprintf(listener->listen.host, sizeof listener->listen.host, "%s",
                        options_text(options, "bind"));
     }
     (void)address_parse(options_text(options, "peer"), &config->peer); /* It was checked. */
@@ -295,7 +295,7 @@ static bool read_profile_ports(const struct options *options,
     if (profile->tune != NULL) {
         profile->tune(&config->node);
     }
-    return can_listen(profile->name, &door->listen, error, size) &&
+    return can_listen(profile->name, &listener->listen, error, size) &&
            can_listen("peer", &config->peer, error, size);
 }
 
@@ -403,7 +403,7 @@ static bool read_admin_password(struct options *options,
     if (is_read) {
         memcpy(config->admin_password, buf_bytes(&password).data, buf_size(&password));
         config->node.joins_need_users = true;
-        const char *doubt = text_secret_doubt(buf_bytes(&password));
+        const char *doubt = text_secret_warning(buf_bytes(&password));
         if (doubt != NULL) {
             options_warn(options, "admin-password-file: %s", doubt);
         }

@@ -25,7 +25,7 @@ enum exit_code {
 extern const struct option_table serve_options;
 
 /* The native interface and a profile's. */
-#define HTTP_DOORS_MAX 2
+#define HTTP_LISTENERS_MAX 2
 
 /* Each is a node of the cluster, which has CLUSTER_NODES_MAX: eight such processes. */
 #define PROCESS_CELLS_MAX 16
@@ -33,7 +33,7 @@ extern const struct option_table serve_options;
 /* The reserve follows the size of the data. */
 #define DISK_RESERVE_AUTO UINT64_MAX
 
-struct http_door_config {
+struct http_listener_config {
     const char *name; /* LISTENER_HTTP, or the profile's. */
     enum session_kind kind;
     const struct http_dialect *dialect; /* Of HTTP. */
@@ -47,7 +47,7 @@ struct config {
     struct listener_config listeners[RESP_LISTENERS_MAX]; /* The default one first. */
     bool has_default_shards;                              /* --shards was not given. */
     size_t listener_count;                                /* 0 = no Redis clients. */
-    struct http_door_config http[HTTP_DOORS_MAX];
+    struct http_listener_config http[HTTP_LISTENERS_MAX];
     size_t http_count;
     struct address peer;
     struct tls_config tls;

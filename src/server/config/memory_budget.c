@@ -98,7 +98,9 @@ static uint64_t budget_size(const struct options *options, uint64_t cgroup_limit
     return cgroup_limit != CGROUP_NO_LIMIT ? (cgroup_limit + split - 1) / split : 0;
 }
 
-static bool offer(struct options *options, struct setting_share share, struct option_error error)
+static bool apply_share(struct options *options,
+                        struct setting_share share,
+                        struct option_error error)
 {
     if (!options_is_default(options, options_find(options->table, share.name))) {
         return true;
@@ -184,7 +186,7 @@ bool memory_budget_plan(struct options *options,
         options_is_default(options, options_find(options->table, "table-memory"));
     const bool is_ample = !is_explicit(options) && size >= MEMORY_AMPLE;
     for (size_t i = 0; !is_ample && i < sizeof settings / sizeof settings[0]; i++) {
-        if (!offer(options, settings[i], (struct option_error){error, error_size})) {
+        if (!apply_share(options, settings[i], (struct option_error){error, error_size})) {
             return false;
         }
     }

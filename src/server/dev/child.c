@@ -23,7 +23,7 @@
 #define PORT_LOOK_MS   10
 #define FLAGS_MAX      128
 
-static bool fail(const char *what, const char *path, char *error, size_t size)
+static bool set_error(const char *what, const char *path, char *error, size_t size)
 {
     (void)snprintf(error, size, "cannot %s %s: %s", what, path, strerror(errno));
     return false;
@@ -33,7 +33,7 @@ bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size)
 {
     child->delay_ms = DELAY_FIRST_MS;
     if (mkdir(child->directory, 0700) != 0 && errno != EEXIST) {
-        return fail("make directory", child->directory, error, error_size);
+        return set_error("make directory", child->directory, error, error_size);
     }
     return true;
 }
@@ -148,7 +148,7 @@ static char **child_environment(struct dev_child *child)
 
 /* In the child, between fork and exec: only async-signal-safe calls. `fds`: input, and where the
  * log goes. */
-static _Noreturn void become(
+static _Noreturn void exec_child(
     const char *path, char *const *words, char *const *environment, const int fds[2], pid_t parent)
 {
     /* Ctrl-C goes to the supervisor alone, which then stops us in its own way. */
@@ -178,14 +178,14 @@ static bool spawn(struct dev_child *child,
     path_in(child, "log", log);
     const int log_fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (log_fd < 0) {
-        return fail("open", log, error, error_size);
+        return set_error("open", log, error, error_size);
     }
     const int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     const pid_t parent = getpid();
     char **environment = child_environment(child);
     const pid_t pid = null_fd >= 0 ? fork() : -1;
     if (pid == 0) {
-        become(program, words, environment, (const int[]){null_fd, log_fd}, parent);
+        exec_child(program, words, environment, (const int[]){null_fd, log_fd}, parent);
     }
     const int reason = errno;
     heap_free((void *)environment);
@@ -195,7 +195,7 @@ static bool spawn(struct dev_child *child,
     }
     if (pid < 0) {
         errno = reason;
-        return fail("start", "a process", error, error_size);
+        return set_error("start", "a process", error, error_size);
     }
     child->pid = pid;
     return true;
@@ -285,7 +285,7 @@ bool dev_child_start(struct dev_child *child,
         return false;
     }
     child->started_at_ms = clock_monotonic_ms();
-    return write_pid(child) || fail("write", "the pid file", error, error_size);
+    return write_pid(child) || set_error("write", "the pid file", error, error_size);
 }
 
 bool dev_child_reap(struct dev_child *child, int *out_status)

@@ -159,7 +159,10 @@ static bool are_all_reachable(const json_t *nodes)
 }
 
 /* Prints the outcome for one node and returns the exit code, or returns -1 to wait longer. */
-static int judge(const struct control *control, const json_t *nodes, int id, uint64_t waited_ms)
+static int check_outcome(const struct control *control,
+                         const json_t *nodes,
+                         int id,
+                         uint64_t waited_ms)
 {
     const json_t *node = json_array_get(nodes, (size_t)(id - control->first_id));
     const char *name = text_of(node, "name");
@@ -207,8 +210,8 @@ static int await_node(const struct control *control, int id, uint64_t began_ms)
         if (state == NULL) {
             return EXIT_ERROR;
         }
-        const int code =
-            judge(control, json_object_get(state, "nodes"), id, clock_monotonic_ms() - began_ms);
+        const int code = check_outcome(control, json_object_get(state, "nodes"), id,
+                                       clock_monotonic_ms() - began_ms);
         json_decref(state);
         if (code >= 0) {
             return code;
@@ -217,7 +220,7 @@ static int await_node(const struct control *control, int id, uint64_t began_ms)
     }
 }
 
-static int act(const struct control *control, const struct options *options)
+static int apply_action(const struct control *control, const struct options *options)
 {
     if (!check_ids(control, options)) {
         return EXIT_ERROR;
@@ -251,7 +254,7 @@ int dev_control_run(const char *path, const struct options *options)
     if (json_unpack(json, "{s:s,s:s,s:s,s:i,s:i,s:b}", "address", &control.client.address, "token",
                     &control.client.token, "noun", &control.noun, "first", &control.first_id,
                     "limit", &control.node_limit, "manager", &control.is_manager) == 0) {
-        code = act(&control, options);
+        code = apply_action(&control, options);
     } else {
         (void)fprintf(stderr, "quorate dev: cannot read %s; has the cluster printed 'ready' yet?\n",
                       path);

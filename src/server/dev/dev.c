@@ -101,7 +101,7 @@ struct dev {
     uint64_t ask_at_ms;  /* When to ask the nodes that `dev start` waits for again. */
 };
 
-static bool fail(const char *what, const char *path)
+static bool print_error(const char *what, const char *path)
 {
     (void)fprintf(stderr, "quorate dev: cannot %s %s: %s\n", what, path, strerror(errno));
     return false;
@@ -113,14 +113,14 @@ static bool choose_directory(struct dev *dev, const struct options *options, boo
     const char *wanted = options_text(options, "dir");
     if (dev->throws_away && strcmp(options_origin(options, "dir"), "default") == 0) {
         (void)snprintf(dev->directory, sizeof dev->directory, "/tmp/quorate-dev-XXXXXX");
-        return mkdtemp(dev->directory) != NULL || fail("make", dev->directory);
+        return mkdtemp(dev->directory) != NULL || print_error("make", dev->directory);
     }
     if (may_make && mkdir(wanted, 0755) != 0 && errno != EEXIST) {
-        return fail("make directory", wanted);
+        return print_error("make directory", wanted);
     }
     char absolute[PATH_MAX];
     if (realpath(wanted, absolute) == NULL) {
-        return fail("use directory", wanted);
+        return print_error("use directory", wanted);
     }
     if (strlen(absolute) + 64 > sizeof dev->directory) {
         (void)fprintf(stderr, "quorate dev: the path is too long: %s\n", wanted);
@@ -143,7 +143,7 @@ static int lock_directory(const struct dev *dev, long *out_holder)
     *out_holder = 0;
     const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
-        (void)fail("write", path);
+        (void)print_error("write", path);
         return -1;
     }
     if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
@@ -257,7 +257,7 @@ static bool plan(struct dev *dev, const struct options *options)
                           dev->directory);
             return false;
         }
-        return fail("make directory", nodes);
+        return print_error("make directory", nodes);
     }
     size_t used = 0;
     for (size_t i = 0; i < dev->layout.count; i++) {
@@ -328,7 +328,7 @@ static void report_end(const struct dev *dev, const struct dev_child *child, int
 }
 
 /* A node that the lab has killed stays down until the lab starts it. */
-static void look_after_killed(struct dev *dev, struct dev_child *child)
+static void supervise_killed(struct dev *dev, struct dev_child *child)
 {
     int status = 0;
     if (dev_child_reap(child, &status)) {
@@ -341,14 +341,14 @@ static void look_after_killed(struct dev *dev, struct dev_child *child)
 }
 
 /* False: the cluster cannot work at all (wrong flags, a foreign data directory). */
-static bool look_after_children(struct dev *dev)
+static bool supervise_children(struct dev *dev)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     for (size_t i = 0; i < dev->layout.count; i++) {
         struct dev_child *child = &dev->layout.children[i];
         int status = 0;
         if (child->fault == DEV_FAULT_KILLED || child->fault == DEV_FAULT_RESTARTING) {
-            look_after_killed(dev, child);
+            supervise_killed(dev, child);
         } else if (dev_child_reap(child, &status)) {
             child->fault = DEV_FAULT_NONE;
             child->has_failed = true;
@@ -386,7 +386,7 @@ static void publish(const struct dev *dev)
     const struct lab_board *board = dev->lab != NULL ? lab_board_of(dev->lab) : NULL;
     if ((board != NULL || dev->layout.children[0].is_manager) &&
         !dev_control_publish(path, &dev->layout, board)) {
-        (void)fail("write", path);
+        (void)print_error("write", path);
     }
 }
 
@@ -416,7 +416,7 @@ static void announce(struct dev *dev)
 }
 
 /* A cluster that does not come up must not be silent about it. */
-static void tell_who_is_missing(const struct dev *dev)
+static void print_missing_nodes(const struct dev *dev)
 {
     for (size_t i = 0; i < dev->layout.count; i++) {
         const struct dev_child *child = &dev->layout.children[i];
@@ -428,7 +428,7 @@ static void tell_who_is_missing(const struct dev *dev)
     }
 }
 
-static void look_for_readiness(struct dev *dev)
+static void poll_readiness(struct dev *dev)
 {
     const bool tells = clock_monotonic_ms() >= dev->tell_at_ms;
     bool is_ready = true;
@@ -441,7 +441,7 @@ static void look_for_readiness(struct dev *dev)
         is_ready = is_ready && good;
     }
     if (!is_ready && tells) {
-        tell_who_is_missing(dev);
+        print_missing_nodes(dev);
         dev->tell_at_ms = clock_monotonic_ms() + PATIENCE_MS;
     }
     if (!is_ready) {
@@ -480,11 +480,11 @@ static int wait_for_signal(const sigset_t *signals, uint32_t wait_ms)
 static bool supervise(struct dev *dev, const sigset_t *signals)
 {
     for (;;) {
-        if (!look_after_children(dev)) {
+        if (!supervise_children(dev)) {
             return false;
         }
         if (!dev->is_ready) {
-            look_for_readiness(dev);
+            poll_readiness(dev);
         }
         /* Asking a node whether it is ready takes a while, and must not happen for each request. */
         const bool serves_lab = dev->lab != NULL && dev->is_ready;
@@ -541,12 +541,12 @@ static int remove_one(const char *path, const struct stat *status, int kind, str
 }
 
 /* Only what this run made: the nodes' directories, and ours when nothing else is in it. */
-static void throw_away(const struct dev *dev)
+static void remove_directories(const struct dev *dev)
 {
     char path[PATH_MAX];
     path_in(dev, "nodes", path);
     if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS) != 0) {
-        (void)fail("remove", path);
+        (void)print_error("remove", path);
     }
     if (dev->launch.certs != NULL && !dev->had_certs) {
         dev_tls_remove(dev->certs);
@@ -583,7 +583,7 @@ static int run(struct dev *dev)
     (void)fflush(stdout);
     dev->tell_at_ms = clock_monotonic_ms() + PATIENCE_MS;
     open_lab(dev);
-    bool is_fine = write_own_pid(dev) || fail("write", "the pid file");
+    bool is_fine = write_own_pid(dev) || print_error("write", "the pid file");
     for (size_t i = 0; i < dev->layout.count && is_fine; i++) {
         is_fine = start_child(dev, &dev->layout.children[i]);
     }
@@ -592,7 +592,7 @@ static int run(struct dev *dev)
     lab_free(dev->lab);
     stop_children(dev, &signals);
     if (dev->throws_away) {
-        throw_away(dev);
+        remove_directories(dev);
     }
     return is_fine ? EXIT_OK : EXIT_ERROR;
 }
@@ -603,12 +603,12 @@ static int detach(struct dev *dev)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
-        (void)fail("make", "a pipe");
+        (void)print_error("make", "a pipe");
         return EXIT_ERROR;
     }
     const pid_t pid = fork();
     if (pid < 0) {
-        (void)fail("start", "a process");
+        (void)print_error("start", "a process");
         return EXIT_ERROR;
     }
     char path[PATH_MAX];
@@ -654,7 +654,7 @@ static long find_supervisor(const struct dev *dev)
 static int stop_other(struct dev *dev, long holder)
 {
     if (kill((pid_t)holder, SIGTERM) != 0) {
-        (void)fail("stop", "it");
+        (void)print_error("stop", "it");
         return EXIT_ERROR;
     }
     const uint64_t until_ms = clock_monotonic_ms() + STOP_WAIT_MS;
@@ -663,7 +663,7 @@ static int stop_other(struct dev *dev, long holder)
     /* The file is opened only once, because --throw-away deletes it. */
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0) {
-        return errno == ENOENT || fail("read", path) ? EXIT_OK : EXIT_ERROR;
+        return errno == ENOENT || print_error("read", path) ? EXIT_OK : EXIT_ERROR;
     }
     bool has_ended = false;
     while (!has_ended && clock_monotonic_ms() < until_ms) {

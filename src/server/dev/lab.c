@@ -199,7 +199,7 @@ static bool choose_recording(const struct lab *lab, struct bytes path)
 }
 
 /* False: the path names no action. */
-static bool act(const struct lab *lab, struct bytes path)
+static bool apply_action(const struct lab *lab, struct bytes path)
 {
     static const struct {
         const char *name;
@@ -332,7 +332,7 @@ static void serve(struct http_session *http)
         return;
     }
     const bool is_known = request->method == HTTP_METHOD_POST
-                              ? act(lab, request->path)
+                              ? apply_action(lab, request->path)
                               : request->method == HTTP_METHOD_GET &&
                                     bytes_equal(request->path, bytes_of_text("/v1/lab"));
     if (!is_known) {
@@ -353,7 +353,7 @@ static void refuse(struct http_session *http, int status, const char *reason)
 
 /* --- Life cycle --- */
 
-static void *opened(void *context, struct connection *connection, const char *peer)
+static void *on_opened(void *context, struct connection *connection, const char *peer)
 {
     struct lab *lab = context;
     struct session *session =
@@ -391,7 +391,7 @@ struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
     lab->faults = json_array();
     const struct listener_options options = {.address = {.host = "127.0.0.1"},
                                              .limits = connection_limits_default(),
-                                             .owner = clients_owner(lab, opened)};
+                                             .owner = clients_owner(lab, on_opened)};
     if (listener_new(lab->loop, &options, &lab->listener, error, error_size) == Q_OK) {
         lab->board = lab_board_create(listener_port(lab->listener));
         (void)snprintf(error, error_size, "cannot share memory: %s", strerror(errno));

@@ -81,7 +81,9 @@ static bool is_idle(const struct dev_layout *layout, const struct dev_child *chi
     return false;
 }
 
-static bool ask(const struct dev_layout *layout, struct dev_child *child, bool needs_all_shards)
+static bool query_readiness(const struct dev_layout *layout,
+                            struct dev_child *child,
+                            bool needs_all_shards)
 {
     const struct dev_profile *profile = layout->profile;
     if (child->is_manager) {
@@ -111,7 +113,7 @@ bool dev_ready_check(const struct dev_layout *layout,
 {
     child->reason[0] = '\0';
     child->is_idle = false;
-    child->is_ready = child->pid != 0 && ask(layout, child, needs_all_shards);
+    child->is_ready = child->pid != 0 && query_readiness(layout, child, needs_all_shards);
     child->was_ready = child->was_ready || child->is_ready;
     return child->is_ready;
 }

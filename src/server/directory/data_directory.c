@@ -29,7 +29,7 @@ static int error_of_errno(int number)
     return number == ENOSPC || number == EDQUOT ? Q_ENOSPC : Q_EIO;
 }
 
-static int fail(const char *what, const char *path, char *error, size_t size)
+static int set_error(const char *what, const char *path, char *error, size_t size)
 {
     const int number = errno;
     char advice[200] = "";
@@ -77,16 +77,16 @@ static int make_directories(const char *path, char *error, size_t size)
     for (char *slash = strchr(part + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
         if (!make_directory(part, 0755)) {
-            return fail("make directory", part, error, size);
+            return set_error("make directory", part, error, size);
         }
         *slash = '/';
     }
     if (!make_directory(path, 0700)) {
-        return fail("make data directory", path, error, size);
+        return set_error("make data directory", path, error, size);
     }
     struct stat status;
     if (stat(path, &status) != 0) {
-        return fail("look at data directory", path, error, size);
+        return set_error("look at data directory", path, error, size);
     }
     if (!S_ISDIR(status.st_mode)) {
         (void)snprintf(error, size, "data directory %s is not a directory", path);
@@ -95,7 +95,7 @@ static int make_directories(const char *path, char *error, size_t size)
     /* Somebody made it wider (a mount point, say); what we put in is nobody else's business. */
     if ((status.st_mode & 077) != 0 && chmod(path, 0700) != 0) {
         const bool is_writable = errno == EPERM && access(path, W_OK) == 0;
-        const int result = fail("set mode 0700 of data directory", path, error, size);
+        const int result = set_error("set mode 0700 of data directory", path, error, size);
         if (is_writable) {
             const size_t used = strlen(error);
             (void)snprintf(error + used, size - used,
@@ -132,14 +132,14 @@ static int take_lock(int directory_fd, const char *path, int *out_fd, char *erro
 {
     const int fd = openat(directory_fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
-        return fail("write into data directory", path, error, size);
+        return set_error("write into data directory", path, error, size);
     }
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
         int result = Q_ELOCKED;
         if (errno == EWOULDBLOCK) {
             name_holder(fd, path, error, size);
         } else {
-            result = fail("lock data directory", path, error, size);
+            result = set_error("lock data directory", path, error, size);
         }
         (void)close(fd);
         return result;
@@ -147,7 +147,7 @@ static int take_lock(int directory_fd, const char *path, int *out_fd, char *erro
     char holder[32];
     const int length = snprintf(holder, sizeof holder, "%ld\n", (long)getpid());
     if (ftruncate(fd, 0) != 0 || pwrite(fd, holder, (size_t)length, 0) != length) {
-        const int result = fail("write into data directory", path, error, size);
+        const int result = set_error("write into data directory", path, error, size);
         (void)close(fd);
         return result;
     }
@@ -209,7 +209,7 @@ static int write_version(int directory_fd, const char *path, char *error, size_t
     const int fd = openat(directory_fd, DATA_VERSION_PATH_NEW,
                           O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
-        return fail("write into data directory", path, error, size);
+        return set_error("write into data directory", path, error, size);
     }
     const bool is_written = write(fd, text, (size_t)length) == length && fsync(fd) == 0;
     const int number = errno;
@@ -218,7 +218,7 @@ static int write_version(int directory_fd, const char *path, char *error, size_t
     if (!is_written ||
         renameat(directory_fd, DATA_VERSION_PATH_NEW, directory_fd, DATA_VERSION_PATH) != 0 ||
         fsync(directory_fd) != 0) {
-        return fail("write into data directory", path, error, size);
+        return set_error("write into data directory", path, error, size);
     }
     return Q_OK;
 }
@@ -227,7 +227,7 @@ static int check_version(int directory_fd, const char *path, char *error, size_t
 {
     const int fd = openat(directory_fd, DATA_VERSION_PATH, O_RDONLY | O_CLOEXEC);
     if (fd < 0 && errno != ENOENT) {
-        return fail("read VERSION in data directory", path, error, size);
+        return set_error("read VERSION in data directory", path, error, size);
     }
     if (fd < 0 && has_data(path)) {
         (void)snprintf(error, size,
@@ -264,7 +264,7 @@ int data_directory_open(const char *path,
     }
     const int directory_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory_fd < 0) {
-        return fail("open data directory", path, error, error_size);
+        return set_error("open data directory", path, error, error_size);
     }
     int lock_fd = -1;
     result = take_lock(directory_fd, path, &lock_fd, error, error_size);
@@ -283,11 +283,13 @@ int data_directory_open(const char *path,
 }
 
 /* -1 in *out_fd when there is no lock file: no node has ever run on this copy. */
-static int lock_to_look(int directory_fd, const char *path, int *out_fd, char *error, size_t size)
+static int lock_for_inspection(
+    int directory_fd, const char *path, int *out_fd, char *error, size_t size)
 {
     *out_fd = openat(directory_fd, LOCK_NAME, O_RDONLY | O_CLOEXEC);
     if (*out_fd < 0) {
-        return errno == ENOENT ? Q_OK : fail("open the lock of data directory", path, error, size);
+        return errno == ENOENT ? Q_OK
+                               : set_error("open the lock of data directory", path, error, size);
     }
     if (flock(*out_fd, LOCK_EX | LOCK_NB) == 0) {
         return Q_OK;
@@ -296,20 +298,20 @@ static int lock_to_look(int directory_fd, const char *path, int *out_fd, char *e
     if (errno == EWOULDBLOCK) {
         name_holder(*out_fd, path, error, size);
     } else {
-        result = fail("lock data directory", path, error, size);
+        result = set_error("lock data directory", path, error, size);
     }
     (void)close(*out_fd);
     return result;
 }
 
-int data_directory_look(const char *path,
-                        struct data_directory *out_directory,
-                        char *error,
-                        size_t error_size)
+int data_directory_inspect(const char *path,
+                           struct data_directory *out_directory,
+                           char *error,
+                           size_t error_size)
 {
     const int directory_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory_fd < 0) {
-        (void)fail("open data directory", path, error, error_size);
+        (void)set_error("open data directory", path, error, error_size);
         return Q_EINVAL;
     }
     int result = Q_EINVAL;
@@ -320,7 +322,8 @@ int data_directory_look(const char *path,
         result = check_version(directory_fd, path, error, error_size);
     }
     if (result == Q_OK) {
-        result = lock_to_look(directory_fd, path, &out_directory->lock_fd, error, error_size);
+        result =
+            lock_for_inspection(directory_fd, path, &out_directory->lock_fd, error, error_size);
     }
     (void)close(directory_fd);
     return result;

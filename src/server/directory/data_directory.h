@@ -25,10 +25,10 @@ int data_directory_open(const char *path,
                         size_t error_size);
 /* Locks a directory that is there already, and changes nothing in it: for those who only look.
  * Returns as data_directory_open; Q_EINVAL also when there is none. */
-int data_directory_look(const char *path,
-                        struct data_directory *out_directory,
-                        char *error,
-                        size_t error_size);
+int data_directory_inspect(const char *path,
+                           struct data_directory *out_directory,
+                           char *error,
+                           size_t error_size);
 /* The free bytes that a start needs. Fewer once there is a database, because a running node may use
  * most of its reserve. */
 uint64_t data_directory_space_min(const char *path);

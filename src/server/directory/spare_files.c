@@ -60,7 +60,7 @@ void spare_files_delete(const char *directory)
 {
     struct data_directory lock;
     char text[PATH_MAX + 32];
-    if (data_directory_look(directory, &lock, text, sizeof text) != Q_OK) {
+    if (data_directory_inspect(directory, &lock, text, sizeof text) != Q_OK) {
         return;
     }
     uint64_t size = delete_matching(directory, "db", "LOG.old.*", NULL);

@@ -45,7 +45,7 @@ static uint64_t compaction_need(const struct server *server, uint64_t data)
 
 /* On a disk that is tight, it matters which files are there only until a compaction or a flush has
  * ended. They change fast, so they are looked at as often as that is cheap. */
-static void look(struct server *server, uint64_t flushes)
+static void sample_engine_usage(struct server *server, uint64_t flushes)
 {
     struct storage_watch *watch = &server->storage;
     const uint64_t now_us = clock_monotonic_us();
@@ -90,8 +90,8 @@ static struct disk_usage measure(void *context)
     }
     watch->total = (uint64_t)status.f_blocks * status.f_frsize;
     watch->free = (uint64_t)status.f_bavail * status.f_frsize;
-    const struct table_stats table = table_stats(server->table);
-    look(server, table.flushes);
+    const struct write_cache_stats table = write_cache_stats(server->table);
+    sample_engine_usage(server, table.flushes);
     const uint64_t need_max = compaction_need(server, UINT64_MAX);
     const uint64_t compacting = min_u64(compacting_size(server), need_max);
     const uint64_t unwritten = minus_u64(table.unflushed, watch->files.flushing);
@@ -114,13 +114,14 @@ static struct disk_usage measure(void *context)
 static uint64_t size_of(void *context, struct bytes from, struct bytes to)
 {
     const struct server *server = context;
-    return rocks_size_of(server->rocks, from, to) + table_unflushed_size(server->table, from, to);
+    return rocks_size_of(server->rocks, from, to) +
+           write_cache_unflushed_size(server->table, from, to);
 }
 
 static bool is_stalled(void *context)
 {
     const struct server *server = context;
-    return table_is_stalled(server->table);
+    return write_cache_is_stalled(server->table);
 }
 
 static bool compactions_are_behind(void *context)
@@ -167,7 +168,8 @@ static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint
         return false;
     }
     watch->reclaims = watch->rocks.reclaims;
-    const uint64_t doubled_ms = min_u64(2 * watch->forced_flush_wait_ms, THOROUGH_PAUSE_MAX_MS);
+    const uint64_t doubled_ms =
+        min_u64(2 * watch->forced_flush_wait_ms, FULL_COMPACTION_BACKOFF_MAX_MS);
     watch->forced_flush_wait_ms = max_u64(THOROUGH_AFTER_MS, restarts ? 0 : doubled_ms);
     watch->forced_flush_at_ms = now_ms + watch->forced_flush_wait_ms;
     return !restarts;
@@ -185,12 +187,12 @@ void storage_watch_reclaim(struct server *server)
     const bool stays_small = needs_space || is_tight || has_short_peer;
     const bool is_short = is_short_here || (has_short_peer && status.is_idle);
     const bool is_eager = needs_space || status.is_idle;
-    table_poll(server->table);
+    write_cache_poll(server->table);
     const char *filter_error = rocks_take_filter_error(server->rocks);
     if (filter_error != NULL) {
         log_event(LOG_WARN, "key_filter_failed", "reason=\"%s\"", filter_error);
     }
-    const struct table_stats table = table_stats(server->table);
+    const struct write_cache_stats table = write_cache_stats(server->table);
     const uint64_t now_ms = clock_monotonic_ms();
     const uint64_t freed_min = needs_space ? 1
                                : is_eager  ? FREED_MIN
@@ -213,7 +215,7 @@ void storage_watch_reclaim(struct server *server)
                                              .needs_space = needs_space || is_tight,
                                              .is_batching = is_batching,
                                              .stays_small = stays_small,
-                                             .is_thorough = now_ms >= watch->thorough_at_ms,
+                                             .is_full_compaction = now_ms >= watch->thorough_at_ms,
                                              .has_shortage = is_short_here || has_short_peer,
                                              .free = status.usage.free,
                                              .need = compaction_need(server, watch->rocks.size)});

@@ -52,7 +52,7 @@ static unsigned ask_for_arena(const char *name)
     return arena;
 }
 
-static void look(uv_check_t *check)
+static void check_resident_size(uv_check_t *check)
 {
     struct allocator_trimmer *trimmer = check->data;
     const uint64_t now_ms = uv_now(check->loop);
@@ -67,7 +67,7 @@ static void look(uv_check_t *check)
     }
 }
 
-static void closed(uv_handle_t *handle)
+static void on_closed(uv_handle_t *handle)
 {
     heap_free(handle->data);
 }
@@ -111,14 +111,14 @@ struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budg
     trimmer->arena = ask_for_arena("thread.arena");
     (void)uv_check_init(loop_uv(loop), &trimmer->check); /* Neither can fail. */
     trimmer->check.data = trimmer;
-    (void)uv_check_start(&trimmer->check, look);
+    (void)uv_check_start(&trimmer->check, check_resident_size);
     return trimmer;
 }
 
 void allocator_trimmer_free(struct allocator_trimmer *trimmer)
 {
     if (trimmer != NULL) {
-        uv_close((uv_handle_t *)&trimmer->check, closed);
+        uv_close((uv_handle_t *)&trimmer->check, on_closed);
     }
 }
 

@@ -21,7 +21,7 @@ static bool is_over(const struct memory_ledger *ledger, enum ledger_account_id i
 
 /* Whether the rows are still being flushed that the table had when a claim began to wait. Later
  * ones do not count, or steady writes would starve the claim. */
-static bool drain_table(struct server *server)
+static bool drain_write_cache(struct server *server)
 {
     struct memory_host *host = &server->memory;
     const struct memory_ledger *ledger = &host->ledger;
@@ -30,10 +30,10 @@ static bool drain_table(struct server *server)
         return false;
     }
     if (ledger->draining_for == 0 ||
-        !(is_over(ledger, LEDGER_TABLE) || is_over(ledger, LEDGER_LOG))) {
+        !(is_over(ledger, LEDGER_WRITE_CACHE) || is_over(ledger, LEDGER_LOG))) {
         return false;
     }
-    const struct table_stats stats = table_stats(server->table);
+    const struct write_cache_stats stats = write_cache_stats(server->table);
     if (host->flush_drain != ledger->drain_number) {
         host->flush_drain = ledger->drain_number;
         host->flush_goal = stats.flushes + stats.dirty_layers;
@@ -49,7 +49,7 @@ static void drain_for_start(struct server *server)
     const struct memory_ledger *ledger = &server->memory.ledger;
     compaction_gate_drain(rocks_compaction_gate(server->rocks),
                           ledger->accounts[LEDGER_COMPACTION].limit);
-    if (table_stats(server->table).unflushed > ledger->accounts[LEDGER_TABLE].limit) {
+    if (write_cache_stats(server->table).unflushed > ledger->accounts[LEDGER_WRITE_CACHE].limit) {
         (void)server->table->ops->flush(server->table, true); /* A failure stays. */
     }
     allocator_release();
@@ -73,9 +73,9 @@ static void sync_accounts(void *context)
         compaction_gate_update(rocks_compaction_gate(server->rocks), ledger->terms);
     accounts[LEDGER_COMPACTION].used = compaction.held;
     ledger->compaction_wanted = compaction.wanted;
-    table_resize(server->table, ledger_limit(ledger, LEDGER_TABLE, SIZE_MAX));
-    accounts[LEDGER_TABLE].used = table_stats(server->table).memory;
-    accounts[LEDGER_TABLE].is_draining = drain_table(server);
+    write_cache_resize(server->table, ledger_limit(ledger, LEDGER_WRITE_CACHE, SIZE_MAX));
+    accounts[LEDGER_WRITE_CACHE].used = write_cache_stats(server->table).memory;
+    accounts[LEDGER_WRITE_CACHE].is_draining = drain_write_cache(server);
     accounts[LEDGER_CLIENTS].used = server->client_memory.used;
     accounts[LEDGER_CLIENTS].is_draining = ledger->draining_for != 0 &&
                                            is_over(ledger, LEDGER_CLIENTS) &&
@@ -111,7 +111,7 @@ void memory_host_init(struct server *server)
     ledger->accounts[LEDGER_CLIENTS].max = config->client_memory_max;
     ledger->accounts[LEDGER_BULK].max = budget->bulk;
     ledger->accounts[LEDGER_LOG].max = budget->log;
-    ledger->accounts[LEDGER_TABLE].max = config->table_memory + budget->read_cache;
+    ledger->accounts[LEDGER_WRITE_CACHE].max = config->table_memory + budget->read_cache;
     ledger->accounts[LEDGER_BLOCK_CACHE].used = budget->block_cache;
     ledger->accounts[LEDGER_OTHER].max = OTHER_MIN;
     /* Until the first tick, the log counts as full. */

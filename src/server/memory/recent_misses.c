@@ -4,7 +4,7 @@
 
 #define MINUTE_MS 60000
 
-struct read_counts read_counts_of(struct table_stats stats)
+struct read_counts read_counts_of(struct write_cache_stats stats)
 {
     return (struct read_counts){.reads = stats.hits + stats.misses - stats.put_off,
                                 .misses = stats.capacity_misses};

@@ -19,7 +19,7 @@ struct recent_misses {
 };
 
 /* The running totals of a table. */
-struct read_counts read_counts_of(struct table_stats stats);
+struct read_counts read_counts_of(struct write_cache_stats stats);
 /* Call it at least once a minute, with the cache's running totals. */
 void recent_misses_sample(struct recent_misses *recent, struct read_counts totals, uint64_t now_ms);
 /* The growth of the totals since the oldest sample. */

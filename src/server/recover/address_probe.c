@@ -23,7 +23,7 @@ static void write_question(uint8_t out[QUESTION_SIZE])
 }
 
 /* False: more bytes are needed. */
-static bool read_answer(struct bytes in, struct occupant *occupant)
+static bool read_answer(struct bytes in, struct address_probe *occupant)
 {
     struct frame frame;
     size_t size = 0;
@@ -32,7 +32,7 @@ static bool read_answer(struct bytes in, struct occupant *occupant)
         return false;
     }
     if (err == Q_OK && (frame.flags & FRAME_IDENTIFY) != 0 && frame.body.size == 0) {
-        occupant->kind = frame.cluster_id != 0 ? OCCUPANT_MEMBER : OCCUPANT_EMPTY_NODE;
+        occupant->kind = frame.cluster_id != 0 ? ADDRESS_PROBE_MEMBER : ADDRESS_PROBE_EMPTY_NODE;
         occupant->cluster_id = frame.cluster_id;
         occupant->id = frame.from;
         return true;
@@ -41,22 +41,24 @@ static bool read_answer(struct bytes in, struct occupant *occupant)
     /* A proxy may send a TLS alert. */
     const bool is_tls_alert = in.size >= 2 && in.data[0] == 0x15 && in.data[1] == 3;
     if (read_u32(&r) != FRAME_MAGIC && !is_tls_alert) {
-        occupant->kind = OCCUPANT_OTHER_PROGRAM;
+        occupant->kind = ADDRESS_PROBE_OTHER_PROGRAM;
     }
     (void)snprintf(occupant->reason, sizeof occupant->reason, "%s",
                    is_tls_alert ? "it requires TLS" : "its answer cannot be read");
     return true;
 }
 
-static struct occupant ask(const char *address, const struct transport_tls *tls, int timeout_ms)
+static struct address_probe probe_address(const char *address,
+                                          const struct transport_tls *tls,
+                                          int timeout_ms)
 {
-    struct occupant occupant = {.kind = OCCUPANT_NONE};
+    struct address_probe occupant = {.kind = ADDRESS_PROBE_NONE};
     struct transport transport;
     if (socket_dial_with(address, tls, clock_monotonic_ms() + (uint64_t)timeout_ms, &transport,
                          occupant.reason, sizeof occupant.reason) != Q_OK) {
         return occupant;
     }
-    occupant.kind = OCCUPANT_UNKNOWN;
+    occupant.kind = ADDRESS_PROBE_UNKNOWN;
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
     uint8_t question[QUESTION_SIZE];
     write_question(question);
@@ -75,27 +77,27 @@ static struct occupant ask(const char *address, const struct transport_tls *tls,
     return occupant;
 }
 
-static bool is_identified(const struct occupant *occupant)
+static bool is_identified(const struct address_probe *occupant)
 {
-    return occupant->kind != OCCUPANT_NONE && occupant->kind != OCCUPANT_UNKNOWN;
+    return occupant->kind != ADDRESS_PROBE_NONE && occupant->kind != ADDRESS_PROBE_UNKNOWN;
 }
 
-struct occupant occupant_ask(const char *address, int timeout_ms)
+struct address_probe address_probe_run(const char *address, int timeout_ms)
 {
-    struct occupant secure = {.kind = OCCUPANT_NONE};
+    struct address_probe secure = {.kind = ADDRESS_PROBE_NONE};
     const struct transport_tls *tls = NULL;
     if (cli_tls_transport(&tls, secure.reason, sizeof secure.reason) && tls != NULL) {
-        secure = ask(address, tls, timeout_ms);
+        secure = probe_address(address, tls, timeout_ms);
     }
     if (is_identified(&secure)) {
         return secure;
     }
     /* A failed handshake does not show that the address is vacant. */
-    const struct occupant plain = ask(address, NULL, timeout_ms);
-    const bool is_vacant = plain.kind == OCCUPANT_NONE && secure.kind == OCCUPANT_NONE;
+    const struct address_probe plain = probe_address(address, NULL, timeout_ms);
+    const bool is_vacant = plain.kind == ADDRESS_PROBE_NONE && secure.kind == ADDRESS_PROBE_NONE;
     if (is_identified(&plain) || is_vacant || secure.reason[0] == '\0') {
         return plain;
     }
-    secure.kind = plain.kind == OCCUPANT_UNKNOWN ? OCCUPANT_UNKNOWN : secure.kind;
+    secure.kind = plain.kind == ADDRESS_PROBE_UNKNOWN ? ADDRESS_PROBE_UNKNOWN : secure.kind;
     return secure;
 }

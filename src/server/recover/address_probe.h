@@ -6,22 +6,22 @@
 
 #include "base/ids.h"
 
-enum occupant_kind {
-    OCCUPANT_NONE,    /* Nothing accepts a connection. */
-    OCCUPANT_UNKNOWN, /* It may be a node: one that hangs, is older, or refuses this caller. */
-    OCCUPANT_OTHER_PROGRAM, /* It has answered in another protocol. */
-    OCCUPANT_EMPTY_NODE,
-    OCCUPANT_MEMBER
+enum address_probe_kind {
+    ADDRESS_PROBE_NONE,    /* Nothing accepts a connection. */
+    ADDRESS_PROBE_UNKNOWN, /* It may be a node: one that hangs, is older, or refuses this caller. */
+    ADDRESS_PROBE_OTHER_PROGRAM, /* It has answered in another protocol. */
+    ADDRESS_PROBE_EMPTY_NODE,
+    ADDRESS_PROBE_MEMBER
 };
 
-struct occupant {
-    enum occupant_kind kind;
+struct address_probe {
+    enum address_probe_kind kind;
     uint64_t cluster_id; /* Of a member. */
     node_id id;          /* Likewise. */
     char reason[300];    /* Why there is none, or it is unknown. */
 };
 
 /* Waits up to `timeout_ms` for each step. Cannot fail. */
-struct occupant occupant_ask(const char *address, int timeout_ms);
+struct address_probe address_probe_run(const char *address, int timeout_ms);
 
 #endif

@@ -14,14 +14,14 @@
 #define EXIT_ERROR 1
 
 /* Reads the state as `quorate recover plan` does. */
-static int decide(struct server *server, char *error, size_t error_size)
+static int decide_from_disk(struct server *server, char *error, size_t error_size)
 {
     char path[sizeof server->config.data_directory + 8];
     (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
-    struct rescue_disk disk = {.files = os_files_new(server->config.data_directory)};
+    struct recover_disk disk = {.files = os_files_new(server->config.data_directory)};
     int err = rocks_open_to_read(path, &disk.engine, error, error_size);
     if (err == Q_OK) {
-        err = rescue_alone_decide(&disk, error, error_size);
+        err = force_single_node_decide(&disk, error, error_size);
         disk.engine->ops->close(disk.engine);
     }
     os_files_free(disk.files);
@@ -32,7 +32,7 @@ static bool become_alone(struct server *server)
 {
     char error[1024] = "";
     server_stop_node(server);
-    const int err = decide(server, error, sizeof error);
+    const int err = decide_from_disk(server, error, sizeof error);
     if (err != Q_OK) {
         log_event(LOG_ERROR, "cannot_go_on_alone", "reason=\"%s\"", error);
     }
@@ -41,21 +41,21 @@ static bool become_alone(struct server *server)
         _exit(EXIT_ERROR);
     }
     server->front.node = server->node;
-    server_tell_addresses(server);
+    server_publish_addresses(server);
     server->peers_version = UINT64_MAX;
     server_follow_peers(server);
     return err == Q_OK;
 }
 
-void server_go_on_alone(struct server *server)
+void server_force_single_node(struct server *server)
 {
-    if (server->front.going_alone != NULL && server->stage == SERVER_SERVING &&
-        going_alone_turn(&server->front) && !worker_is_busy(server->log_thread)) {
-        going_alone_restarted(&server->front, become_alone(server));
+    if (server->front.force_single_node != NULL && server->stage == SERVER_SERVING &&
+        force_single_node_turn(&server->front) && !worker_is_busy(server->log_thread)) {
+        force_single_node_restarted(&server->front, become_alone(server));
     }
 }
 
 uint64_t server_alone_deadline(const struct server *server)
 {
-    return going_alone_deadline(&server->front);
+    return force_single_node_deadline(&server->front);
 }

@@ -20,12 +20,12 @@ static void time_text(uint64_t ms, char out[TIME_SIZE])
     (void)snprintf(out + used, TIME_SIZE - used, ".%03uZ", (unsigned)(ms % 1000));
 }
 
-static const char *fate_text(enum rescue_fate fate)
+static const char *fate_text(enum recover_fate fate)
 {
     switch (fate) {
-    case RESCUE_WHOLE: return "whole";
-    case RESCUE_FORCED: return "forced";
-    case RESCUE_EMPTY: return "empty";
+    case RECOVER_WHOLE: return "whole";
+    case RECOVER_FORCED: return "forced";
+    case RECOVER_EMPTY: return "empty";
     }
     return "";
 }
@@ -39,12 +39,12 @@ static const char *keyspace_of(const struct recover_case *all, group_id group)
 }
 
 /* What the source of the group holds; NULL when no survivor has any of it. */
-static const struct rescue_row *source_row(const struct recover_case *all,
-                                           const struct rescue_group *group)
+static const struct recover_row *source_row(const struct recover_case *all,
+                                            const struct recover_group *group)
 {
     for (size_t i = 0; i < all->count; i++) {
         if (all->surveys[i].self == group->source) {
-            return rescue_survey_row(&all->surveys[i], group->group);
+            return recover_survey_row(&all->surveys[i], group->group);
         }
     }
     return NULL;
@@ -100,7 +100,7 @@ static json_t *voters_json(const struct raft_configuration *members)
     return out;
 }
 
-static json_t *row_json(const struct rescue_row *row)
+static json_t *row_json(const struct recover_row *row)
 {
     json_t *out = json_object();
     (void)json_object_set_new(out, "group", json_integer(row->group));
@@ -116,7 +116,7 @@ static json_t *row_json(const struct rescue_row *row)
     return out;
 }
 
-static json_t *copy_json(const struct rescue_leaderless *copy)
+static json_t *copy_json(const struct recover_leaderless *copy)
 {
     json_t *out = json_object();
     (void)json_object_set_new(out, "group", json_integer(copy->group));
@@ -125,7 +125,7 @@ static json_t *copy_json(const struct rescue_leaderless *copy)
     return out;
 }
 
-static json_t *survivor_json(const struct recover_case *all, const struct rescue_survey *survey)
+static json_t *survivor_json(const struct recover_case *all, const struct recover_survey *survey)
 {
     struct buf bytes = {0};
     json_t *rows = json_array();
@@ -137,7 +137,7 @@ static json_t *survivor_json(const struct recover_case *all, const struct rescue
     for (size_t i = 0; i < survey->leaderless_count; i++) {
         (void)json_array_append_new(copies, copy_json(&survey->leaderless[i]));
     }
-    rescue_survey_write(survey, &bytes);
+    recover_survey_write(survey, &bytes);
     (void)json_object_set_new(out, "node", json_integer(survey->self));
     (void)json_object_set_new(out, "directory", json_string(directory_of(all, survey->self)));
     (void)json_object_set_new(out, "groups", rows);
@@ -147,9 +147,9 @@ static json_t *survivor_json(const struct recover_case *all, const struct rescue
     return out;
 }
 
-static json_t *group_json(const struct recover_case *all, const struct rescue_group *group)
+static json_t *group_json(const struct recover_case *all, const struct recover_group *group)
 {
-    const struct rescue_row *row = source_row(all, group);
+    const struct recover_row *row = source_row(all, group);
     json_t *out = json_object();
     (void)json_object_set_new(out, "group", json_integer(group->group));
     (void)json_object_set_new(out, "keyspace", json_string(keyspace_of(all, group->group)));
@@ -165,7 +165,7 @@ static json_t *group_json(const struct recover_case *all, const struct rescue_gr
 
 void recover_print_json(const struct recover_case *all, FILE *out)
 {
-    const struct rescue_plan *plan = &all->plan;
+    const struct recover_plan *plan = &all->plan;
     json_t *survivors = json_array();
     json_t *lost = json_array();
     json_t *groups = json_array();
@@ -224,8 +224,8 @@ static void print_rows(const struct recover_case *all, FILE *out)
                   "last entry", "written", "committed", "voters");
     for (size_t g = 0; g < all->plan.group_count; g++) {
         for (size_t i = 0; i < all->count; i++) {
-            const struct rescue_row *row =
-                rescue_survey_row(&all->surveys[i], all->plan.groups[g].group);
+            const struct recover_row *row =
+                recover_survey_row(&all->surveys[i], all->plan.groups[g].group);
             char when[TIME_SIZE];
             char voters[NODES_SIZE];
             if (row == NULL) {
@@ -242,7 +242,7 @@ static void print_rows(const struct recover_case *all, FILE *out)
     }
 }
 
-static void print_root(const struct recover_case *all, FILE *out)
+static void print_map_group(const struct recover_case *all, FILE *out)
 {
     (void)fprintf(
         out,
@@ -253,10 +253,10 @@ static void print_root(const struct recover_case *all, FILE *out)
 }
 
 static void print_forced(const struct recover_case *all,
-                         const struct rescue_group *group,
+                         const struct recover_group *group,
                          FILE *out)
 {
-    const struct rescue_row *row = source_row(all, group);
+    const struct recover_row *row = source_row(all, group);
     char safe[TIME_SIZE];
     char kept[TIME_SIZE];
     time_text(group->certain_ms, safe);
@@ -274,7 +274,7 @@ static void print_forced(const struct recover_case *all,
 
 /* Who has it is not said by any log. */
 static void print_copies(const struct recover_case *all,
-                         const struct rescue_group *group,
+                         const struct recover_group *group,
                          FILE *out)
 {
     const struct cluster_shard *shard = cluster_map_shard(all->plan.old_map, group->group);
@@ -285,7 +285,7 @@ static void print_copies(const struct recover_case *all,
                   "%s.\n  Writes that only lost disks held are gone%s.\n",
                   group->group, keyspace_of(all, group->group), group->leaderless.count,
                   shard->replicas.count, group->leaderless.count == 1 ? "is" : "are", newest,
-                  group->fate == RESCUE_WHOLE ? ": none of level quorum or all" : "");
+                  group->fate == RECOVER_WHOLE ? ": none of level quorum or all" : "");
 }
 
 static void print_fates(const struct recover_case *all, FILE *out)
@@ -293,22 +293,22 @@ static void print_fates(const struct recover_case *all, FILE *out)
     size_t whole = 0;
     (void)fputc('\n', out);
     for (size_t i = 0; i < all->plan.group_count; i++) {
-        const struct rescue_group *group = &all->plan.groups[i];
-        whole += group->fate == RESCUE_WHOLE;
-        if (group->is_leaderless && group->fate != RESCUE_EMPTY) {
+        const struct recover_group *group = &all->plan.groups[i];
+        whole += group->fate == RECOVER_WHOLE;
+        if (group->is_leaderless && group->fate != RECOVER_EMPTY) {
             print_copies(all, group, out);
             continue;
         }
         switch (group->fate) {
-        case RESCUE_WHOLE: break;
-        case RESCUE_FORCED:
+        case RECOVER_WHOLE: break;
+        case RECOVER_FORCED:
             if (group->group == CLUSTER_GROUP_ROOT) {
-                print_root(all, out);
+                print_map_group(all, out);
             } else {
                 print_forced(all, group, out);
             }
             break;
-        case RESCUE_EMPTY:
+        case RECOVER_EMPTY:
             (void)fprintf(out,
                           "group %u, %s: no disk of it is left. ALL its keys are lost, and it "
                           "begins empty at node %u.\n",
@@ -342,8 +342,8 @@ void recover_print_table(const struct recover_case *all, FILE *out)
 void recover_print_plain(const struct recover_case *all, FILE *out)
 {
     for (size_t i = 0; i < all->plan.group_count; i++) {
-        const struct rescue_group *group = &all->plan.groups[i];
-        const struct rescue_row *row = source_row(all, group);
+        const struct recover_group *group = &all->plan.groups[i];
+        const struct recover_row *row = source_row(all, group);
         (void)fprintf(out, "%u\t%s\t%s\t%u\t%llu\t%llu\n", group->group,
                       keyspace_of(all, group->group), fate_text(group->fate), group->source,
                       (unsigned long long)group->certain_index,

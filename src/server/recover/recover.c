@@ -20,7 +20,7 @@
 struct open_directory {
     char path[RECOVER_PATH_MAX]; /* Absolute. */
     struct data_directory lock;
-    struct rescue_disk disk;
+    struct recover_disk disk;
 };
 
 struct recover_case *recover_case_new(const struct cluster_client *client)
@@ -32,9 +32,9 @@ struct recover_case *recover_case_new(const struct cluster_client *client)
 
 void recover_case_free(struct recover_case *all)
 {
-    rescue_plan_deinit(&all->plan);
+    recover_plan_deinit(&all->plan);
     for (size_t i = 0; i < all->count; i++) {
-        rescue_survey_deinit(&all->surveys[i]);
+        recover_survey_deinit(&all->surveys[i]);
     }
     heap_free(all);
 }
@@ -66,12 +66,12 @@ static enum cli_exit open_directory(const struct cluster_client *client,
     char absolute[PATH_MAX];
     *out = (struct open_directory){.lock = {.lock_fd = -1}};
     if (realpath(path, absolute) == NULL || strlen(absolute) >= sizeof out->path) {
-        cluster_complain(client, "cannot open data directory %s: %s", path, strerror(errno));
+        cluster_error(client, "cannot open data directory %s: %s", path, strerror(errno));
         return CLI_ERROR;
     }
     memcpy(out->path, absolute, strlen(absolute) + 1);
     (void)snprintf(state, sizeof state, "%s/db", out->path);
-    int err = data_directory_look(out->path, &out->lock, error, sizeof error);
+    int err = data_directory_inspect(out->path, &out->lock, error, sizeof error);
     if (err == Q_OK && writes) {
         data_directory_close(&out->lock); /* It is one of ours: now as its node would. */
         err = data_directory_open(out->path, &out->lock, error, sizeof error);
@@ -84,7 +84,7 @@ static enum cli_exit open_directory(const struct cluster_client *client,
         out->disk.files = os_files_new(out->path);
         return CLI_OK;
     }
-    cluster_complain(client, "%s", error);
+    cluster_error(client, "%s", error);
     close_directory(out);
     return exit_of(err);
 }
@@ -102,12 +102,12 @@ static bool has_staged_snapshot(const char *directory)
 }
 
 static enum cli_exit add_survey(struct recover_case *all,
-                                const struct rescue_survey *survey,
+                                const struct recover_survey *survey,
                                 const char *directory)
 {
     if (all->count == CLUSTER_NODES_MAX) {
-        cluster_complain(all->client, "more directories than a cluster has nodes (%d)",
-                         CLUSTER_NODES_MAX);
+        cluster_error(all->client, "more directories than a cluster has nodes (%d)",
+                      CLUSTER_NODES_MAX);
         return CLI_USAGE;
     }
     struct recover_place *place = &all->places[all->count];
@@ -124,21 +124,21 @@ enum cli_exit recover_add_directory(struct recover_case *all, const char *path)
     if (opened != CLI_OK) {
         return opened;
     }
-    struct rescue_survey survey;
+    struct recover_survey survey;
     char error[1024] = "";
     enum cli_exit result = CLI_ERROR;
-    if (rescue_survey_take(&directory.disk, &survey, error, sizeof error) == Q_OK) {
+    if (recover_survey_take(&directory.disk, &survey, error, sizeof error) == Q_OK) {
         result = add_survey(all, &survey, directory.path);
         if (result != CLI_OK) {
-            rescue_survey_deinit(&survey);
+            recover_survey_deinit(&survey);
         }
     } else if (has_staged_snapshot(directory.path)) {
-        cluster_complain(all->client,
-                         "%s: its node was about to install a snapshot. Start it once as usual, "
-                         "alone, which ends that, stop it, and try again",
-                         directory.path);
+        cluster_error(all->client,
+                      "%s: its node was about to install a snapshot. Start it once as usual, "
+                      "alone, which ends that, stop it, and try again",
+                      directory.path);
     } else {
-        cluster_complain(all->client, "%s: %s", directory.path, error);
+        cluster_error(all->client, "%s: %s", directory.path, error);
     }
     close_directory(&directory);
     return result;
@@ -150,10 +150,10 @@ static void warn_of_other_owner(const struct cluster_client *client, const char 
 {
     struct stat status;
     if (stat(directory, &status) == 0 && status.st_uid != 0 && geteuid() == 0) {
-        cluster_complain(client,
-                         "warning: the new files belong to root. Before you start the node, run "
-                         "chown -R %u:%u %s",
-                         status.st_uid, status.st_gid, directory);
+        cluster_error(client,
+                      "warning: the new files belong to root. Before you start the node, run "
+                      "chown -R %u:%u %s",
+                      status.st_uid, status.st_gid, directory);
     }
 }
 
@@ -165,12 +165,12 @@ enum cli_exit recover_apply_to(const struct recover_case *all, const char *path)
         return opened;
     }
     char error[1024] = "";
-    const int err = rescue_apply(&directory.disk, &all->plan, error, sizeof error);
+    const int err = recover_apply(&directory.disk, &all->plan, error, sizeof error);
     if (err != Q_OK) {
-        cluster_complain(all->client, "%s: %s", directory.path, error);
+        cluster_error(all->client, "%s: %s", directory.path, error);
     } else {
         char kept[64];
-        (void)snprintf(kept, sizeof kept, RESCUE_KEPT_FORMAT,
+        (void)snprintf(kept, sizeof kept, RECOVER_KEPT_FORMAT,
                        (unsigned long long)all->plan.former_id);
         (void)fprintf(all->client->out,
                       "%s belongs to cluster %016llx now; its old identity and map are in %s/%s\n",
@@ -215,19 +215,19 @@ static enum cli_exit add_reported(struct recover_case *all,
     const char *text = json_string_value(json_object_get(survivor, "survey"));
     const char *directory = json_string_value(json_object_get(survivor, "directory"));
     struct buf bytes = {0};
-    struct rescue_survey survey;
+    struct recover_survey survey;
     enum cli_exit result = CLI_ERROR;
     if (text != NULL && directory != NULL && read_hex(text, &bytes) &&
-        rescue_survey_read(buf_bytes(&bytes), &survey) == Q_OK) {
+        recover_survey_read(buf_bytes(&bytes), &survey) == Q_OK) {
         result = add_survey(all, &survey, directory);
         if (result != CLI_OK) {
-            rescue_survey_deinit(&survey);
+            recover_survey_deinit(&survey);
         }
     } else {
-        cluster_complain(all->client,
-                         "%s: a survey in it is damaged, or of another version of this program: "
-                         "make the report anew with this one",
-                         path);
+        cluster_error(all->client,
+                      "%s: a survey in it is damaged, or of another version of this program: "
+                      "make the report anew with this one",
+                      path);
     }
     buf_deinit(&bytes);
     return result;
@@ -263,8 +263,8 @@ enum cli_exit recover_add_report(struct recover_case *all, const char *path)
     enum cli_exit result = CLI_OK;
     if (json_array_size(survivors) == 0 ||
         !read_hash(json_string_value(json_object_get(report, "plan")), &all->named_plan)) {
-        cluster_complain(all->client, "%s is not a report of quorate recover plan -o json%s%s",
-                         path, report == NULL ? ": " : "", report == NULL ? reason.text : "");
+        cluster_error(all->client, "%s is not a report of quorate recover plan -o json%s%s", path,
+                      report == NULL ? ": " : "", report == NULL ? reason.text : "");
         result = CLI_ERROR;
     }
     for (size_t i = 0; i < json_array_size(survivors) && result == CLI_OK; i++) {
@@ -280,8 +280,8 @@ enum cli_exit recover_decide(struct recover_case *all)
 {
     char error[400];
     Q_CHECK(all->count > 0);
-    if (rescue_plan_make(all->surveys, all->count, &all->plan, error, sizeof error) != Q_OK) {
-        cluster_complain(all->client, "%s", error);
+    if (recover_plan_make(all->surveys, all->count, &all->plan, error, sizeof error) != Q_OK) {
+        cluster_error(all->client, "%s", error);
         return CLI_ERROR;
     }
     return CLI_OK;
@@ -290,7 +290,7 @@ enum cli_exit recover_decide(struct recover_case *all)
 bool recover_is_needless(const struct recover_case *all)
 {
     for (size_t i = 0; i < all->plan.group_count; i++) {
-        if (all->plan.groups[i].fate != RESCUE_WHOLE) {
+        if (all->plan.groups[i].fate != RECOVER_WHOLE) {
             return false;
         }
     }

@@ -22,12 +22,12 @@ struct recover_place {
 };
 
 struct recover_case {
-    const struct cluster_client *client;             /* Borrowed: where complaints go. */
-    struct rescue_survey surveys[CLUSTER_NODES_MAX]; /* Owned. */
+    const struct cluster_client *client;              /* Borrowed: where complaints go. */
+    struct recover_survey surveys[CLUSTER_NODES_MAX]; /* Owned. */
     struct recover_place places[CLUSTER_NODES_MAX];
     size_t count;
-    struct rescue_plan plan; /* Owned, once recover_decide has made it. */
-    uint64_t named_plan;     /* Of the last report read; 0 = none. */
+    struct recover_plan plan; /* Owned, once recover_decide has made it. */
+    uint64_t named_plan;      /* Of the last report read; 0 = none. */
 };
 
 /* The caller owns it. */

@@ -61,8 +61,8 @@ static int load_page(void *context, struct bytes page)
 {
     struct archive_replay *run = context;
     run->bytes_read += page.size;
-    progress_tell(&run->progress, (double)run->bytes_read / (double)(run->base_size + 1),
-                  run->bytes_read);
+    progress_update(&run->progress, (double)run->bytes_read / (double)(run->base_size + 1),
+                    run->bytes_read);
     follow_space(run);
     return row_page_read(page, load_row, run);
 }
@@ -216,9 +216,9 @@ static bool read_log(struct archive_replay *run, struct archive_cursor *cursor)
             run->was_clock_ahead = clock_was_ahead(cursor, served_ms, item.time_ms);
             return true;
         } else if (from_ms < item.time_ms && item.time_ms <= to_ms) {
-            progress_tell(&run->progress,
-                          (double)(item.time_ms - from_ms) / (double)(to_ms - from_ms),
-                          run->bytes_read);
+            progress_update(&run->progress,
+                            (double)(item.time_ms - from_ms) / (double)(to_ms - from_ms),
+                            run->bytes_read);
         }
     }
 }

@@ -37,9 +37,9 @@ static const char *choice_text(struct archive *archive,
 static void use_earlier(struct fallback *fallback, const struct archive_plan *earlier)
 {
     char choice[CHOICE_SIZE];
-    cluster_complain(fallback->client,
-                     "warning: %s. As --allow-earlier permits, this restores an EARLIER state: %s",
-                     fallback->run->error, choice_text(fallback->run->archive, earlier, choice));
+    cluster_error(fallback->client,
+                  "warning: %s. As --allow-earlier permits, this restores an EARLIER state: %s",
+                  fallback->run->error, choice_text(fallback->run->archive, earlier, choice));
     fallback->plan = *earlier;
     fallback->until_ms = earlier->at_ms;
     fallback->is_latest = false;
@@ -69,9 +69,9 @@ static bool use_latest(struct fallback *fallback)
         add_to_error(run, ". --allow-earlier or --span %" PRIu64 " restores it", plan->span);
         return false;
     }
-    cluster_complain(fallback->client,
-                     "warning: %s. As --allow-earlier permits, this restores that EARLIER state",
-                     run->error);
+    cluster_error(fallback->client,
+                  "warning: %s. As --allow-earlier permits, this restores that EARLIER state",
+                  run->error);
     fallback->is_earlier = true;
     return true;
 }
@@ -156,9 +156,8 @@ bool fallback_next(struct fallback *fallback)
         archive_plan_query(run->archive, &query, &older) != Q_OK) {
         return use_nearest_time(fallback);
     }
-    cluster_complain(fallback->client,
-                     "warning: %s. The same time is restored from the older base %s", run->error,
-                     older.base);
+    cluster_error(fallback->client, "warning: %s. The same time is restored from the older base %s",
+                  run->error, older.base);
     *plan = older;
     return true;
 }
@@ -188,10 +187,10 @@ bool fallback_next_leaderless(struct fallback *fallback)
                      time);
         return false;
     }
-    cluster_complain(fallback->client,
-                     "warning: %s. As --allow-earlier permits, the leaderless keyspaces get an "
-                     "EARLIER state, of %s",
-                     run->error, time);
+    cluster_error(fallback->client,
+                  "warning: %s. As --allow-earlier permits, the leaderless keyspaces get an "
+                  "EARLIER state, of %s",
+                  run->error, time);
     memcpy(plan->leaderless_base, older.leaderless_base, sizeof plan->leaderless_base);
     plan->leaderless_ms = older.leaderless_ms;
     fallback->is_earlier = true;

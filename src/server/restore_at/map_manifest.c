@@ -61,7 +61,7 @@ static int add_scripts(struct machine *root, const struct cluster_client *client
     return err;
 }
 
-int root_manifest_fill(struct machine *root, const struct cluster_client *client, json_t *manifest)
+int map_manifest_fill(struct machine *root, const struct cluster_client *client, json_t *manifest)
 {
     (void)json_object_set_new(manifest, "keyspaces", make_keyspaces(root->map));
     (void)json_object_set_new(manifest, "users", http_users_records(root->map));

@@ -7,6 +7,6 @@
 
 /* Adds the keyspaces, each with empty `data`, and the users, functions and scripts. `client` is for
  * warnings. Q_OK or the engine's error. */
-int root_manifest_fill(struct machine *root, const struct cluster_client *client, json_t *manifest);
+int map_manifest_fill(struct machine *root, const struct cluster_client *client, json_t *manifest);
 
 #endif

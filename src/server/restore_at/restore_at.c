@@ -75,8 +75,8 @@ static bool replay_wanted(struct archive_restore *restore)
         return false;
     }
     (void)json_object_clear(restore->source.manifest); /* Of a plan that has failed. */
-    const int err = root_manifest_fill(replay_root(run->replay), &restore->request->client,
-                                       restore->source.manifest);
+    const int err = map_manifest_fill(replay_root(run->replay), &restore->request->client,
+                                      restore->source.manifest);
     if (err != Q_OK) {
         scratch_engine_explain(&run->scratch, err, run->error, sizeof run->error);
         return false;
@@ -89,15 +89,15 @@ static bool replay_wanted(struct archive_restore *restore)
 static void warn_of_clocks(const struct archive_restore *restore)
 {
     if (restore->run.was_clock_ahead) {
-        cluster_complain(&restore->request->client,
-                         "warning: the cluster's clock was ahead at %s, so writes before that time "
-                         "may be left out. A time after the clock was corrected has them",
-                         restore->time);
+        cluster_error(&restore->request->client,
+                      "warning: the cluster's clock was ahead at %s, so writes before that time "
+                      "may be left out. A time after the clock was corrected has them",
+                      restore->time);
     }
     const uint64_t held_back_ms = replay_held_back_ms(restore->run.replay);
     if (held_back_ms < restore->fallback.plan.at_ms - CLOCK_ERROR_MS_MAX) {
         char time[ARCHIVE_TIME_SIZE];
-        cluster_complain(
+        cluster_error(
             &restore->request->client,
             "warning: some writes from %s on are left out, because they depend on writes with a "
             "time after %s. The nodes' clocks disagreed: a later time may restore more",
@@ -176,7 +176,7 @@ static void add_leaderless(struct archive_restore *restore, const json_t *keyspa
     const char *name = json_string_value(json_object_get(keyspace, "name"));
     char time[ARCHIVE_TIME_SIZE];
     (void)archive_time_text(restore->fallback.plan.leaderless_ms, time);
-    cluster_complain(
+    cluster_error(
         &restore->request->client,
         "warning: keyspace %s is leaderless, so the archive has no log of it: %s its last base, of "
         "%s",
@@ -254,7 +254,7 @@ static bool accept_comparison(struct archive_restore *restore)
         return true;
     }
     if (restore->fallback.options->ignores_mismatch) {
-        cluster_complain(run->client, "warning: %s", mismatch);
+        cluster_error(run->client, "warning: %s", mismatch);
         return true;
     }
     (void)snprintf(run->error, sizeof run->error,
@@ -286,8 +286,8 @@ static bool rehearse_previous_base(struct archive_restore *restore,
         return false;
     }
     if (!is_replayed) {
-        cluster_complain(run->client, "warning: %s is not compared with the log before it: %s",
-                         plan->base, run->error);
+        cluster_error(run->client, "warning: %s is not compared with the log before it: %s",
+                      plan->base, run->error);
         return true;
     }
     *out_result = run->compared;
@@ -401,7 +401,7 @@ static enum cli_exit restore_replayed(const struct restore_request *request,
             source_report_print(&request->client, &restore.run.compared);
         }
     } else {
-        cluster_complain(&request->client, "%s. Nothing was changed", restore.run.error);
+        cluster_error(&request->client, "%s. Nothing was changed", restore.run.error);
     }
     archive_replay_deinit(&restore.run);
     archive_close(restore.run.archive);

@@ -62,7 +62,7 @@ static void remove_if_abandoned(const char *path)
     (void)close(fd);
 }
 
-static void sweep(const char *parent)
+static void remove_abandoned(const char *parent)
 {
     DIR *listing = opendir(parent);
     if (listing == NULL) {
@@ -78,7 +78,7 @@ static void sweep(const char *parent)
     (void)closedir(listing);
 }
 
-static void *watch(void *argument)
+static void *await_signal(void *argument)
 {
     const struct scratch_directory *directory = argument;
     int number = 0;
@@ -118,7 +118,7 @@ static bool create(struct scratch_directory *directory)
     if (directory->lock_fd >= 0 && flock(directory->lock_fd, LOCK_EX) == 0) {
         (void)mknodat(directory->lock_fd, MARKER, S_IFREG | 0600, 0); /* Only a sweep needs it. */
     }
-    errno = pthread_create(&directory->watcher, NULL, watch, directory);
+    errno = pthread_create(&directory->watcher, NULL, await_signal, directory);
     directory->has_watcher = errno == 0;
     return directory->has_watcher;
 }
@@ -129,7 +129,7 @@ struct scratch_directory *scratch_directory_new(const char *parent)
     if (realpath(parent, absolute) == NULL) {
         return NULL;
     }
-    sweep(absolute);
+    remove_abandoned(absolute);
     struct scratch_directory *directory = heap_alloc(sizeof *directory);
     directory->lock_fd = -1;
     (void)snprintf(directory->path, sizeof directory->path, "%s/" PREFIX "XXXXXX", absolute);

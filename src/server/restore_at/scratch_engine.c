@@ -88,7 +88,7 @@ bool scratch_engine_open(struct scratch_engine *scratch,
         .urgency = &ALWAYS_URGENT,
         .is_scratch = true,
         .cache_size = clamp_size(expected_size / CACHE_PART, CACHE_SIZE_MIN, CACHE_SIZE_MAX)};
-    const int err = rocks_open_below_table(path, &settings, &scratch->rocks, cause, sizeof cause);
+    const int err = rocks_open_below_cache(path, &settings, &scratch->rocks, cause, sizeof cause);
     if (err != Q_OK) {
         describe(parent, err == Q_ENOSPC, cause, error, error_size);
         return false;
@@ -101,10 +101,11 @@ bool scratch_engine_open(struct scratch_engine *scratch,
     scratch->preload = rocks_preload_new(scratch->rocks, path, sizes);
     scratch->thread = flush_thread_init(&scratch->flush_thread);
     /* The path ends with random letters. */
-    const struct table_options options = {.memory_max = scratch->table_size,
-                                          .hash_seed = hash_bytes_seeded(bytes_of_text(path), 0),
-                                          .flusher = {scratch, start_flush, finish_flush}};
-    scratch->engine = table_new(scratch->rocks, &options);
+    const struct write_cache_options options = {.memory_max = scratch->table_size,
+                                                .hash_seed =
+                                                    hash_bytes_seeded(bytes_of_text(path), 0),
+                                                .flusher = {scratch, start_flush, finish_flush}};
+    scratch->engine = write_cache_new(scratch->rocks, &options);
     return true;
 }
 
@@ -125,7 +126,7 @@ int scratch_engine_end_load(struct scratch_engine *scratch)
 
 uint64_t scratch_engine_new_size(struct scratch_engine *scratch)
 {
-    const uint64_t flush_count = table_stats(scratch->engine).flushes;
+    const uint64_t flush_count = write_cache_stats(scratch->engine).flushes;
     if (flush_count == scratch->flush_count && scratch->preload == NULL) {
         return 0;
     }
@@ -136,14 +137,14 @@ uint64_t scratch_engine_new_size(struct scratch_engine *scratch)
 void scratch_engine_limit(struct scratch_engine *scratch)
 {
     scratch->table_size = TABLE_SIZE_MIN;
-    table_resize(scratch->engine, scratch->table_size);
+    write_cache_resize(scratch->engine, scratch->table_size);
 }
 
 int scratch_engine_shrink(struct scratch_engine *scratch)
 {
     const int err = scratch->engine->ops->flush(scratch->engine, true);
-    table_resize(scratch->engine, TABLE_SIZE_SHRUNK);
-    table_resize(scratch->engine, scratch->table_size);
+    write_cache_resize(scratch->engine, TABLE_SIZE_SHRUNK);
+    write_cache_resize(scratch->engine, scratch->table_size);
     allocator_release();
     rocks_scratch_await_compactions(scratch->rocks);
     allocator_release();

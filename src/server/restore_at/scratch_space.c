@@ -25,10 +25,10 @@ static void warn_if_short(const struct cluster_client *client, const char *direc
     const uint64_t free_size = free_size_of(directory);
     char text[SIZE_TEXT_SIZE];
     if (free_size < size) {
-        cluster_complain(client,
-                         "warning: %s has only %s free. If it fills up, nothing is changed: name "
-                         "another directory with --scratch-dir",
-                         directory, size_text((int64_t)free_size, text));
+        cluster_error(client,
+                      "warning: %s has only %s free. If it fills up, nothing is changed: name "
+                      "another directory with --scratch-dir",
+                      directory, size_text((int64_t)free_size, text));
     }
 }
 
@@ -63,8 +63,8 @@ bool scratch_space_announce(struct scratch_space *space,
                        ", or %s if the data has not grown since the base",
                        size_text((int64_t)steady_size, texts[1]));
     }
-    cluster_complain(client, "the replay needs up to %s of scratch space in %s%s", texts[0],
-                     directory, if_steady);
+    cluster_error(client, "the replay needs up to %s of scratch space in %s%s", texts[0], directory,
+                  if_steady);
     warn_if_short(client, directory, size);
     return true;
 }
@@ -79,9 +79,9 @@ void scratch_space_follow(struct scratch_space *space,
     }
     char text[SIZE_TEXT_SIZE];
     space->announced_size = 2 * files_size + WORKING_SIZE;
-    cluster_complain(client,
-                     "warning: the data grows faster than the size of the archive has suggested. "
-                     "The replay now needs up to %s of scratch space",
-                     size_text((int64_t)space->announced_size, text));
+    cluster_error(client,
+                  "warning: the data grows faster than the size of the archive has suggested. "
+                  "The replay now needs up to %s of scratch space",
+                  size_text((int64_t)space->announced_size, text));
     warn_if_short(client, directory, space->announced_size - files_size);
 }

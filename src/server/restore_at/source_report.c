@@ -42,7 +42,7 @@ void source_report_print(const struct cluster_client *client, const struct sourc
     if (client->output == CLI_TABLE) {
         (void)fprintf(client->out, "%s\n", text);
     } else if (client->output == CLI_PLAIN) {
-        cluster_complain(client, "%s", text);
+        cluster_error(client, "%s", text);
     }
 }
 
@@ -71,7 +71,7 @@ bool source_report_metrics(const struct cluster_client *client,
         is_written = fclose(file) == 0 && is_written && rename(partial, path) == 0;
     }
     if (!is_written) {
-        cluster_complain(client, "cannot write %s: %s", path, strerror(errno));
+        cluster_error(client, "cannot write %s: %s", path, strerror(errno));
         (void)remove(partial); /* It may never have been created. */
     }
     return is_written;

@@ -32,10 +32,11 @@ static void print_closed(struct server *server, struct buf *out)
     struct listener_stats all = {.refused = server->front.overflow_refused};
     const char *name = NULL;
     size_t place = 0;
-    for (struct door *door = server_door_at(server, place, &name); door != NULL;
-         door = server_door_at(server, ++place, &name)) {
-        const struct listener_stats stats =
-            door->listener != NULL ? listener_stats(door->listener) : (struct listener_stats){0};
+    for (struct client_listener *listener = server_listener_at(server, place, &name);
+         listener != NULL; listener = server_listener_at(server, ++place, &name)) {
+        const struct listener_stats stats = listener->listener != NULL
+                                                ? listener_stats(listener->listener)
+                                                : (struct listener_stats){0};
         all.refused += stats.refused;
         all.slow_closed += stats.slow_closed;
         all.silent_closed += stats.silent_closed;
@@ -54,7 +55,7 @@ static void print_closed(struct server *server, struct buf *out)
 
 static void print_table(const struct server *server, struct buf *out)
 {
-    const struct table_stats stats = table_stats(server->table);
+    const struct write_cache_stats stats = write_cache_stats(server->table);
     metrics_number(out, "quorate_table_bytes", "gauge", "Memory of the table.",
                    (double)stats.memory);
     metrics_number(out, "quorate_table_hits_total", "counter",

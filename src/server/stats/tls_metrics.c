@@ -16,8 +16,8 @@ static struct listener_stats sum_client_ports(struct server *server)
 {
     struct listener_stats sum = {0};
     const char *name = NULL;
-    for (size_t i = 0; server_door_at(server, i, &name) != NULL; i++) {
-        const struct listener *listener = server_door_at(server, i, &name)->listener;
+    for (size_t i = 0; server_listener_at(server, i, &name) != NULL; i++) {
+        const struct listener *listener = server_listener_at(server, i, &name)->listener;
         if (listener != NULL) {
             sum.tls_failed += listener_stats(listener).tls_failed;
             sum.plain += listener_stats(listener).plain;

@@ -11,7 +11,7 @@
 /* In front of each message, as it is in memory. */
 struct envelope {
     struct frame frame; /* Of its body only the size. */
-    size_t door;
+    size_t listener;
     int fd; /* A client of that door; -1 = the message is for the node. */
 };
 
@@ -35,7 +35,7 @@ struct exchange {
     struct endpoint endpoints[];
 };
 
-static void wake(const struct endpoint *endpoint)
+static void wake_endpoint(const struct endpoint *endpoint)
 {
     (void)eventfd_write(endpoint->wake_fd, 1); /* Fails only when it is readable anyway. */
 }
@@ -46,7 +46,7 @@ static struct mailbox *outbox(const struct endpoint *endpoint, size_t to)
 }
 
 /* Without an owner, messages are dropped and clients closed. */
-static void deliver(const struct endpoint_owner *owner, struct bytes batch)
+static void deliver_batch(const struct endpoint_owner *owner, struct bytes batch)
 {
     for (size_t at = 0; at < batch.size;) {
         struct envelope envelope;
@@ -56,7 +56,7 @@ static void deliver(const struct endpoint_owner *owner, struct bytes batch)
         if (owner != NULL && envelope.fd < 0) {
             owner->receive(owner->context, &envelope.frame);
         } else if (owner != NULL) {
-            owner->adopt(owner->context, envelope.door, envelope.fd);
+            owner->adopt(owner->context, envelope.listener, envelope.fd);
         } else if (envelope.fd >= 0) {
             (void)close(envelope.fd);
         }
@@ -70,9 +70,9 @@ static void empty(struct mailbox *mailbox,
                   const struct endpoint_owner *owner)
 {
     for (size_t i = 0; i < MAILBOX_BATCHES && mailbox_peek(mailbox).size > 0; i++) {
-        deliver(owner, mailbox_peek(mailbox));
+        deliver_batch(owner, mailbox_peek(mailbox));
         if (mailbox_consume(mailbox)) {
-            wake(sender);
+            wake_endpoint(sender);
         }
     }
 }
@@ -82,7 +82,7 @@ static void flush(struct loop_work *work)
     const struct endpoint *endpoint = LIST_ITEM(work, struct endpoint, flush);
     for (size_t to = 0; to < endpoint->exchange->count; to++) {
         if (mailbox_publish(outbox(endpoint, to))) {
-            wake(&endpoint->exchange->endpoints[to]);
+            wake_endpoint(&endpoint->exchange->endpoints[to]);
         }
         if (exchange_stage(endpoint->exchange, to) == CELL_ENDED) {
             empty(outbox(endpoint, to), endpoint, NULL); /* It has no other consumer any more. */
@@ -178,7 +178,7 @@ void endpoint_advance(struct endpoint *endpoint, enum cell_stage stage)
     }
     endpoint->stage = stage;
     for (size_t i = 0; i < endpoint->exchange->count; i++) {
-        wake(&endpoint->exchange->endpoints[i]);
+        wake_endpoint(&endpoint->exchange->endpoints[i]);
     }
 }
 
@@ -206,12 +206,12 @@ void endpoint_end(struct endpoint *endpoint, size_t to, const struct frame *fram
     seal(endpoint, to, (struct envelope){.frame = *frame, .fd = -1});
 }
 
-bool endpoint_hand_over(struct endpoint *endpoint, size_t to, size_t door, int fd)
+bool endpoint_pass_client(struct endpoint *endpoint, size_t to, size_t listener, int fd)
 {
     if (exchange_stage(endpoint->exchange, to) != CELL_SERVING ||
         endpoint_begin(endpoint, to) == NULL) {
         return false;
     }
-    seal(endpoint, to, (struct envelope){.door = door, .fd = fd});
+    seal(endpoint, to, (struct envelope){.listener = listener, .fd = fd});
     return true;
 }

@@ -26,7 +26,7 @@ enum cell_stage {
 struct endpoint_owner {
     void *context;
     void (*receive)(void *context, const struct frame *frame);
-    void (*adopt)(void *context, size_t door, int fd); /* Owns `fd`. */
+    void (*adopt)(void *context, size_t listener, int fd); /* Owns `fd`. */
 };
 
 /* The caller owns it: exchange_free, after the loops of all cells. NULL is fine there. */
@@ -52,6 +52,6 @@ struct buf *endpoint_begin(struct endpoint *endpoint, size_t to);
 /* The body of `frame` is not looked at. */
 void endpoint_end(struct endpoint *endpoint, size_t to, const struct frame *frame);
 /* Gives a client to that cell. False: it takes none now, and `fd` is still the caller's. */
-bool endpoint_hand_over(struct endpoint *endpoint, size_t to, size_t door, int fd);
+bool endpoint_pass_client(struct endpoint *endpoint, size_t to, size_t listener, int fd);
 
 #endif

@@ -89,14 +89,14 @@ static void run_slice(struct fetch *fetch)
 /* Loads what a read has missed. False if another fetch would not help. */
 static bool load(struct fetch_threads *threads, const struct fetch *fetch)
 {
-    const uint64_t version = table_below_version(threads->table);
+    const uint64_t version = write_cache_below_version(threads->table);
     struct engine_value value;
     const bool is_read = rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead, &value);
     bool is_offered = false;
     if (value.pin != NULL) {
         (void)pthread_mutex_lock(&threads->mutex);
-        is_offered = fetched_rows_add(&threads->rows,
-                                      (struct table_offer){version, fetch->miss.key, value.bytes});
+        is_offered = fetched_rows_add(
+            &threads->rows, (struct write_cache_offer){version, fetch->miss.key, value.bytes});
         (void)pthread_mutex_unlock(&threads->mutex);
     }
     engine_value_release(threads->rocks, &value);
@@ -154,7 +154,7 @@ static struct fetch *take_done(struct fetch_threads *threads)
     return link != NULL ? LIST_ITEM(link, struct fetch, link) : NULL;
 }
 
-static void report(uv_async_t *wakeup)
+static void report_fetches(uv_async_t *wakeup)
 {
     struct fetch_threads *threads = wakeup->data;
     for (struct fetch *fetch = take_done(threads); fetch != NULL; fetch = take_done(threads)) {
@@ -181,7 +181,7 @@ static bool end_try(void *context, struct engine_miss *out_miss)
     return rocks_end_try(threads->rocks, out_miss);
 }
 
-static void start(void *context, struct fetch *fetch)
+static void start_fetch(void *context, struct fetch *fetch)
 {
     struct fetch_threads *threads = context;
     if (threads->is_closing) {
@@ -213,7 +213,7 @@ static void cancel(void *context, struct fetch *fetch)
     (void)pthread_mutex_unlock(&threads->mutex);
 }
 
-static void closed(uv_handle_t *handle)
+static void on_closed(uv_handle_t *handle)
 {
     struct fetch_threads *threads = handle->data;
     (void)pthread_cond_destroy(&threads->has_work);
@@ -229,7 +229,7 @@ struct fetch_threads *fetch_threads_new(struct loop *loop,
                                         struct node *const *node)
 {
     struct fetch_threads *threads = heap_alloc(sizeof *threads);
-    threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start, cancel};
+    threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start_fetch, cancel};
     threads->table = table;
     threads->rocks = rocks;
     threads->node = node;
@@ -238,7 +238,7 @@ struct fetch_threads *fetch_threads_new(struct loop *loop,
     Q_CHECK(pthread_mutex_init(&threads->mutex, NULL) == 0);
     Q_CHECK(pthread_cond_init(&threads->has_work, NULL) == 0);
     Q_CHECK(pthread_cond_init(&threads->has_result, NULL) == 0);
-    Q_CHECK(uv_async_init(loop_uv(loop), &threads->wakeup, report) == 0);
+    Q_CHECK(uv_async_init(loop_uv(loop), &threads->wakeup, report_fetches) == 0);
     threads->wakeup.data = threads;
     return threads;
 }
@@ -260,5 +260,5 @@ void fetch_threads_close(struct fetch_threads *threads)
     for (size_t i = 0; i < threads->thread_count; i++) {
         Q_CHECK(pthread_join(threads->threads[i], NULL) == 0);
     }
-    uv_close((uv_handle_t *)&threads->wakeup, closed);
+    uv_close((uv_handle_t *)&threads->wakeup, on_closed);
 }

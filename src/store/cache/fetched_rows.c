@@ -5,7 +5,7 @@
 /* The version, and the sizes of the key and the value. */
 #define HEAD_SIZE 16
 
-bool fetched_rows_add(struct fetched_rows *rows, struct table_offer row)
+bool fetched_rows_add(struct fetched_rows *rows, struct write_cache_offer row)
 {
     const size_t size = HEAD_SIZE + row.key.size + row.value.size;
     if (row.value.size > FETCHED_VALUE_SIZE_MAX ||
@@ -18,13 +18,13 @@ bool fetched_rows_add(struct fetched_rows *rows, struct table_offer row)
     return true;
 }
 
-void fetched_rows_deliver(struct fetched_rows *rows, struct engine *table)
+void fetched_rows_deliver(struct fetched_rows *rows, struct engine *write_cache)
 {
     for (struct reader r = reader_of(buf_bytes(&rows->encoded)); reader_left(&r) > 0;) {
-        struct table_offer row = {.version = read_u64(&r)};
+        struct write_cache_offer row = {.version = read_u64(&r)};
         row.key = read_sized(&r);
         row.value = read_sized(&r);
-        table_offer(table, row);
+        write_cache_offer(write_cache, row);
     }
     fetched_rows_deinit(rows);
 }

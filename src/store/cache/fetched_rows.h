@@ -19,9 +19,9 @@ struct fetched_rows {
 };
 
 /* Copies the row. False if it is too large, or too many wait. */
-bool fetched_rows_add(struct fetched_rows *rows, struct table_offer row);
+bool fetched_rows_add(struct fetched_rows *rows, struct write_cache_offer row);
 /* Offers all rows to the table, in its owner's thread. `rows` is empty afterwards. */
-void fetched_rows_deliver(struct fetched_rows *rows, struct engine *table);
+void fetched_rows_deliver(struct fetched_rows *rows, struct engine *write_cache);
 void fetched_rows_deinit(struct fetched_rows *rows);
 
 #endif

@@ -7,7 +7,7 @@
 #define SWEEP_WRITES 4096
 
 /* The index of the first gap that ends after the key. */
-static size_t find(const struct gaps *gaps, struct bytes key)
+static size_t find_gap(const struct gaps *gaps, struct bytes key)
 {
     size_t low = 0;
     size_t high = gaps->count;
@@ -62,7 +62,7 @@ static void remove_at(struct gaps *gaps, size_t index)
             (gaps->count - index) * sizeof(struct gap *));
 }
 
-static void evict(struct gaps *gaps)
+static void evict_gaps(struct gaps *gaps)
 {
     while (gaps->size > GAPS_SIZE_MAX) {
         size_t oldest = 0;
@@ -74,11 +74,11 @@ static void evict(struct gaps *gaps)
 }
 
 /* Merges the range with the gaps that it overlaps or touches. */
-static void add(struct gaps *gaps, struct bytes from, struct bytes to, uint64_t row_count)
+static void add_gap(struct gaps *gaps, struct bytes from, struct bytes to, uint64_t row_count)
 {
     struct gap merged = {
         .from = from, .to = to, .row_count = row_count, .used_at = gaps->write_count};
-    size_t first = find(gaps, from);
+    size_t first = find_gap(gaps, from);
     first -= first > 0 && bytes_equal(gaps->sorted[first - 1]->to, from);
     size_t end = first;
     for (; starts_by(gaps, end, to); end++) {
@@ -92,7 +92,7 @@ static void add(struct gaps *gaps, struct bytes from, struct bytes to, uint64_t 
     while (end > first) {
         remove_at(gaps, --end);
     }
-    evict(gaps);
+    evict_gaps(gaps);
 }
 
 /* The smallest key after `key`. */
@@ -115,7 +115,7 @@ void gaps_clear(struct gaps *gaps)
 
 void gaps_note_put(struct gaps *gaps, struct bytes key)
 {
-    const size_t index = find(gaps, key);
+    const size_t index = find_gap(gaps, key);
     if (!starts_by(gaps, index, key)) {
         return;
     }
@@ -138,7 +138,7 @@ void gaps_note_put(struct gaps *gaps, struct bytes key)
 void gaps_age(struct gaps *gaps, size_t write_count)
 {
     gaps->write_count += write_count;
-    evict(gaps);
+    evict_gaps(gaps);
     if (gaps->write_count < gaps->sweep_at) {
         return;
     }
@@ -167,7 +167,7 @@ void gap_scan_restart(struct gap_scan *scan, struct bytes from)
 struct bytes gap_scan_jump(struct gap_scan *scan, struct bytes key)
 {
     struct gaps *gaps = scan->gaps;
-    const size_t index = is_current(scan) ? find(gaps, key) : gaps->count;
+    const size_t index = is_current(scan) ? find_gap(gaps, key) : gaps->count;
     if (!starts_by(gaps, index, key)) {
         return (struct bytes){0};
     }
@@ -179,7 +179,7 @@ struct bytes gap_scan_jump(struct gap_scan *scan, struct bytes key)
 struct bytes gap_scan_next_gap(const struct gap_scan *scan, struct bytes key)
 {
     const struct gaps *gaps = scan->gaps;
-    size_t index = is_current(scan) ? find(gaps, key) : gaps->count;
+    size_t index = is_current(scan) ? find_gap(gaps, key) : gaps->count;
     index += starts_by(gaps, index, key);
     return index < gaps->count ? gaps->sorted[index]->from : (struct bytes){0};
 }
@@ -192,7 +192,7 @@ void gap_scan_reach(struct gap_scan *scan, struct bytes key)
     const uint64_t rows_min = scan->gaps->rows_min > 0 ? scan->gaps->rows_min : GAP_ROWS_MIN;
     if (scan->skipped >= (scan->has_jumped ? 1 : rows_min) &&
         bytes_compare(buf_bytes(&scan->since), key) < 0) {
-        add(scan->gaps, buf_bytes(&scan->since), key, scan->skipped);
+        add_gap(scan->gaps, buf_bytes(&scan->since), key, scan->skipped);
     }
     set_successor(&scan->since, key);
     scan->skipped = 0;

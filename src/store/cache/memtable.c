@@ -97,7 +97,7 @@ static const struct row *row_in_epoch(const struct row *row, uint64_t epoch)
 }
 
 /* Moves on to the first key that had a row in the cursor's epoch. */
-static void settle(struct memtable_cursor *cursor)
+static void skip_to_visible_row(struct memtable_cursor *cursor)
 {
     const struct row_order *order = &cursor->memtable->written;
     cursor->key_count = order->count;
@@ -241,7 +241,7 @@ struct memtable_cursor memtable_seek(const struct memtable *memtable,
 {
     struct memtable_cursor cursor = {
         .memtable = memtable, .epoch = epoch, .position = row_order_seek(&memtable->written, from)};
-    settle(&cursor);
+    skip_to_visible_row(&cursor);
     return cursor;
 }
 
@@ -253,7 +253,7 @@ void memtable_next(struct memtable_cursor *cursor)
         cursor->position = row_order_seek(order, row_key(cursor->row));
     }
     cursor->position = row_order_next(order, cursor->position);
-    settle(cursor);
+    skip_to_visible_row(cursor);
 }
 
 int memtable_copy_to(const struct memtable *memtable, struct engine *engine)

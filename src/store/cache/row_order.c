@@ -68,9 +68,9 @@ static inline int compare_prefixes(const struct order_item *a, const struct orde
 }
 
 /* An item against `key`, whose prefix is that of `wanted`: <0, 0, >0. */
-static inline int compare(const struct order_item *item,
-                          const struct order_item *wanted,
-                          struct bytes key)
+static inline int compare_item(const struct order_item *item,
+                               const struct order_item *wanted,
+                               struct bytes key)
 {
     const int order = compare_prefixes(item, wanted);
     return order != 0 ? order : bytes_compare(row_key(item->row), key);
@@ -85,7 +85,7 @@ static size_t count_below(const struct order_item *items,
     size_t low = 0;
     while (low < count) {
         const size_t middle = low + (count - low) / 2;
-        if (compare(&items[middle], wanted, key) < 0) {
+        if (compare_item(&items[middle], wanted, key) < 0) {
             low = middle + 1;
         } else {
             count = middle;
@@ -95,13 +95,13 @@ static size_t count_below(const struct order_item *items,
 }
 
 /* Where the key is or would be put; that may be just behind the last item of a leaf. */
-static struct order_position locate(const struct row_order *order,
-                                    const struct order_item *wanted,
-                                    struct bytes key)
+static struct order_position locate_key(const struct row_order *order,
+                                        const struct order_item *wanted,
+                                        struct bytes key)
 {
     const size_t below = count_below(order->firsts, order->leaf_count, wanted, key);
     if (below == 0 ||
-        (below < order->leaf_count && compare(&order->firsts[below], wanted, key) == 0)) {
+        (below < order->leaf_count && compare_item(&order->firsts[below], wanted, key) == 0)) {
         return (struct order_position){.leaf = below};
     }
     const struct order_leaf *leaf = order->leaves[below - 1];
@@ -148,9 +148,9 @@ static void set_item(struct row_order *order, struct order_position at, struct o
 }
 
 /* The order has a leaf. */
-static void insert(struct row_order *order, struct order_item item)
+static void insert_item(struct row_order *order, struct order_item item)
 {
-    const struct order_position at = locate(order, &item, row_key(item.row));
+    const struct order_position at = locate_key(order, &item, row_key(item.row));
     struct order_leaf *leaf = order->leaves[at.leaf];
     memmove(&leaf->items[at.item + 1], &leaf->items[at.item],
             (leaf->count - at.item) * sizeof item);
@@ -252,7 +252,8 @@ static void merge_in_one_pass(struct row_order *order)
 /* ---- what others call ---- */
 
 /* Behind the last item of a leaf is the first one of the next. */
-static struct order_position settle(const struct row_order *order, struct order_position position)
+static struct order_position normalize_position(const struct row_order *order,
+                                                struct order_position position)
 {
     const bool is_behind =
         position.leaf < order->leaf_count && position.item == order->leaves[position.leaf]->count;
@@ -292,7 +293,7 @@ void row_order_replace(struct row_order *order, const struct row *old, struct ro
         return;
     }
     const struct order_item item = item_of(row_key(row), row);
-    const struct order_position at = locate(order, &item, row_key(row));
+    const struct order_position at = locate_key(order, &item, row_key(row));
     Q_CHECK(row_order_at(order, at) == old);
     set_item(order, at, item);
 }
@@ -307,7 +308,7 @@ void row_order_merge(struct row_order *order)
         merge_in_one_pass(order);
     } else {
         for (size_t i = 0; i < order->queue_count; i++) {
-            insert(order, order->queue[i]);
+            insert_item(order, order->queue[i]);
         }
     }
     order->count += order->queue_count;
@@ -320,7 +321,7 @@ void row_order_merge(struct row_order *order)
 struct order_position row_order_seek(const struct row_order *order, struct bytes key)
 {
     const struct order_item wanted = item_of(key, NULL);
-    return settle(order, locate(order, &wanted, key));
+    return normalize_position(order, locate_key(order, &wanted, key));
 }
 
 const struct row *row_order_at(const struct row_order *order, struct order_position position)
@@ -334,7 +335,7 @@ struct order_position row_order_next(const struct row_order *order, struct order
 {
     Q_CHECK(position.leaf < order->leaf_count);
     position.item++;
-    return settle(order, position);
+    return normalize_position(order, position);
 }
 
 size_t row_order_size(const struct row_order *order)

@@ -26,61 +26,62 @@
 /* Taken to be freed by deleting a row that no layer has, and a range. */
 #define UNKNOWN_ROW_SIZE   4096
 #define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
-/* After table_is_stalled has returned false, writes of this part of the memory do not wait. */
+/* After write_cache_is_stalled has returned false, writes of this part of the memory do not wait.
+ */
 #define GRACE_PART 16
-/* Steps of a sweep in each call of table_vacate. */
+/* Steps of a sweep in each call of write_cache_vacate. */
 #define VACATE_SWEEPS 16
 
-_Static_assert(SHARES <= TABLE_LAYERS_MAX, "a snapshot holds all unflushed layers");
+_Static_assert(SHARES <= WRITE_CACHE_LAYERS_MAX, "a snapshot holds all unflushed layers");
 
 /* ---- layers ---- */
 
-size_t table_share(const struct table *table)
+size_t write_cache_share(const struct write_cache *write_cache)
 {
-    const size_t max = table->options.memory_max;
-    const size_t taken = table->pinned_size + row_cache_hash_size(&table->cache);
+    const size_t max = write_cache->options.memory_max;
+    const size_t taken = write_cache->pinned_size + row_cache_hash_size(&write_cache->cache);
     const size_t left = taken < max - max / 4 ? max - taken : max / 4;
-    const size_t share = min_u64(left, table->options.unflushed_max) / SHARES;
+    const size_t share = min_u64(left, write_cache->options.unflushed_max) / SHARES;
     return share > SHARE_MIN ? share : SHARE_MIN;
 }
 
 /* The layer that has the row; NULL = none: the engine below has the same. */
-static struct memtable *owner_of(const struct table *table, const struct row *row)
+static struct memtable *owner_of(const struct write_cache *write_cache, const struct row *row)
 {
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        if (memtable_has(table->layers[i], row)) {
-            return table->layers[i];
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        if (memtable_has(write_cache->layers[i], row)) {
+            return write_cache->layers[i];
         }
     }
-    for (size_t i = 0; i < table->pinned_count; i++) {
-        if (memtable_has(table->pinned[i], row)) {
-            return table->pinned[i];
+    for (size_t i = 0; i < write_cache->pinned_count; i++) {
+        if (memtable_has(write_cache->pinned[i], row)) {
+            return write_cache->pinned[i];
         }
     }
     return NULL;
 }
 
-static void drop_layer(struct table *table, struct memtable *layer)
+static void drop_layer(struct write_cache *write_cache, struct memtable *layer)
 {
     if (!memtable_is_shared(layer)) {
         memtable_release(layer);
         return;
     }
-    table->pinned =
-        heap_realloc(table->pinned, (table->pinned_count + 1) * sizeof(struct memtable *));
-    table->pinned[table->pinned_count++] = layer;
+    write_cache->pinned = heap_realloc(write_cache->pinned,
+                                       (write_cache->pinned_count + 1) * sizeof(struct memtable *));
+    write_cache->pinned[write_cache->pinned_count++] = layer;
 }
 
 /* Frees the flushed layers that nobody reads any more. */
-static void release_pinned(struct table *table)
+static void release_pinned(struct write_cache *write_cache)
 {
-    table->pinned_size = 0;
-    for (size_t i = table->pinned_count; i > 0; i--) {
-        struct memtable *layer = table->pinned[i - 1];
+    write_cache->pinned_size = 0;
+    for (size_t i = write_cache->pinned_count; i > 0; i--) {
+        struct memtable *layer = write_cache->pinned[i - 1];
         if (memtable_is_shared(layer)) {
-            table->pinned_size += memtable_size(layer);
+            write_cache->pinned_size += memtable_size(layer);
         } else {
-            table->pinned[i - 1] = table->pinned[--table->pinned_count];
+            write_cache->pinned[i - 1] = write_cache->pinned[--write_cache->pinned_count];
             memtable_release(layer);
         }
     }
@@ -89,65 +90,66 @@ static void release_pinned(struct table *table)
 /* True when the row leaves the hash. One that a snapshot may read goes with its layer. */
 static bool sweep_row(void *context, struct row *row)
 {
-    struct table *table = context;
-    const bool is_vacated =
-        table->sweeping == table->vacating && table_is_vacant(table, row_key(row));
-    if (!is_vacated && !memtable_hides(table->sweeping, row)) {
+    struct write_cache *write_cache = context;
+    const bool is_vacated = write_cache->sweeping == write_cache->vacating &&
+                            write_cache_is_vacant(write_cache, row_key(row));
+    if (!is_vacated && !memtable_hides(write_cache->sweeping, row)) {
         return false;
     }
-    struct memtable *owner = owner_of(table, row);
+    struct memtable *owner = owner_of(write_cache, row);
     if (owner != NULL) {
         memtable_retire(owner, row);
     } else {
-        row_cache_free(&table->cache, row);
+        row_cache_free(&write_cache->cache, row);
     }
     return true;
 }
 
-static bool layers_have_ranges(const struct table *table)
+static bool layers_have_ranges(const struct write_cache *write_cache)
 {
     bool has_ranges = false;
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        has_ranges |= memtable_has_ranges(table->layers[i]);
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        has_ranges |= memtable_has_ranges(write_cache->layers[i]);
     }
     return has_ranges;
 }
 
 /* Goes on removing the rows that flushed ranges have deleted. */
-static void sweep(struct table *table, bool to_the_end)
+static void sweep_deleted_rows(struct write_cache *write_cache, bool to_the_end)
 {
-    while (table->sweeping != NULL) {
-        if (row_cache_sweep(&table->cache, sweep_row, table)) {
-            table->vacating = table->vacating == table->sweeping ? NULL : table->vacating;
-            memtable_release(table->sweeping);
-            table->sweeping = NULL;
-            table->has_ranges = layers_have_ranges(table);
+    while (write_cache->sweeping != NULL) {
+        if (row_cache_sweep(&write_cache->cache, sweep_row, write_cache)) {
+            write_cache->vacating =
+                write_cache->vacating == write_cache->sweeping ? NULL : write_cache->vacating;
+            memtable_release(write_cache->sweeping);
+            write_cache->sweeping = NULL;
+            write_cache->has_ranges = layers_have_ranges(write_cache);
         } else if (!to_the_end) {
             return;
         }
     }
 }
 
-static void note_flushed(struct table *table)
+static void note_flushed(struct write_cache *write_cache)
 {
-    struct memtable *layer = table->layers[table->sealed_count];
+    struct memtable *layer = write_cache->layers[write_cache->sealed_count];
     if (memtable_has_ranges(layer)) {
-        sweep(table, true);
+        sweep_deleted_rows(write_cache, true);
         (void)memtable_hold(layer);
-        table->sweeping = layer;
-        table->cache.sweep_at = 0;
+        write_cache->sweeping = layer;
+        write_cache->cache.sweep_at = 0;
     }
-    table_scans_note_flush(&table->scans, layer);
-    atomic_fetch_add(&table->below_version, 1);
-    table->sealed_count--;
-    drop_layer(table, layer);
+    write_cache_scans_note_flush(&write_cache->scans, layer);
+    atomic_fetch_add(&write_cache->below_version, 1);
+    write_cache->sealed_count--;
+    drop_layer(write_cache, layer);
 }
 
-static size_t unflushed_memory(const struct table *table)
+static size_t unflushed_memory(const struct write_cache *write_cache)
 {
     size_t size = 0;
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        size += memtable_size(table->layers[i]);
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        size += memtable_size(write_cache->layers[i]);
     }
     return size;
 }
@@ -163,24 +165,24 @@ struct layer_sizes {
     size_t rest;
 };
 
-static struct layer_sizes layer_sizes_of(const struct table *table)
+static struct layer_sizes layer_sizes_of(const struct write_cache *write_cache)
 {
     struct layer_sizes sizes = {0};
-    for (size_t i = 0; i <= table->sealed_count + table->pinned_count; i++) {
-        const struct memtable *layer = i <= table->sealed_count
-                                           ? table->layers[i]
-                                           : table->pinned[i - table->sealed_count - 1];
+    for (size_t i = 0; i <= write_cache->sealed_count + write_cache->pinned_count; i++) {
+        const struct memtable *layer = i <= write_cache->sealed_count
+                                           ? write_cache->layers[i]
+                                           : write_cache->pinned[i - write_cache->sealed_count - 1];
         sizes.rows += memtable_rows_size(layer);
         sizes.rest += memtable_size(layer) - memtable_rows_size(layer);
     }
     return sizes;
 }
 
-Q_NOINLINE void table_evict(struct table *table, size_t more)
+Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
 {
-    struct row_cache *cache = &table->cache;
-    const size_t max = table->options.memory_max;
-    const struct layer_sizes layers = layer_sizes_of(table);
+    struct row_cache *cache = &write_cache->cache;
+    const size_t max = write_cache->options.memory_max;
+    const struct layer_sizes layers = layer_sizes_of(write_cache);
     const size_t hash_size = row_cache_hash_size(cache);
     const bool hash_may_grow = 2 * hash_size <= min_u64(max / HASH_PART, HASH_SIZE_MAX);
     row_cache_free_dead(cache);
@@ -192,51 +194,56 @@ Q_NOINLINE void table_evict(struct table *table, size_t more)
         } else {
             const bool is_at_key_limit = hash_size >= HASH_SIZE_MAX &&
                                          row_cache_is_crowded(cache, cache->key_count / FULL_PART);
-            table->full_key_count = is_at_key_limit ? 0 : cache->key_count;
-            row_cache_evict(cache, is_in_layer, table);
+            write_cache->full_key_count = is_at_key_limit ? 0 : cache->key_count;
+            row_cache_evict(cache, is_in_layer, write_cache);
         }
     }
 }
 
-static bool may_seal(const struct table *table)
+static bool may_seal(const struct write_cache *write_cache)
 {
-    return table->sealed_count + 1 < SHARES;
+    return write_cache->sealed_count + 1 < SHARES;
 }
 
-static void seal(struct table *table)
+static void seal_layer(struct write_cache *write_cache)
 {
-    Q_CHECK(may_seal(table));
+    Q_CHECK(may_seal(write_cache));
     /* The flush will delete rows below that older snapshots still see, so they use no more gaps. */
-    table->scans.gaps_below.version++;
-    table->sealed_count++;
-    memmove(&table->layers[1], &table->layers[0], table->sealed_count * sizeof(struct memtable *));
-    layer_lock_enter(&table->lock);
-    table->layers[0] = memtable_new(&table->cache, table->layers[1]);
-    layer_lock_leave(&table->lock);
-    table->wants_flush = false;
-    table->stats.freed = 0;
+    write_cache->scans.gaps_below.version++;
+    write_cache->sealed_count++;
+    memmove(&write_cache->layers[1], &write_cache->layers[0],
+            write_cache->sealed_count * sizeof(struct memtable *));
+    layer_lock_enter(&write_cache->lock);
+    write_cache->layers[0] = memtable_new(&write_cache->cache, write_cache->layers[1]);
+    layer_lock_leave(&write_cache->lock);
+    write_cache->wants_flush = false;
+    write_cache->stats.freed = 0;
 }
 
-static bool is_due(const struct table *table)
+static bool is_due(const struct write_cache *write_cache)
 {
-    const struct memtable *active = table->layers[0];
+    const struct memtable *active = write_cache->layers[0];
     const size_t size = memtable_size(active);
     const bool is_hot = memtable_rewritten_count(active) > memtable_key_count(active) / HOT_PART;
-    return size >= (is_hot ? table_share(table) / 2 * HOT_HALF_SHARES : table_share(table));
+    return size >= (is_hot ? write_cache_share(write_cache) / 2 * HOT_HALF_SHARES
+                           : write_cache_share(write_cache));
 }
 
-/* After table_advance: the active layer takes no more until a flush has ended. */
-static bool is_full(const struct table *table)
+/* After write_cache_advance: the active layer takes no more until a flush has ended. */
+static bool is_full(const struct write_cache *write_cache)
 {
-    return table->sealed_count > 0 &&
-           (is_due(table) || unflushed_memory(table) >= SHARES * table_share(table));
+    return write_cache->sealed_count > 0 &&
+           (is_due(write_cache) ||
+            unflushed_memory(write_cache) >= SHARES * write_cache_share(write_cache));
 }
 
-static enum flusher_need need_of(const struct table *table)
+static enum flusher_need need_of(const struct write_cache *write_cache)
 {
-    const bool is_short = unflushed_memory(table) > (SHARES - 1) * table_share(table);
-    return table->sealed_count > 1 || is_short || table->vacating != NULL ? FLUSHER_SOON
-                                                                          : FLUSHER_ANY_TIME;
+    const bool is_short =
+        unflushed_memory(write_cache) > (SHARES - 1) * write_cache_share(write_cache);
+    return write_cache->sealed_count > 1 || is_short || write_cache->vacating != NULL
+               ? FLUSHER_SOON
+               : FLUSHER_ANY_TIME;
 }
 
 /* ---- flushing ---- */
@@ -244,71 +251,75 @@ static enum flusher_need need_of(const struct table *table)
 /* The flusher's job. */
 static int flush_layer(void *argument)
 {
-    const struct table *table = argument;
-    if (!memtable_is_dirty(table->flushing)) {
+    const struct write_cache *write_cache = argument;
+    if (!memtable_is_dirty(write_cache->flushing)) {
         return Q_OK;
     }
-    const int err = memtable_copy_to(table->flushing, table->below);
-    return err == Q_OK ? table->below->ops->flush(table->below, true) : err;
+    const int err = memtable_copy_to(write_cache->flushing, write_cache->below);
+    return err == Q_OK ? write_cache->below->ops->flush(write_cache->below, true) : err;
 }
 
-int table_advance(struct table *table, bool wait)
+int write_cache_advance(struct write_cache *write_cache, bool wait)
 {
-    const struct flusher *flusher = &table->options.flusher;
-    if (table->flushing != NULL &&
-        flusher->finish(flusher->context, wait ? FLUSHER_NOW : need_of(table), &table->failure)) {
-        table->flushing = NULL;
-        if (table->failure == Q_OK) {
-            note_flushed(table);
+    const struct flusher *flusher = &write_cache->options.flusher;
+    if (write_cache->flushing != NULL &&
+        flusher->finish(flusher->context, wait ? FLUSHER_NOW : need_of(write_cache),
+                        &write_cache->failure)) {
+        write_cache->flushing = NULL;
+        if (write_cache->failure == Q_OK) {
+            note_flushed(write_cache);
         }
-        table->stats.flushes++;
-        table->is_stalled = false;
+        write_cache->stats.flushes++;
+        write_cache->is_stalled = false;
     }
-    if (table->failure != Q_OK) {
-        return table->failure;
+    if (write_cache->failure != Q_OK) {
+        return write_cache->failure;
     }
-    sweep(table, table->sweeping != NULL && is_due(table));
-    release_pinned(table);
-    if ((is_due(table) && may_seal(table)) || (table->wants_flush && table->sealed_count == 0)) {
-        seal(table);
+    sweep_deleted_rows(write_cache, write_cache->sweeping != NULL && is_due(write_cache));
+    release_pinned(write_cache);
+    if ((is_due(write_cache) && may_seal(write_cache)) ||
+        (write_cache->wants_flush && write_cache->sealed_count == 0)) {
+        seal_layer(write_cache);
     }
-    if (table->flushing == NULL && table->sealed_count > 0) {
-        table->flushing = table->layers[table->sealed_count];
-        flusher->start(flusher->context, flush_layer, table);
+    if (write_cache->flushing == NULL && write_cache->sealed_count > 0) {
+        write_cache->flushing = write_cache->layers[write_cache->sealed_count];
+        flusher->start(flusher->context, flush_layer, write_cache);
     }
     return Q_OK;
 }
 
-static int table_flush(struct engine *engine, bool wait)
+static int write_cache_flush(struct engine *engine, bool wait)
 {
-    struct table *table = table_of(engine);
-    table->wants_flush = memtable_is_dirty(table->layers[0]);
-    int err = table_advance(table, false);
-    while (wait && err == Q_OK && table->flushing != NULL) {
-        err = table_advance(table, true);
+    struct write_cache *write_cache = write_cache_of(engine);
+    write_cache->wants_flush = memtable_is_dirty(write_cache->layers[0]);
+    int err = write_cache_advance(write_cache, false);
+    while (wait && err == Q_OK && write_cache->flushing != NULL) {
+        err = write_cache_advance(write_cache, true);
     }
     return err;
 }
 
 /* By a put or deletion of the key whose newest row is `old`. */
-static size_t freed_by(const struct table *table,
+static size_t freed_by(const struct write_cache *write_cache,
                        const struct engine_operation *operation,
                        const struct row *old)
 {
     const bool is_put = operation->kind == ENGINE_PUT;
-    if (is_put && (!table->has_read_large || operation->value.size >= LARGE_SIZE / 4)) {
+    if (is_put && (!write_cache->has_read_large || operation->value.size >= LARGE_SIZE / 4)) {
         return 0;
     }
     if (old == NULL) {
-        return is_put || table_hides(table, operation->key, NULL) ? 0 : UNKNOWN_ROW_SIZE;
+        return is_put || write_cache_hides(write_cache, operation->key, NULL) ? 0
+                                                                              : UNKNOWN_ROW_SIZE;
     }
-    const bool is_below = !memtable_has(table->layers[0], old) && table_has_value(table, old);
+    const bool is_below =
+        !memtable_has(write_cache->layers[0], old) && write_cache_has_value(write_cache, old);
     return is_below && (!is_put || old->value_size >= LARGE_SIZE)
                ? (size_t)old->key_size + old->value_size
                : 0;
 }
 
-Q_NOINLINE static void update_gaps(struct table_scans *scans,
+Q_NOINLINE static void update_gaps(struct write_cache_scans *scans,
                                    const struct engine_operation *operations,
                                    size_t count)
 {
@@ -322,67 +333,68 @@ Q_NOINLINE static void update_gaps(struct table_scans *scans,
 }
 
 /* Rows that are given to the engine below directly may fall into any gap. */
-static void reset_gaps(struct table_scans *scans, bool ignores_gaps)
+static void reset_gaps(struct write_cache_scans *scans, bool ignores_gaps)
 {
     gaps_clear(&scans->gaps);
     gaps_clear(&scans->gaps_below);
     scans->ignores_gaps = ignores_gaps;
 }
 
-Q_FLATTEN static void write_few(struct table *table,
+Q_FLATTEN static void write_few(struct write_cache *write_cache,
                                 const struct engine_operation *operations,
                                 size_t count)
 {
-    table->scans.gaps.version++;
-    if (table->scans.gaps.count + table->scans.gaps_below.count > 0) {
-        update_gaps(&table->scans, operations, count);
+    write_cache->scans.gaps.version++;
+    if (write_cache->scans.gaps.count + write_cache->scans.gaps_below.count > 0) {
+        update_gaps(&write_cache->scans, operations, count);
     }
-    table_evict(table, count);
-    row_cache_reserve(&table->cache, count);
+    write_cache_evict(write_cache, count);
+    row_cache_reserve(&write_cache->cache, count);
     uint64_t hashes[PREFETCH_COUNT];
     for (size_t i = 0; i < count; i++) {
-        hashes[i] = row_cache_hash(&table->cache, operations[i].key);
+        hashes[i] = row_cache_hash(&write_cache->cache, operations[i].key);
     }
-    (void)row_cache_prefetch(&table->cache, hashes, count);
-    layer_lock_enter(&table->lock);
+    (void)row_cache_prefetch(&write_cache->cache, hashes, count);
+    layer_lock_enter(&write_cache->lock);
     for (size_t i = 0; i < count; i++) {
         const struct engine_operation *o = &operations[i];
-        table->stats.written += o->key.size + o->value.size;
+        write_cache->stats.written += o->key.size + o->value.size;
         if (o->kind == ENGINE_DELETE_RANGE) {
-            table->stats.freed += UNKNOWN_RANGE_SIZE;
-            table->has_ranges = true;
-            memtable_delete_range(table->layers[0], o->key, o->value);
+            write_cache->stats.freed += UNKNOWN_RANGE_SIZE;
+            write_cache->has_ranges = true;
+            memtable_delete_range(write_cache->layers[0], o->key, o->value);
             continue;
         }
-        struct row_slot *slot = row_cache_find(&table->cache, hashes[i], o->key);
-        table->stats.freed += freed_by(table, o, slot->row);
-        memtable_put(table->layers[0], o, hashes[i], slot,
-                     slot->row != NULL ? owner_of(table, slot->row) : NULL);
+        struct row_slot *slot = row_cache_find(&write_cache->cache, hashes[i], o->key);
+        write_cache->stats.freed += freed_by(write_cache, o, slot->row);
+        memtable_put(write_cache->layers[0], o, hashes[i], slot,
+                     slot->row != NULL ? owner_of(write_cache, slot->row) : NULL);
     }
-    layer_lock_leave(&table->lock);
+    layer_lock_leave(&write_cache->lock);
 }
 
-static void note_stall(struct table *table)
+static void note_stall(struct write_cache *write_cache)
 {
-    table->stats.stalls += !table->is_stalled;
-    table->is_stalled = true;
+    write_cache->stats.stalls += !write_cache->is_stalled;
+    write_cache->is_stalled = true;
 }
 
-static int table_write(struct engine *engine,
-                       const struct engine_operation *operations,
-                       size_t count)
+static int write_cache_write(struct engine *engine,
+                             const struct engine_operation *operations,
+                             size_t count)
 {
-    struct table *table = table_of(engine);
-    int err = table_advance(table, false);
-    while (err == Q_OK && is_full(table) && table->stats.written >= table->grace_until) {
-        note_stall(table);
-        err = table_advance(table, true);
+    struct write_cache *write_cache = write_cache_of(engine);
+    int err = write_cache_advance(write_cache, false);
+    while (err == Q_OK && is_full(write_cache) &&
+           write_cache->stats.written >= write_cache->grace_until) {
+        note_stall(write_cache);
+        err = write_cache_advance(write_cache, true);
     }
     for (size_t done = 0; done < count && err == Q_OK; done += PREFETCH_COUNT) {
         const size_t left = count - done;
-        write_few(table, operations + done, left < PREFETCH_COUNT ? left : PREFETCH_COUNT);
+        write_few(write_cache, operations + done, left < PREFETCH_COUNT ? left : PREFETCH_COUNT);
     }
-    table->has_read_large = false;
+    write_cache->has_read_large = false;
     return err;
 }
 
@@ -390,25 +402,27 @@ static int table_write(struct engine *engine,
 
 static struct engine_snapshot *new_snapshot(struct engine *engine)
 {
-    struct table *table = table_of(engine);
-    layer_lock_enter(&table->lock);
+    struct write_cache *write_cache = write_cache_of(engine);
+    layer_lock_enter(&write_cache->lock);
     struct engine_snapshot *snapshot =
-        table_snapshot_new(table->below, &table->scans, table->layers, 1 + table->sealed_count);
-    layer_lock_leave(&table->lock);
+        write_cache_snapshot_new(write_cache->below, &write_cache->scans, write_cache->layers,
+                                 1 + write_cache->sealed_count);
+    layer_lock_leave(&write_cache->lock);
     return snapshot;
 }
 
 static struct engine *new_reader(struct engine *engine)
 {
-    struct table *table = table_of(engine);
-    return table_reader_new((struct table_parts){table->below, &table->scans, &table->lock,
-                                                 table->layers, &table->sealed_count});
+    struct write_cache *write_cache = write_cache_of(engine);
+    return write_cache_reader_new(
+        (struct write_cache_parts){write_cache->below, &write_cache->scans, &write_cache->lock,
+                                   write_cache->layers, &write_cache->sealed_count});
 }
 
 static void free_snapshot(struct engine *engine, struct engine_snapshot *snapshot)
 {
     (void)engine;
-    table_snapshot_free(snapshot);
+    write_cache_snapshot_free(snapshot);
 }
 
 static struct engine_iterator *new_iterator(struct engine *engine,
@@ -417,156 +431,162 @@ static struct engine_iterator *new_iterator(struct engine *engine,
                                             struct bytes to)
 {
     struct engine_snapshot *own = snapshot == NULL ? new_snapshot(engine) : NULL;
-    struct engine_iterator *iterator = table_iterator_new(own != NULL ? own : snapshot, from, to);
-    table_snapshot_free(own);
+    struct engine_iterator *iterator =
+        write_cache_iterator_new(own != NULL ? own : snapshot, from, to);
+    write_cache_snapshot_free(own);
     return iterator;
 }
 
 /* ---- life ---- */
 
-static const char *table_error_text(const struct engine *engine)
+static const char *write_cache_error_text(const struct engine *engine)
 {
-    const struct engine *below = ((const struct table *)(const void *)engine)->below;
+    const struct engine *below = ((const struct write_cache *)(const void *)engine)->below;
     return below->ops->error_text(below);
 }
 
-static void table_close(struct engine *engine)
+static void write_cache_close(struct engine *engine)
 {
-    struct table *table = table_of(engine);
-    const struct flusher *flusher = &table->options.flusher;
-    if (table->flushing != NULL) {
-        (void)flusher->finish(flusher->context, FLUSHER_NOW, &table->failure);
+    struct write_cache *write_cache = write_cache_of(engine);
+    const struct flusher *flusher = &write_cache->options.flusher;
+    if (write_cache->flushing != NULL) {
+        (void)flusher->finish(flusher->context, FLUSHER_NOW, &write_cache->failure);
     }
-    if (table->sweeping != NULL) {
-        memtable_release(table->sweeping);
+    if (write_cache->sweeping != NULL) {
+        memtable_release(write_cache->sweeping);
     }
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        memtable_release(table->layers[i]);
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        memtable_release(write_cache->layers[i]);
     }
-    for (size_t i = 0; i < table->pinned_count; i++) {
-        memtable_release(table->pinned[i]);
+    for (size_t i = 0; i < write_cache->pinned_count; i++) {
+        memtable_release(write_cache->pinned[i]);
     }
-    table_end_vacancy(engine);
-    row_cache_deinit(&table->cache);
-    heap_free(table->pinned);
-    heap_free(table);
+    write_cache_end_vacancy(engine);
+    row_cache_deinit(&write_cache->cache);
+    heap_free(write_cache->pinned);
+    heap_free(write_cache);
 }
 
-struct engine *table_new(struct engine *below, const struct table_options *options)
+struct engine *write_cache_new(struct engine *below, const struct write_cache_options *options)
 {
     static const struct engine_ops ops = {
-        .get = table_get,
-        .value_release = table_value_release,
-        .write = table_write,
-        .get_persisted = table_get_persisted,
-        .flush = table_flush,
+        .get = write_cache_get,
+        .value_release = write_cache_value_release,
+        .write = write_cache_write,
+        .get_persisted = write_cache_get_persisted,
+        .flush = write_cache_flush,
         .snapshot_new = new_snapshot,
         .snapshot_free = free_snapshot,
-        .get_at = table_get_at,
+        .get_at = write_cache_get_at,
         .iterator_new = new_iterator,
-        .iterator_next = table_iterator_next,
-        .iterator_key = table_iterator_key,
-        .iterator_value = table_iterator_value,
-        .iterator_error = table_iterator_error,
-        .iterator_free = table_iterator_free,
-        .error_text = table_error_text,
-        .close = table_close,
-        .prefetch = table_prefetch,
+        .iterator_next = write_cache_iterator_next,
+        .iterator_key = write_cache_iterator_key,
+        .iterator_value = write_cache_iterator_value,
+        .iterator_error = write_cache_iterator_error,
+        .iterator_free = write_cache_iterator_free,
+        .error_text = write_cache_error_text,
+        .close = write_cache_close,
+        .prefetch = write_cache_prefetch,
         .reader_new = new_reader,
     };
-    struct table *table = heap_alloc(sizeof *table);
-    table->engine.ops = &ops;
-    table->below = below;
-    table->lock = (struct layer_lock){.mutex = PTHREAD_MUTEX_INITIALIZER};
-    table->options = *options;
-    table->options.unflushed_max = options->unflushed_max > 0 ? options->unflushed_max : SIZE_MAX;
-    table->grace_size = min_u64(options->memory_max, table->options.unflushed_max) / GRACE_PART;
-    table->scans.gaps.rows_min = options->gap_rows_min;
-    table->scans.gaps_below.rows_min = options->gap_rows_min;
-    row_cache_init(&table->cache, options->hash_seed);
-    table->layers[0] = memtable_new(&table->cache, NULL);
-    return &table->engine;
+    struct write_cache *write_cache = heap_alloc(sizeof *write_cache);
+    write_cache->engine.ops = &ops;
+    write_cache->below = below;
+    write_cache->lock = (struct layer_lock){.mutex = PTHREAD_MUTEX_INITIALIZER};
+    write_cache->options = *options;
+    write_cache->options.unflushed_max =
+        options->unflushed_max > 0 ? options->unflushed_max : SIZE_MAX;
+    write_cache->grace_size =
+        min_u64(options->memory_max, write_cache->options.unflushed_max) / GRACE_PART;
+    write_cache->scans.gaps.rows_min = options->gap_rows_min;
+    write_cache->scans.gaps_below.rows_min = options->gap_rows_min;
+    row_cache_init(&write_cache->cache, options->hash_seed);
+    write_cache->layers[0] = memtable_new(&write_cache->cache, NULL);
+    return &write_cache->engine;
 }
 
-struct table_stats table_stats(const struct engine *engine)
+struct write_cache_stats write_cache_stats(const struct engine *engine)
 {
-    const struct table *table = (const void *)engine;
-    struct table_stats stats = table->stats;
-    stats.seeks = table->scans.seeks;
-    stats.rows = table->scans.rows;
-    stats.skipped = table->scans.skipped;
-    stats.memory =
-        table->cache.rows_size + row_cache_hash_size(&table->cache) + layer_sizes_of(table).rest;
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        stats.unflushed += memtable_written_size(table->layers[i]);
+    const struct write_cache *write_cache = (const void *)engine;
+    struct write_cache_stats stats = write_cache->stats;
+    stats.seeks = write_cache->scans.seeks;
+    stats.rows = write_cache->scans.rows;
+    stats.skipped = write_cache->scans.skipped;
+    stats.memory = write_cache->cache.rows_size + row_cache_hash_size(&write_cache->cache) +
+                   layer_sizes_of(write_cache).rest;
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        stats.unflushed += memtable_written_size(write_cache->layers[i]);
     }
-    if (table->failure == Q_OK) {
-        stats.dirty_layers = table->sealed_count + memtable_is_dirty(table->layers[0]);
+    if (write_cache->failure == Q_OK) {
+        stats.dirty_layers = write_cache->sealed_count + memtable_is_dirty(write_cache->layers[0]);
     }
     return stats;
 }
 
-void table_poll(struct engine *engine)
+void write_cache_poll(struct engine *engine)
 {
-    (void)table_advance(table_of(engine), false); /* A failure stays, for the next write. */
-    table_evict(table_of(engine), 0);
+    (void)write_cache_advance(write_cache_of(engine),
+                              false); /* A failure stays, for the next write. */
+    write_cache_evict(write_cache_of(engine), 0);
 }
 
-void table_resize(struct engine *engine, size_t memory_max)
+void write_cache_resize(struct engine *engine, size_t memory_max)
 {
-    table_of(engine)->options.memory_max = memory_max;
-    table_poll(engine);
+    write_cache_of(engine)->options.memory_max = memory_max;
+    write_cache_poll(engine);
 }
 
-bool table_is_stalled(struct engine *engine)
+bool write_cache_is_stalled(struct engine *engine)
 {
-    struct table *table = table_of(engine);
-    if (!is_full(table) || table_advance(table, false) != Q_OK || !is_full(table)) {
-        table->grace_until = table->stats.written + table->grace_size;
+    struct write_cache *write_cache = write_cache_of(engine);
+    if (!is_full(write_cache) || write_cache_advance(write_cache, false) != Q_OK ||
+        !is_full(write_cache)) {
+        write_cache->grace_until = write_cache->stats.written + write_cache->grace_size;
         return false;
     }
-    note_stall(table);
+    note_stall(write_cache);
     return true;
 }
 
-int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait)
+int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait)
 {
-    struct table *table = table_of(engine);
+    struct write_cache *write_cache = write_cache_of(engine);
     Q_CHECK(bytes_compare(from, to) < 0);
-    if (buf_size(&table->vacant_to) == 0) {
+    if (buf_size(&write_cache->vacant_to) == 0) {
         const struct engine_operation deletion = {ENGINE_DELETE_RANGE, from, to};
-        buf_append(&table->vacant_from, from);
-        buf_append(&table->vacant_to, to);
-        reset_gaps(&table->scans, true);
-        write_few(table, &deletion, 1);
-        table->vacating = table->layers[0];
-        table->wants_flush = true;
+        buf_append(&write_cache->vacant_from, from);
+        buf_append(&write_cache->vacant_to, to);
+        reset_gaps(&write_cache->scans, true);
+        write_few(write_cache, &deletion, 1);
+        write_cache->vacating = write_cache->layers[0];
+        write_cache->wants_flush = true;
     }
-    int err = table_advance(table, false);
-    for (size_t i = 0; err == Q_OK && table->vacating != NULL && (wait || i < VACATE_SWEEPS); i++) {
-        err = table_advance(table, wait);
+    int err = write_cache_advance(write_cache, false);
+    for (size_t i = 0; err == Q_OK && write_cache->vacating != NULL && (wait || i < VACATE_SWEEPS);
+         i++) {
+        err = write_cache_advance(write_cache, wait);
     }
-    return err == Q_OK && table->vacating != NULL ? Q_EAGAIN : err;
+    return err == Q_OK && write_cache->vacating != NULL ? Q_EAGAIN : err;
 }
 
-void table_end_vacancy(struct engine *engine)
+void write_cache_end_vacancy(struct engine *engine)
 {
-    struct table *table = table_of(engine);
-    buf_deinit(&table->vacant_from);
-    buf_deinit(&table->vacant_to);
-    reset_gaps(&table->scans, false);
-    atomic_fetch_add(&table->below_version, 1);
-    table->vacating = NULL;
+    struct write_cache *write_cache = write_cache_of(engine);
+    buf_deinit(&write_cache->vacant_from);
+    buf_deinit(&write_cache->vacant_to);
+    reset_gaps(&write_cache->scans, false);
+    atomic_fetch_add(&write_cache->below_version, 1);
+    write_cache->vacating = NULL;
 }
 
-size_t table_unflushed_size(struct engine *engine, struct bytes from, struct bytes to)
+size_t write_cache_unflushed_size(struct engine *engine, struct bytes from, struct bytes to)
 {
-    struct table *table = table_of(engine);
+    struct write_cache *write_cache = write_cache_of(engine);
     size_t size = 0;
-    layer_lock_enter(&table->lock);
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        size += memtable_size_of(table->layers[i], from, to);
+    layer_lock_enter(&write_cache->lock);
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        size += memtable_size_of(write_cache->layers[i], from, to);
     }
-    layer_lock_leave(&table->lock);
+    layer_lock_leave(&write_cache->lock);
     return size;
 }

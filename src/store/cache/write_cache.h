@@ -35,7 +35,7 @@ struct flusher {
     bool (*finish)(void *context, enum flusher_need need, int *out_result);
 };
 
-struct table_options {
+struct write_cache_options {
     /* Bytes of all rows, their hash and the layers. They may exceed it by one batch. An open
      * snapshot or iterator keeps those alive that were not flushed when it was made; up to three
      * quarters of the memory, the other layers shrink by as much. */
@@ -46,7 +46,7 @@ struct table_options {
     uint64_t gap_rows_min; /* For tests: replaces GAP_ROWS_MIN (store/cache/gaps.h) unless 0. */
 };
 
-struct table_stats {
+struct write_cache_stats {
     size_t memory;            /* Bytes. */
     uint64_t hits;            /* Reads that the table answered, ... */
     uint64_t misses;          /* ... and those that went below. */
@@ -64,34 +64,34 @@ struct table_stats {
 };
 
 /* A row that was read from the engine below, and not through the table. */
-struct table_offer {
-    uint64_t version; /* From table_below_version, before that read. */
+struct write_cache_offer {
+    uint64_t version; /* From write_cache_below_version, before that read. */
     struct bytes key;
     struct bytes value;
 };
 
 /* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
  * table waits for the job under way and drops what is not flushed. Keys are below 64 KiB. */
-struct engine *table_new(struct engine *below, const struct table_options *options);
-struct table_stats table_stats(const struct engine *engine);
+struct engine *write_cache_new(struct engine *below, const struct write_cache_options *options);
+struct write_cache_stats write_cache_stats(const struct engine *engine);
 /* Changes when the table learns of a change to the engine below. Any thread may call it. */
-uint64_t table_below_version(struct engine *engine);
+uint64_t write_cache_below_version(struct engine *engine);
 /* Caches a copy of the row, unless its key may have changed since it was read. */
-void table_offer(struct engine *engine, struct table_offer row);
+void write_cache_offer(struct engine *engine, struct write_cache_offer row);
 /* Takes note of a flush that has ended and starts the next, as a write would. */
-void table_poll(struct engine *engine);
+void write_cache_poll(struct engine *engine);
 /* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */
-void table_resize(struct engine *engine, size_t memory_max);
+void write_cache_resize(struct engine *engine, size_t memory_max);
 /* True when a write would wait for the flusher, which is hurried then. After false, several
  * writes go on without waiting, up to a sixteenth of the layers' initial memory. */
-bool table_is_stalled(struct engine *engine);
+bool write_cache_is_stalled(struct engine *engine);
 /* Deletes the keys [from, to) so that the engine below can be given others directly. Q_OK once the
  * deletion is below and no row of the range is cached; until then Q_EAGAIN, unless `wait`. One
  * range can be vacant at a time, and must not be written. */
-int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
+int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
 /* Reads of the vacant range are cached again. */
-void table_end_vacancy(struct engine *engine);
+void write_cache_end_vacancy(struct engine *engine);
 /* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
-size_t table_unflushed_size(struct engine *engine, struct bytes from, struct bytes to);
+size_t write_cache_unflushed_size(struct engine *engine, struct bytes from, struct bytes to);
 
 #endif

@@ -13,11 +13,12 @@
 /* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
 #define LARGE_SIZE 1024
 
-struct table {
-    struct engine engine; /* First, so that a struct engine is a struct table. */
+struct write_cache {
+    struct engine engine; /* First, so that a struct engine is a struct write_cache. */
     struct engine *below;
-    struct table_options options;
-    struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
+    struct write_cache_options options;
+    struct memtable
+        *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
     struct row_cache cache;
     size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
     struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
@@ -26,7 +27,7 @@ struct table {
     size_t pinned_size; /* Their bytes. */
     /* Held, and pinned: flushed, but the cache may still have rows that its ranges hide. */
     struct memtable *sweeping;
-    struct buf vacant_from;          /* Owned, like the next: the range of table_vacate. */
+    struct buf vacant_from;          /* Owned, like the next: the range of write_cache_vacate. */
     struct buf vacant_to;            /* Empty = there is none. */
     const struct memtable *vacating; /* The layer with its deletion, until that is swept. */
     bool wants_flush;                /* Of the active one, as soon as the flusher is free. */
@@ -38,60 +39,67 @@ struct table {
     size_t grace_size;
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
     _Atomic uint64_t below_version;
-    struct table_stats stats;
-    struct table_scans scans;
+    struct write_cache_stats stats;
+    struct write_cache_scans scans;
     struct layer_lock lock;
 };
 
-static inline struct table *table_of(struct engine *engine)
+static inline struct write_cache *write_cache_of(struct engine *engine)
 {
-    return (struct table *)(void *)engine;
+    return (struct write_cache *)(void *)engine;
 }
 
 /* ---- write_cache.c ---- */
 
 /* The size at which a layer is sealed. The hash, and what snapshots keep alive, make the layers
  * smaller, down to a quarter. */
-size_t table_share(const struct table *table);
+size_t write_cache_share(const struct write_cache *write_cache);
 /* Frees rows that no layer has until the memory is within its bound, and the hash takes `more` keys
  * without growing beyond its part. */
-void table_evict(struct table *table, size_t more);
+void write_cache_evict(struct write_cache *write_cache, size_t more);
 /* Takes note of a job that has ended (`wait` until it has), seals what is due and may be, and
  * starts the next job. Returns the failure of any flush so far. */
-int table_advance(struct table *table, bool wait);
+int write_cache_advance(struct write_cache *write_cache, bool wait);
 
 /* ---- write_cache_get.c ---- */
 
 /* These are operations of struct engine_ops. */
-int table_get(struct engine *engine, struct bytes key, struct engine_value *out_value);
-int table_get_at(struct engine *engine,
-                 struct engine_snapshot *snapshot,
-                 struct bytes key,
-                 struct engine_value *out_value);
-int table_get_persisted(struct engine *engine, struct bytes key, struct engine_value *out_value);
-void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count);
-void table_value_release(struct engine_value *value);
+int write_cache_get(struct engine *engine, struct bytes key, struct engine_value *out_value);
+int write_cache_get_at(struct engine *engine,
+                       struct engine_snapshot *snapshot,
+                       struct bytes key,
+                       struct engine_value *out_value);
+int write_cache_get_persisted(struct engine *engine,
+                              struct bytes key,
+                              struct engine_value *out_value);
+void write_cache_prefetch(struct engine *engine, const struct bytes *keys, size_t count);
+void write_cache_value_release(struct engine_value *value);
 
-/* The slow path of table_hides. */
-bool table_ranges_hide(const struct table *table, struct bytes key, const struct row *row);
+/* The slow path of write_cache_hides. */
+bool write_cache_ranges_hide(const struct write_cache *write_cache,
+                             struct bytes key,
+                             const struct row *row);
 
 /* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
-static inline bool table_hides(const struct table *table, struct bytes key, const struct row *row)
+static inline bool write_cache_hides(const struct write_cache *write_cache,
+                                     struct bytes key,
+                                     const struct row *row)
 {
-    return table->has_ranges && table_ranges_hide(table, key, row);
+    return write_cache->has_ranges && write_cache_ranges_hide(write_cache, key, row);
 }
 
-static inline bool table_has_value(const struct table *table, const struct row *row)
+static inline bool write_cache_has_value(const struct write_cache *write_cache,
+                                         const struct row *row)
 {
     return (row->kind == ROW_VALUE || row->kind == ROW_CACHED) &&
-           !table_hides(table, row_key(row), row);
+           !write_cache_hides(write_cache, row_key(row), row);
 }
 
-static inline bool table_is_vacant(const struct table *table, struct bytes key)
+static inline bool write_cache_is_vacant(const struct write_cache *write_cache, struct bytes key)
 {
-    return buf_size(&table->vacant_to) > 0 &&
-           bytes_compare(key, buf_bytes(&table->vacant_to)) < 0 &&
-           bytes_compare(key, buf_bytes(&table->vacant_from)) >= 0;
+    return buf_size(&write_cache->vacant_to) > 0 &&
+           bytes_compare(key, buf_bytes(&write_cache->vacant_to)) < 0 &&
+           bytes_compare(key, buf_bytes(&write_cache->vacant_from)) >= 0;
 }
 
 #endif

@@ -2,17 +2,17 @@
 
 #include "base/os/heap.h"
 
-struct table_reader {
-    struct engine engine; /* First, so that a struct engine is a struct table_reader. */
+struct write_cache_reader {
+    struct engine engine; /* First, so that a struct engine is a struct write_cache_reader. */
     struct engine_ops ops;
-    struct table_parts table;
+    struct write_cache_parts write_cache;
     struct engine *below; /* Owned: a reader of table.below. */
-    struct table_scans scans;
+    struct write_cache_scans scans;
 };
 
-static struct table_reader *reader_of_engine(struct engine *engine)
+static struct write_cache_reader *reader_of_engine(struct engine *engine)
 {
-    return (struct table_reader *)(void *)engine;
+    return (struct write_cache_reader *)(void *)engine;
 }
 
 /* A reader hears of no writes, so its gaps last only while the table's keep their version. */
@@ -27,27 +27,27 @@ static void follow_gaps(struct gaps *own, const struct gaps *of_table)
 
 static struct engine_snapshot *reader_snapshot_new(struct engine *engine)
 {
-    struct table_reader *reader = reader_of_engine(engine);
-    const struct table_parts *table = &reader->table;
-    follow_gaps(&reader->scans.gaps, &table->scans->gaps);
-    follow_gaps(&reader->scans.gaps_below, &table->scans->gaps_below);
-    reader->scans.ignores_gaps = table->scans->ignores_gaps;
-    layer_lock_enter(table->lock);
-    struct engine_snapshot *snapshot =
-        table_snapshot_new(reader->below, &reader->scans, table->layers, 1 + *table->sealed_count);
-    layer_lock_leave(table->lock);
-    table->lock->snapshot_count++;
+    struct write_cache_reader *reader = reader_of_engine(engine);
+    const struct write_cache_parts *write_cache = &reader->write_cache;
+    follow_gaps(&reader->scans.gaps, &write_cache->scans->gaps);
+    follow_gaps(&reader->scans.gaps_below, &write_cache->scans->gaps_below);
+    reader->scans.ignores_gaps = write_cache->scans->ignores_gaps;
+    layer_lock_enter(write_cache->lock);
+    struct engine_snapshot *snapshot = write_cache_snapshot_new(
+        reader->below, &reader->scans, write_cache->layers, 1 + *write_cache->sealed_count);
+    layer_lock_leave(write_cache->lock);
+    write_cache->lock->snapshot_count++;
     return snapshot;
 }
 
 static void reader_snapshot_free(struct engine *engine, struct engine_snapshot *snapshot)
 {
-    struct table_reader *reader = reader_of_engine(engine);
-    table_snapshot_free(snapshot);
-    reader->table.lock->snapshot_count--;
-    reader->table.scans->seeks += reader->scans.seeks;
-    reader->table.scans->skipped += reader->scans.skipped;
-    reader->table.scans->rows += reader->scans.rows;
+    struct write_cache_reader *reader = reader_of_engine(engine);
+    write_cache_snapshot_free(snapshot);
+    reader->write_cache.lock->snapshot_count--;
+    reader->write_cache.scans->seeks += reader->scans.seeks;
+    reader->write_cache.scans->skipped += reader->scans.skipped;
+    reader->write_cache.scans->rows += reader->scans.rows;
     reader->scans.rows = 0;
     reader->scans.seeks = 0;
     reader->scans.skipped = 0;
@@ -59,7 +59,7 @@ static int reader_get_at(struct engine *engine,
                          struct engine_value *out_value)
 {
     reader_of_engine(engine)->scans.rows++;
-    return table_snapshot_get(snapshot, key, out_value);
+    return write_cache_snapshot_get(snapshot, key, out_value);
 }
 
 static struct engine_iterator *reader_iterator_new(struct engine *engine,
@@ -68,41 +68,41 @@ static struct engine_iterator *reader_iterator_new(struct engine *engine,
                                                    struct bytes to)
 {
     (void)engine;
-    return table_iterator_new(snapshot, from, to);
+    return write_cache_iterator_new(snapshot, from, to);
 }
 
 static const char *reader_error_text(const struct engine *engine)
 {
-    const struct engine *below = ((const struct table_reader *)(const void *)engine)->below;
+    const struct engine *below = ((const struct write_cache_reader *)(const void *)engine)->below;
     return below->ops->error_text(below);
 }
 
 static void reader_close(struct engine *engine)
 {
-    struct table_reader *reader = reader_of_engine(engine);
-    engine_reader_free(reader->table.below, reader->below);
+    struct write_cache_reader *reader = reader_of_engine(engine);
+    engine_reader_free(reader->write_cache.below, reader->below);
     gaps_clear(&reader->scans.gaps);
     gaps_clear(&reader->scans.gaps_below);
     heap_free(reader);
 }
 
-struct engine *table_reader_new(struct table_parts table)
+struct engine *write_cache_reader_new(struct write_cache_parts write_cache)
 {
-    struct table_reader *reader = heap_alloc(sizeof *reader);
-    reader->table = table;
-    reader->below = engine_reader_new(table.below);
-    reader->scans.mutex = &table.lock->mutex;
+    struct write_cache_reader *reader = heap_alloc(sizeof *reader);
+    reader->write_cache = write_cache;
+    reader->below = engine_reader_new(write_cache.below);
+    reader->scans.mutex = &write_cache.lock->mutex;
     reader->ops = (struct engine_ops){
         .value_release = reader->below->ops->value_release, /* A layer's value has no pin. */
         .snapshot_new = reader_snapshot_new,
         .snapshot_free = reader_snapshot_free,
         .get_at = reader_get_at,
         .iterator_new = reader_iterator_new,
-        .iterator_next = table_iterator_next,
-        .iterator_key = table_iterator_key,
-        .iterator_value = table_iterator_value,
-        .iterator_error = table_iterator_error,
-        .iterator_free = table_iterator_free,
+        .iterator_next = write_cache_iterator_next,
+        .iterator_key = write_cache_iterator_key,
+        .iterator_value = write_cache_iterator_value,
+        .iterator_error = write_cache_iterator_error,
+        .iterator_free = write_cache_iterator_free,
         .error_text = reader_error_text,
         .close = reader_close};
     reader->engine.ops = &reader->ops;

@@ -9,15 +9,15 @@
 #include "store/cache/write_cache_view.h"
 
 /* The parts of the table that a reader borrows. */
-struct table_parts {
+struct write_cache_parts {
     struct engine *below;
-    struct table_scans *scans;
+    struct write_cache_scans *scans;
     struct layer_lock *lock;
     struct memtable *const *layers;
     const size_t *sealed_count;
 };
 
 /* The caller closes the result before the table. */
-struct engine *table_reader_new(struct table_parts table);
+struct engine *write_cache_reader_new(struct write_cache_parts write_cache);
 
 #endif

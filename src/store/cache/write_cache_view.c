@@ -5,13 +5,13 @@
 #include "base/os/heap.h"
 
 struct engine_snapshot {
-    struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first. */
-    uint64_t epochs[TABLE_LAYERS_MAX];         /* In which each is read. */
-    bool has_ranges[TABLE_LAYERS_MAX];
+    struct memtable *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first. */
+    uint64_t epochs[WRITE_CACHE_LAYERS_MAX];         /* In which each is read. */
+    bool has_ranges[WRITE_CACHE_LAYERS_MAX];
     size_t layer_count;
     struct engine *below;
     struct engine_snapshot *of_below; /* Owned. */
-    struct table_scans *scans;        /* Borrowed. */
+    struct write_cache_scans *scans;  /* Borrowed. */
     uint64_t gaps_version;
     uint64_t gaps_below_version;
     /* The gaps of its own rows, for when the table's sets describe a later state. */
@@ -22,7 +22,7 @@ struct engine_snapshot {
 
 struct engine_iterator {
     struct engine_snapshot *snapshot;
-    struct memtable_cursor cursors[TABLE_LAYERS_MAX];
+    struct memtable_cursor cursors[WRITE_CACHE_LAYERS_MAX];
     const struct engine_ops *below;
     struct engine_iterator *of_below; /* Owned. */
     struct gap_scan scan;
@@ -135,7 +135,7 @@ static bool next_below(struct engine_iterator *iterator)
                 return true;
             }
             seek_below(iterator, end);
-        } else if (table_iterator_error(iterator) != Q_OK) {
+        } else if (write_cache_iterator_error(iterator) != Q_OK) {
             return false;
         } else if (buf_size(&iterator->below_until) > 0) {
             open_below(iterator, buf_bytes(&iterator->below_until));
@@ -146,7 +146,7 @@ static bool next_below(struct engine_iterator *iterator)
     }
 }
 
-static void seek(struct engine_iterator *iterator, struct bytes from)
+static void seek_iterator(struct engine_iterator *iterator, struct bytes from)
 {
     const struct engine_snapshot *snapshot = iterator->snapshot;
     for (size_t i = 0; i < snapshot->layer_count; i++) {
@@ -186,7 +186,7 @@ static void pass_key_in_layers(struct engine_iterator *iterator)
 }
 
 /* Moves to the next key that anybody has, deleted or not. False at the end, and on an error. */
-static bool step(struct engine_iterator *iterator, bool *out_is_live)
+static bool step_iterator(struct engine_iterator *iterator, bool *out_is_live)
 {
     const struct engine_ops *below = iterator->below;
     if (iterator->below_is_used) {
@@ -220,7 +220,7 @@ static bool step(struct engine_iterator *iterator, bool *out_is_live)
     return true;
 }
 
-void table_scans_note_flush(struct table_scans *scans, const struct memtable *layer)
+void write_cache_scans_note_flush(struct write_cache_scans *scans, const struct memtable *layer)
 {
     struct gaps *gaps = &scans->gaps_below;
     gaps->version++;
@@ -242,13 +242,13 @@ void table_scans_note_flush(struct table_scans *scans, const struct memtable *la
     }
 }
 
-struct engine_snapshot *table_snapshot_new(struct engine *below,
-                                           struct table_scans *scans,
-                                           struct memtable *const *layers,
-                                           size_t layer_count)
+struct engine_snapshot *write_cache_snapshot_new(struct engine *below,
+                                                 struct write_cache_scans *scans,
+                                                 struct memtable *const *layers,
+                                                 size_t layer_count)
 {
     struct engine_snapshot *snapshot = heap_alloc(sizeof *snapshot);
-    Q_CHECK(layer_count <= TABLE_LAYERS_MAX);
+    Q_CHECK(layer_count <= WRITE_CACHE_LAYERS_MAX);
     for (size_t i = 0; i < layer_count; i++) {
         snapshot->layers[i] = layers[i];
         snapshot->epochs[i] = memtable_hold(layers[i]);
@@ -264,7 +264,7 @@ struct engine_snapshot *table_snapshot_new(struct engine *below,
     return snapshot;
 }
 
-void table_snapshot_free(struct engine_snapshot *snapshot)
+void write_cache_snapshot_free(struct engine_snapshot *snapshot)
 {
     if (snapshot == NULL || --snapshot->user_count > 0) {
         return;
@@ -278,9 +278,9 @@ void table_snapshot_free(struct engine_snapshot *snapshot)
     heap_free(snapshot);
 }
 
-int table_snapshot_get(const struct engine_snapshot *snapshot,
-                       struct bytes key,
-                       struct engine_value *out_value)
+int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
+                             struct bytes key,
+                             struct engine_value *out_value)
 {
     for (size_t i = 0; i < snapshot->layer_count; i++) {
         lock_layer(snapshot, i);
@@ -306,9 +306,9 @@ static struct gap_scan choose_gaps(struct gaps *shared, uint64_t version, struct
     return (struct gap_scan){.gaps = own, .version = own->version};
 }
 
-struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
-                                           struct bytes from,
-                                           struct bytes to)
+struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapshot,
+                                                 struct bytes from,
+                                                 struct bytes to)
 {
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size);
     iterator->snapshot = snapshot;
@@ -318,20 +318,20 @@ struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
         memcpy(iterator->to, to.data, to.size);
     }
     iterator->below = snapshot->below->ops;
-    struct table_scans *scans = snapshot->scans;
+    struct write_cache_scans *scans = snapshot->scans;
     iterator->scan = choose_gaps(&scans->gaps, snapshot->gaps_version, &snapshot->own_gaps);
     iterator->scan_below =
         choose_gaps(&scans->gaps_below, snapshot->gaps_below_version, &snapshot->own_gaps_below);
     gap_scan_restart(&iterator->scan, from);
     const struct bytes gap_end = gap_scan_jump(&iterator->scan, from);
-    seek(iterator, gap_end.size > 0 ? gap_end : from);
+    seek_iterator(iterator, gap_end.size > 0 ? gap_end : from);
     return iterator;
 }
 
-bool table_iterator_next(struct engine_iterator *iterator)
+bool write_cache_iterator_next(struct engine_iterator *iterator)
 {
     bool is_live = false;
-    while (step(iterator, &is_live)) {
+    while (step_iterator(iterator, &is_live)) {
         if (is_live) {
             iterator->snapshot->scans->rows++;
             gap_scan_reach(&iterator->scan, iterator->key);
@@ -340,38 +340,38 @@ bool table_iterator_next(struct engine_iterator *iterator)
         iterator->snapshot->scans->skipped++;
         const struct bytes gap_end = gap_scan_jump(&iterator->scan, iterator->key);
         if (gap_end.size > 0) {
-            seek(iterator, gap_end);
+            seek_iterator(iterator, gap_end);
         } else {
             /* A few deletions in the layers may join many short runs of them below. */
             iterator->scan.skipped += 1 + (iterator->below_is_used ? iterator->below_skipped : 0);
         }
     }
-    if (table_iterator_error(iterator) == Q_OK) {
+    if (write_cache_iterator_error(iterator) == Q_OK) {
         gap_scan_reach(&iterator->scan, bound_of(iterator));
     }
     return false;
 }
 
-struct bytes table_iterator_key(const struct engine_iterator *iterator)
+struct bytes write_cache_iterator_key(const struct engine_iterator *iterator)
 {
     return iterator->key;
 }
 
-struct bytes table_iterator_value(const struct engine_iterator *iterator)
+struct bytes write_cache_iterator_value(const struct engine_iterator *iterator)
 {
     return iterator->value;
 }
 
-int table_iterator_error(const struct engine_iterator *iterator)
+int write_cache_iterator_error(const struct engine_iterator *iterator)
 {
     return iterator->below->iterator_error(iterator->of_below);
 }
 
-void table_iterator_free(struct engine_iterator *iterator)
+void write_cache_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
         iterator->below->iterator_free(iterator->of_below);
-        table_snapshot_free(iterator->snapshot);
+        write_cache_snapshot_free(iterator->snapshot);
         buf_deinit(&iterator->scan.since);
         buf_deinit(&iterator->scan_below.since);
         buf_deinit(&iterator->below_until);

@@ -10,7 +10,7 @@
 
 #include <pthread.h>
 
-#define TABLE_LAYERS_MAX 4
+#define WRITE_CACHE_LAYERS_MAX 4
 
 /* Guards the active layer while other threads have snapshots of it
  * (store/cache/write_cache_reader.h). They hold it for one search in memory, and never during I/O.
@@ -36,7 +36,7 @@ static inline void layer_lock_leave(struct layer_lock *lock)
 }
 
 /* What the scans of one table, or of one of its readers, share. */
-struct table_scans {
+struct write_cache_scans {
     struct gaps gaps; /* Of the table's newest state. */
     /* Of the engine below, apart from rows that a layer still has. Its iterator looks for its own
      * next row, even if a layer has an earlier one. */
@@ -49,28 +49,28 @@ struct table_scans {
 };
 
 /* The layer has been written below, and leaves the table. */
-void table_scans_note_flush(struct table_scans *scans, const struct memtable *layer);
+void write_cache_scans_note_flush(struct write_cache_scans *scans, const struct memtable *layer);
 
-/* Holds the layers, newest first. The caller owns it: table_snapshot_free. */
-struct engine_snapshot *table_snapshot_new(struct engine *below,
-                                           struct table_scans *scans,
-                                           struct memtable *const *layers,
-                                           size_t layer_count);
-void table_snapshot_free(struct engine_snapshot *snapshot);
+/* Holds the layers, newest first. The caller owns it: write_cache_snapshot_free. */
+struct engine_snapshot *write_cache_snapshot_new(struct engine *below,
+                                                 struct write_cache_scans *scans,
+                                                 struct memtable *const *layers,
+                                                 size_t layer_count);
+void write_cache_snapshot_free(struct engine_snapshot *snapshot);
 /* As `get`. The value is pinned in the engine below, or else has no pin and is borrowed from the
  * snapshot. */
-int table_snapshot_get(const struct engine_snapshot *snapshot,
-                       struct bytes key,
-                       struct engine_value *out_value);
+int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
+                             struct bytes key,
+                             struct engine_value *out_value);
 
 /* Keeps the snapshot alive. This and the following are the operations of store/engine.h. */
-struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
-                                           struct bytes from,
-                                           struct bytes to);
-bool table_iterator_next(struct engine_iterator *iterator);
-struct bytes table_iterator_key(const struct engine_iterator *iterator);
-struct bytes table_iterator_value(const struct engine_iterator *iterator);
-int table_iterator_error(const struct engine_iterator *iterator);
-void table_iterator_free(struct engine_iterator *iterator);
+struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapshot,
+                                                 struct bytes from,
+                                                 struct bytes to);
+bool write_cache_iterator_next(struct engine_iterator *iterator);
+struct bytes write_cache_iterator_key(const struct engine_iterator *iterator);
+struct bytes write_cache_iterator_value(const struct engine_iterator *iterator);
+int write_cache_iterator_error(const struct engine_iterator *iterator);
+void write_cache_iterator_free(struct engine_iterator *iterator);
 
 #endif

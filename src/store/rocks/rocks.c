@@ -596,7 +596,7 @@ int rocks_open_to_read(const char *directory,
     return open_in(directory, mode, out_engine, error, error_size);
 }
 
-int rocks_open_below_table(const char *directory,
+int rocks_open_below_cache(const char *directory,
                            const struct rocks_settings *settings,
                            struct engine **out_engine,
                            char *error,

@@ -37,7 +37,7 @@ struct rocks_settings {
 int rocks_check_library(char *error, size_t error_size);
 
 /* `directory` is absolute. On failure `error` says what and where. */
-int rocks_open_below_table(const char *directory,
+int rocks_open_below_cache(const char *directory,
                            const struct rocks_settings *settings,
                            struct engine **out_engine,
                            char *error,

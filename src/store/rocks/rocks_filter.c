@@ -110,7 +110,7 @@ static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
     return state;
 }
 
-static void *rebuild(void *context)
+static void *rebuild_filter(void *context)
 {
     struct rocks_filter *filter = context;
     for (size_t i = 0; i < filter->word_count; i++) {
@@ -142,7 +142,7 @@ static bool is_worth_rebuilding(const struct rocks_filter *filter)
                : scans > 0;
 }
 
-static void join(struct rocks_filter *filter)
+static void join_thread(struct rocks_filter *filter)
 {
     if (filter->has_thread) {
         Q_CHECK(pthread_join(filter->thread, NULL) == 0);
@@ -151,14 +151,14 @@ static void join(struct rocks_filter *filter)
 
 static void start_rebuild(struct rocks_filter *filter)
 {
-    join(filter);
+    join_thread(filter);
     filter->absent_count = 0;
     filter->lacks_keys = false;
     filter->is_error_taken &= filter->error[0] != '\0';
     atomic_store(&filter->is_usable, false);
     atomic_store(&filter->is_stale, false);
     atomic_store(&filter->is_building, true);
-    filter->has_thread = thread_start(&filter->thread, rebuild, filter) == 0;
+    filter->has_thread = thread_start(&filter->thread, rebuild_filter, filter) == 0;
     if (filter->has_thread) {
         (void)pthread_setname_np(filter->thread, "filter"); /* For top and perf. */
     } else {
@@ -184,7 +184,7 @@ void rocks_filter_free(struct rocks_filter *filter)
 {
     if (filter != NULL) {
         atomic_store(&filter->is_closing, true);
-        join(filter);
+        join_thread(filter);
         heap_free(filter->words);
         heap_free(filter);
     }

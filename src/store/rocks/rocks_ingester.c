@@ -199,13 +199,13 @@ static int ingest(struct ingester *ingester, struct bytes from, struct bytes to,
 
 static int clear(struct ingester *ingester, struct bytes from, struct bytes to, bool wait)
 {
-    return table_vacate(self_of(ingester)->table, from, to, wait);
+    return write_cache_vacate(self_of(ingester)->table, from, to, wait);
 }
 
 static void reopen(struct ingester *ingester)
 {
     rocks_filter_invalidate(self_of(ingester)->rocks.filter);
-    table_end_vacancy(self_of(ingester)->table);
+    write_cache_end_vacancy(self_of(ingester)->table);
 }
 
 static void destroy(struct ingester *ingester)

@@ -64,7 +64,7 @@ static struct key_range range_of(const rocksdb_livefiles_t *files, int index)
     return range;
 }
 
-static bool overlap(struct key_range a, struct key_range b)
+static bool ranges_overlap(struct key_range a, struct key_range b)
 {
     return bytes_compare(a.first, b.last) <= 0 && bytes_compare(b.first, a.last) <= 0;
 }
@@ -75,7 +75,8 @@ static uint64_t size_below(const rocksdb_livefiles_t *files, int index)
     const int below = rocksdb_livefiles_level(files, index) + 1;
     uint64_t size = 0;
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        if (rocksdb_livefiles_level(files, i) == below && overlap(range, range_of(files, i))) {
+        if (rocksdb_livefiles_level(files, i) == below &&
+            ranges_overlap(range, range_of(files, i))) {
             size += rocksdb_livefiles_size(files, i);
         }
     }
@@ -107,7 +108,8 @@ void rocks_layout_split_wide(rocksdb_t *db,
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         const int level = rocksdb_livefiles_level(files, i);
         const struct key_range range = range_of(files, i);
-        if (level > 0 && level < LEVEL_COUNT - 1 && overlap(range, (struct key_range){from, to}) &&
+        if (level > 0 && level < LEVEL_COUNT - 1 &&
+            ranges_overlap(range, (struct key_range){from, to}) &&
             size_below(files, i) > overlap_max) {
             add_tombstone(db, bytes_compare(range.first, from) > 0 ? range.first : from);
         }

@@ -33,7 +33,10 @@ static unsigned trigger_of(bool is_batching)
     return is_batching ? BATCH_FILES : DEFAULT_FILES;
 }
 
-static bool exceeds(struct level0_size level, bool is_batching, uint64_t extra_files, uint64_t mib)
+static bool exceeds_trigger(struct level0_size level,
+                            bool is_batching,
+                            uint64_t extra_files,
+                            uint64_t mib)
 {
     return level.files >= trigger_of(is_batching && level.mib < mib) + extra_files;
 }
@@ -51,11 +54,12 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
         return BACKLOG_FULL;
     }
     const uint64_t pending = rocks_number(db, ROCKS_PENDING_SIZE);
-    if (pending >= BEHIND_PENDING || exceeds(level, is_batching, BEHIND_FILES, BEHIND_MIB)) {
+    if (pending >= BEHIND_PENDING ||
+        exceeds_trigger(level, is_batching, BEHIND_FILES, BEHIND_MIB)) {
         return BACKLOG_BEHIND;
     }
     const bool is_late =
-        pending >= LATE_PENDING || exceeds(level, is_batching, LATE_FILES, LATE_MIB);
+        pending >= LATE_PENDING || exceeds_trigger(level, is_batching, LATE_FILES, LATE_MIB);
     return is_late ? BACKLOG_LATE : BACKLOG_NONE;
 }
 

@@ -243,7 +243,7 @@ bool rocks_loader_may_batch(struct rocks_loader *loader)
 
 /* Rows lie in the order in which they came, so each is a miss of the processor's cache and TLB.
  * Page walks overlap only if their prefetches are close together. */
-static void prefetch(const struct engine_operation *operations, size_t count)
+static void prefetch_rows(const struct engine_operation *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         prefetch_memory(operations[i].key.data, 1);
@@ -329,7 +329,7 @@ static char *write_file(struct flush *flush,
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
         if (i % PREFETCH_COUNT == 0) {
-            prefetch(o, count - i < PREFETCH_COUNT ? count - i : PREFETCH_COUNT);
+            prefetch_rows(o, count - i < PREFETCH_COUNT ? count - i : PREFETCH_COUNT);
         }
         const char *key = (const char *)o->key.data;
         const char *value = (const char *)o->value.data;
@@ -385,7 +385,9 @@ static bool sync_directory(const char *directory)
 
 /* True only if the database has a key of the batch. As a rule the first one is a shard's applied
  * index, which every flush writes. */
-static bool overlaps(rocksdb_t *db, const struct engine_operation *operations, size_t count)
+static bool batch_overlaps_database(rocksdb_t *db,
+                                    const struct engine_operation *operations,
+                                    size_t count)
 {
     size_t first = 0;
     while (first + 1 < count && operations[first].kind == ENGINE_DELETE_RANGE) {
@@ -499,7 +501,7 @@ char *rocks_load(struct rocks_loader *loader,
     read_into_cache(&flush);
     note_file(loader, db, largest_row(operations, count));
     /* A failure leaves the file, for the next open. */
-    return ingest_file(loader->path, db, overlaps(db, operations, count));
+    return ingest_file(loader->path, db, batch_overlaps_database(db, operations, count));
 }
 
 rocksdb_t *rocks_open_after_failed_load(const char *directory,

@@ -38,7 +38,7 @@ uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, 
 void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
 /* Before each batch: checks the backlog until the batch need wait no longer. */
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
-/* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
+/* A batch as rocks_open_below_cache wants it, atomically and durably. Returns NULL, or RocksDB's
  * text of the error, which the caller frees. */
 char *rocks_load(struct rocks_loader *loader,
                  rocksdb_t *db,

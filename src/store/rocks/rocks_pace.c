@@ -72,7 +72,7 @@ uint64_t rocks_pace_rest_us(enum pace_need need,
     return min_u64(rest_us + disk_allowance_rest(disk_percent, used_us), REST_MAX_US);
 }
 
-static void rest(struct paced_job *job, uint64_t began_us)
+static void rest_after_slice(struct paced_job *job, uint64_t began_us)
 {
     const struct rocks_pace *pace = job->pace;
     const uint64_t work = atomic_load(&pace->reads) + atomic_load(&pace->written);
@@ -102,7 +102,7 @@ void paced_job_step(struct paced_job *job, size_t size)
     job->size = 0;
     const uint64_t now_us = clock_monotonic_us();
     if (now_us >= job->slice_began_us + SLICE_US) {
-        rest(job, now_us);
+        rest_after_slice(job, now_us);
     }
 }
 

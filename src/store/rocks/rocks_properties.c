@@ -34,7 +34,7 @@ uint64_t rocks_number(rocksdb_t *db, enum rocks_property property)
 }
 
 /* The text after the first `label`; empty if there is none. */
-static const char *after(const char *text, const char *label)
+static const char *text_after(const char *text, const char *label)
 {
     const char *at = text != NULL ? strstr(text, label) : NULL;
     return at != NULL ? at + strlen(label) : "";
@@ -45,7 +45,8 @@ struct level0_size rocks_level0_measure(rocksdb_t *db)
     char *text = rocksdb_property_value(db, LEVEL_STATS);
     char *end = NULL;
     struct level0_size level;
-    level.files = (uint64_t)strtod(after(after(text, "Level Files Size(MB)"), "\n  0 "), &end);
+    level.files =
+        (uint64_t)strtod(text_after(text_after(text, "Level Files Size(MB)"), "\n  0 "), &end);
     level.mib = (uint64_t)strtod(end, NULL);
     rocksdb_free(text);
     return level;
@@ -54,8 +55,8 @@ struct level0_size rocks_level0_measure(rocksdb_t *db)
 uint64_t rocks_raw_size(rocksdb_t *db)
 {
     char *text = rocksdb_property_value(db, TABLE_PROPERTIES);
-    const uint64_t size = (uint64_t)strtod(after(text, "raw key size="), NULL) +
-                          (uint64_t)strtod(after(text, "raw value size="), NULL);
+    const uint64_t size = (uint64_t)strtod(text_after(text, "raw key size="), NULL) +
+                          (uint64_t)strtod(text_after(text, "raw value size="), NULL);
     rocksdb_free(text);
     return size;
 }

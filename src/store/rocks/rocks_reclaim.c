@@ -55,9 +55,9 @@ struct reclaimer {
     uint64_t clean_sequence;
 
     pthread_t thread;
-    struct thorough_pause pause; /* The thread's, while there is one. */
-    bool has_shortage_ended;     /* Since the last thread was started. */
-    struct reclaim_order order;  /* Of the thread. */
+    struct full_compaction_backoff pause; /* The thread's, while there is one. */
+    bool has_shortage_ended;              /* Since the last thread was started. */
+    struct reclaim_order order;           /* Of the thread. */
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
     atomic_uint_fast64_t judged_garbage; /* Its size when it was last looked at in vain. */
@@ -189,9 +189,9 @@ static bool is_worth_it(const struct reclaimer *reclaimer, const struct dead_ran
 
 /* The first range from `from` on that is worth it, with those behind it that are as well: files
  * span many ranges, and would be rewritten for each. Its size is 0 when there is none. */
-static struct dead_range choose(const struct reclaimer *reclaimer,
-                                const struct dead_bytes *garbage,
-                                size_t *from)
+static struct dead_range choose_range(const struct reclaimer *reclaimer,
+                                      const struct dead_bytes *garbage,
+                                      size_t *from)
 {
     struct dead_range chosen = {0};
     for (; *from < garbage->count; ++*from) {
@@ -208,7 +208,7 @@ static struct dead_range choose(const struct reclaimer *reclaimer,
 }
 
 /* A compaction writes at most what is alive before it frees anything. */
-static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
+static bool compaction_fits(const struct reclaimer *reclaimer, uint64_t garbage)
 {
     if (reclaimer->order.free >= reclaimer->order.need ||
         reclaimer->order.free >= rocks_layout_of(reclaimer->db).compaction_max + FREE_MIN) {
@@ -232,9 +232,9 @@ static uint64_t freeable_sequence(const struct reclaimer *reclaimer)
 
 /* Ends a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does not come
  * back to values that a snapshot has kept, so the rest stays garbage. Returns its size. */
-static uint64_t settle_garbage(struct reclaimer *reclaimer,
-                               struct dead_range range,
-                               uint64_t freed_max)
+static uint64_t account_freed_garbage(struct reclaimer *reclaimer,
+                                      struct dead_range range,
+                                      uint64_t freed_max)
 {
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
     const struct dead_range gone = {
@@ -250,7 +250,7 @@ static uint64_t settle_garbage(struct reclaimer *reclaimer,
     return range.size;
 }
 
-static void compact(struct reclaimer *reclaimer, struct dead_range range)
+static void compact_range(struct reclaimer *reclaimer, struct dead_range range)
 {
     const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
     const uint64_t freeable = freeable_sequence(reclaimer);
@@ -273,7 +273,7 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
     }
     const uint64_t freed_max =
         is_pinned ? minus_u64(raw_size, rocks_raw_size(reclaimer->db)) : UINT64_MAX;
-    if (settle_garbage(reclaimer, range, freed_max) > 0) {
+    if (account_freed_garbage(reclaimer, range, freed_max) > 0) {
         reclaimer->pinned_sequence = sequence;
     }
     if (is_complete) {
@@ -288,12 +288,12 @@ static uint64_t size_min(struct reclaim_order order)
 }
 
 /* On a nearly full disk the estimate's margin is more than is free, so the rows are counted. */
-static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage, bool is_thorough)
+static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage, bool is_full_compaction)
 {
     const uint64_t free = reclaimer->order.free;
-    const bool has_changed = is_thorough || garbage > reclaimer->counted_garbage + EAGER_SIZE_MIN ||
-                             garbage < reclaimer->counted_garbage ||
-                             free > reclaimer->counted_free + FREE_MIN;
+    const bool has_changed =
+        is_full_compaction || garbage > reclaimer->counted_garbage + EAGER_SIZE_MIN ||
+        garbage < reclaimer->counted_garbage || free > reclaimer->counted_free + FREE_MIN;
     if (!has_changed || rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0) {
         return false; /* A compaction also writes the rows that a snapshot sees. */
     }
@@ -306,14 +306,14 @@ static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage, bool is
 }
 
 /* Whether to compact *range, which has the most garbage. It may be widened to all keys. */
-static bool decide(struct reclaimer *reclaimer,
-                   struct dead_range *range,
-                   uint64_t all_garbage,
-                   bool is_thorough)
+static bool should_compact(struct reclaimer *reclaimer,
+                           struct dead_range *range,
+                           uint64_t all_garbage,
+                           bool is_full_compaction)
 {
     const struct reclaim_order order = reclaimer->order;
     const bool has_garbage = range->size >= size_min(order);
-    if (has_garbage && fits(reclaimer, range->size)) {
+    if (has_garbage && compaction_fits(reclaimer, range->size)) {
         return true;
     }
     if (!order.stays_small) {
@@ -323,8 +323,9 @@ static bool decide(struct reclaimer *reclaimer,
     const bool has_unmerged =
         layout.unmerged >= SMALL_SIZE_MIN && layout.unmerged >= layout.size / part_of(order);
     *range = (struct dead_range){0, LAST_PREFIX, all_garbage};
-    return (has_garbage || has_unmerged || is_thorough) &&
-           (fits(reclaimer, all_garbage) || live_rows_fit(reclaimer, all_garbage, is_thorough));
+    return (has_garbage || has_unmerged || is_full_compaction) &&
+           (compaction_fits(reclaimer, all_garbage) ||
+            live_rows_fit(reclaimer, all_garbage, is_full_compaction));
 }
 
 /* Takes what a compaction could not free yet out of `garbage`, and returns its size. */
@@ -342,7 +343,7 @@ static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes 
 }
 
 /* One compaction: what is free is to be measured anew for the next. */
-static void *run(void *context)
+static void *run_compaction(void *context)
 {
     struct reclaimer *reclaimer = context;
     if (reclaimer->order.is_batching != reclaimer_is_batching(reclaimer)) {
@@ -362,36 +363,36 @@ static void *run(void *context)
     const uint64_t pinned = leave_out_pinned(reclaimer, &garbage);
     struct dead_range best = {0};
     for (size_t from = 0; from < garbage.count;) {
-        const struct dead_range range = choose(reclaimer, &garbage, &from);
+        const struct dead_range range = choose_range(reclaimer, &garbage, &from);
         best = range.size > best.size ? range : best;
     }
     const uint64_t all_garbage = dead_bytes_size(&garbage);
     dead_bytes_deinit(&garbage);
     const uint64_t began_ms = clock_monotonic_ms();
-    const bool is_thorough = reclaimer->order.is_thorough &&
-                             thorough_pause_is_over(&reclaimer->pause, began_ms) &&
-                             freeable_sequence(reclaimer) > reclaimer->clean_sequence;
+    const bool is_full_compaction = reclaimer->order.is_full_compaction &&
+                                    full_compaction_backoff_is_over(&reclaimer->pause, began_ms) &&
+                                    freeable_sequence(reclaimer) > reclaimer->clean_sequence;
     const uint64_t size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
-    if (decide(reclaimer, &best, all_garbage, is_thorough)) {
+    if (should_compact(reclaimer, &best, all_garbage, is_full_compaction)) {
         atomic_store(&reclaimer->is_reclaiming, true);
-        compact(reclaimer, best);
+        compact_range(reclaimer, best);
         atomic_store(&reclaimer->judged_garbage, 0);
         atomic_store(&reclaimer->is_reclaiming, false);
     } else {
         atomic_store(&reclaimer->judged_garbage, all_garbage + pinned);
     }
-    if (is_thorough && best.last == LAST_PREFIX) {
+    if (is_full_compaction && best.last == LAST_PREFIX) {
         const uint64_t now_ms = clock_monotonic_ms();
-        thorough_pause_begin(&reclaimer->pause, now_ms, now_ms - began_ms);
+        full_compaction_backoff_begin(&reclaimer->pause, now_ms, now_ms - began_ms);
     }
-    thorough_pause_note_sizes(&reclaimer->pause, size,
-                              rocks_number(reclaimer->db, ROCKS_LIVE_SIZE));
+    full_compaction_backoff_note_sizes(&reclaimer->pause, size,
+                                       rocks_number(reclaimer->db, ROCKS_LIVE_SIZE));
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     atomic_store(&reclaimer->is_done, true);
     return NULL;
 }
 
-static void join(struct reclaimer *reclaimer)
+static void join_thread(struct reclaimer *reclaimer)
 {
     Q_CHECK(pthread_join(reclaimer->thread, NULL) == 0);
     reclaimer->has_thread = false;
@@ -423,7 +424,7 @@ void reclaimer_free(struct reclaimer *reclaimer)
     if (reclaimer->has_thread) {
         atomic_store(&reclaimer->is_closing, true);
         rocksdb_disable_manual_compaction(reclaimer->db);
-        join(reclaimer);
+        join_thread(reclaimer);
     }
     dead_bytes_deinit(&reclaimer->garbage);
     dead_bytes_deinit(&reclaimer->sampled);
@@ -450,8 +451,8 @@ bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct byte
     }
     rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, true);
     Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
-    compact(reclaimer,
-            (struct dead_range){dead_bytes_prefix_of(from), dead_bytes_prefix_of(to), UINT64_MAX});
+    compact_range(reclaimer, (struct dead_range){dead_bytes_prefix_of(from),
+                                                 dead_bytes_prefix_of(to), UINT64_MAX});
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, false);
     return true;
@@ -482,7 +483,7 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
 {
     rocks_pace_set_reason(reclaimer->pace, PACE_FOR_SPACE, order.needs_space);
     if (reclaimer->has_thread && atomic_load(&reclaimer->is_done)) {
-        join(reclaimer);
+        join_thread(reclaimer);
     }
     reclaimer->has_shortage_ended |= !order.has_shortage;
     const struct rocks_usage usage = reclaimer_usage(reclaimer);
@@ -501,12 +502,12 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
         return;
     }
     if (reclaimer->has_shortage_ended) {
-        thorough_pause_reset(&reclaimer->pause);
+        full_compaction_backoff_reset(&reclaimer->pause);
         reclaimer->has_shortage_ended = false;
     }
     reclaimer->order = order;
     atomic_store(&reclaimer->is_done, false);
-    reclaimer->has_thread = thread_start(&reclaimer->thread, run, reclaimer) == 0;
+    reclaimer->has_thread = thread_start(&reclaimer->thread, run_compaction, reclaimer) == 0;
     if (reclaimer->has_thread) {
         (void)pthread_setname_np(reclaimer->thread, "reclaim"); /* For top and perf. */
     }

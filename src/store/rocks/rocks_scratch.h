@@ -3,7 +3,7 @@
  * A node's settings favour latency: level 0 may hold hundreds of MiB, and is merged with a base
  * level of up to 256 MiB. Below that size each merge rewrites all data, beside the old copy.
  *
- * `engine` is one of rocks_open_below_table, opened with `is_scratch`. */
+ * `engine` is one of rocks_open_below_cache, opened with `is_scratch`. */
 #ifndef Q_STORE_ROCKS_ROCKS_SCRATCH_H
 #define Q_STORE_ROCKS_ROCKS_SCRATCH_H
 

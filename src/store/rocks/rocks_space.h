@@ -5,7 +5,7 @@
  * enough garbage are compacted by a thread of their own
  * (docs/decisions/0068-reclaiming-space-and-long-turns.md).
  *
- * `engine` is one of rocks_open_below_table. Calls come from the owner's thread.
+ * `engine` is one of rocks_open_below_cache. Calls come from the owner's thread.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_SPACE_H
 #define Q_STORE_ROCKS_ROCKS_SPACE_H
@@ -56,7 +56,7 @@ struct reclaim_order {
     bool stays_small;
     /* With `stays_small`: the estimate may have missed garbage, so if it finds none, all keys are
      * compacted. That is repeated only after a flush, and a pause (full_compaction_backoff.h). */
-    bool is_thorough;
+    bool is_full_compaction;
     bool has_shortage; /* This node or a peer is short of space. That pause grows meanwhile. */
 };
 /* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is

@@ -161,7 +161,7 @@ static void segment_raise(const struct wal *wal,
     }
 }
 
-void wal_index_settle(struct wal *wal, struct wal_position batch)
+void wal_index_place_pending(struct wal *wal, struct wal_position batch)
 {
     Q_CHECK(wal->segment_count > 0);
     struct wal_segment *newest = &wal->segments[wal->segment_count - 1];
@@ -169,7 +169,7 @@ void wal_index_settle(struct wal *wal, struct wal_position batch)
         struct wal_stream *stream = &wal->streams[wal->touched[i]];
         if (stream->pending_newest > 0) {
             segment_raise(wal, newest, wal->touched[i], stream->pending_newest);
-            wal_spans_settle(stream, batch);
+            wal_spans_place_pending(stream, batch);
         }
         stream->pending_newest = 0;
         stream->is_touched = false;

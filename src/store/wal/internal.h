@@ -40,7 +40,7 @@ struct wal_stream {
     uint64_t released;
     uint64_t pending_newest; /* Highest index among the pending entries; 0 = none. */
     bool is_touched;         /* Is in wal.touched. */
-    wal_ticket state_ticket; /* Of the latest STATE. */
+    wal_lsn state_ticket;    /* Of the latest STATE. */
     bool has_state;
     bool is_forgotten; /* Nothing of it is needed, and its slot may be given to another one. */
     uint16_t state_size;
@@ -108,7 +108,7 @@ struct wal_job {
     uint32_t deleted[WAL_DELETED_MAX]; /* Spare numbers of dropped segments. */
     size_t deleted_count;
     uint64_t deleted_size;
-    wal_ticket ticket;
+    wal_lsn ticket;
 };
 
 struct wal {
@@ -116,8 +116,8 @@ struct wal {
     struct wal_job job;
     struct buf pending; /* As job.buffer, without padding. Empty when nothing is pending. */
     uint32_t pending_count;
-    wal_ticket appended;
-    wal_ticket durable;
+    wal_lsn appended;
+    wal_lsn durable;
     bool in_flight;
     bool failed;
     bool wants_shrink; /* These two of the next job. */
@@ -167,7 +167,7 @@ void wal_index_state(struct wal *wal, size_t slot, struct bytes state);
 void wal_index_reset(struct wal *wal, size_t slot);
 void wal_index_forget(struct wal *wal, size_t slot);
 /* What was pending now is in that batch of the newest segment. */
-void wal_index_settle(struct wal *wal, struct wal_position batch);
+void wal_index_place_pending(struct wal *wal, struct wal_position batch);
 struct wal_segment *wal_segment_add(struct wal *wal, uint64_t number);
 /* Forgets the `count` oldest. */
 void wal_segments_drop(struct wal *wal, size_t count);
@@ -184,7 +184,7 @@ const struct wal_span *wal_span_from(struct wal *wal, group_id stream, uint64_t 
 /* These two replace all entries with the same or a higher index. */
 void wal_spans_append(struct wal_stream *stream, struct wal_span span);
 void wal_spans_add_entry(struct wal_stream *stream, uint64_t index, uint64_t term);
-void wal_spans_settle(struct wal_stream *stream, struct wal_position batch);
+void wal_spans_place_pending(struct wal_stream *stream, struct wal_position batch);
 void wal_spans_trim_before(struct wal_stream *stream, uint64_t segment);
 
 /* retention.c */

@@ -85,7 +85,10 @@ static void visit_name(void *context, const char *name)
 }
 
 /* Says what is wrong with a segment and passes `err` through. */
-static int complain(const struct recovery *r, uint64_t segment, uint64_t offset, const char *what)
+static int report_damage(const struct recovery *r,
+                         uint64_t segment,
+                         uint64_t offset,
+                         const char *what)
 {
     char path[WAL_PATH_SIZE];
     wal_segment_path(segment, path);
@@ -94,7 +97,7 @@ static int complain(const struct recovery *r, uint64_t segment, uint64_t offset,
     return Q_ECORRUPT;
 }
 
-static int complain_io(const struct recovery *r, const char *path, const char *what, int err)
+static int report_io_error(const struct recovery *r, const char *path, const char *what, int err)
 {
     (void)snprintf(r->error, r->error_size, "%s: cannot %s: %s", path, what, err_text(err));
     return err;
@@ -105,7 +108,7 @@ static uint64_t number_of(const struct recovery *r)
     return r->listing.segments[r->at];
 }
 
-static struct wal_position position(const struct recovery *r, uint64_t offset)
+static struct wal_position position_at(const struct recovery *r, uint64_t offset)
 {
     return (struct wal_position){.segment = number_of(r), .offset = offset};
 }
@@ -115,11 +118,12 @@ static int check_reads(const struct recovery *r, int err)
 {
     char path[WAL_PATH_SIZE];
     wal_segment_path(r->reader.segment, path);
-    return r->reader.failure == Q_OK ? err : complain_io(r, path, "read all of", r->reader.failure);
+    return r->reader.failure == Q_OK ? err
+                                     : report_io_error(r, path, "read all of", r->reader.failure);
 }
 
 /* Opens segment r->at; the file stays open as the device's. */
-static int load(struct recovery *r)
+static int open_segment(struct recovery *r)
 {
     struct wal_device *device = &r->wal->device;
     const struct files *files = device->files;
@@ -131,14 +135,14 @@ static int load(struct recovery *r)
     }
     int err = files->open(files->context, path, false, &device->file);
     if (err != Q_OK) {
-        return complain_io(r, path, "open", err);
+        return report_io_error(r, path, "open", err);
     }
     err = files->size(files->context, device->file, &device->file_size);
     if (err != Q_OK) {
-        return complain_io(r, path, "get the size", err);
+        return report_io_error(r, path, "get the size", err);
     }
     if (device->file_size > SEGMENT_FILE_MAX) {
-        return complain(r, number_of(r), 0, "no segment is that long");
+        return report_damage(r, number_of(r), 0, "no segment is that long");
     }
     wal_reader_start(&r->reader, files, device->file, number_of(r), device->file_size);
     return Q_OK;
@@ -182,13 +186,13 @@ static int replay_body(struct recovery *r, const struct wal_batch *batch)
         struct wal_record record;
         if (!wal_reader_record(&r->reader, &offset, end, &record) ||
             replay_record(r, &record) != Q_OK) {
-            return complain(r, number_of(r), r->end, "a record of an unknown form");
+            return report_damage(r, number_of(r), r->end, "a record of an unknown form");
         }
     }
     if (offset != end) {
-        return complain(r, number_of(r), r->end, "bytes behind the last record of a batch");
+        return report_damage(r, number_of(r), r->end, "bytes behind the last record of a batch");
     }
-    wal_index_settle(r->wal, batch->at);
+    wal_index_place_pending(r->wal, batch->at);
     return Q_OK;
 }
 
@@ -220,7 +224,7 @@ static int replay_segment(struct recovery *r)
  * is proof enough: it was written only after the sync of what it calls durable. */
 static bool knows_more(struct recovery *r)
 {
-    const struct wal_position end = position(r, r->end);
+    const struct wal_position end = position_at(r, r->end);
     for (uint64_t offset = r->end + WAL_ALIGN; offset < r->reader.size; offset += WAL_ALIGN) {
         struct wal_batch batch;
         if (wal_reader_header(&r->reader, offset, &batch) &&
@@ -242,9 +246,10 @@ static int check_joint(struct recovery *r, struct wal_position before)
         return Q_OK;
     }
     if (batch.durable.segment == before.segment) {
-        return complain(r, before.segment, before.offset, "a batch known to be durable is damaged");
+        return report_damage(r, before.segment, before.offset,
+                             "a batch known to be durable is damaged");
     }
-    return complain(r, number_of(r), 0, "the segment before this one is missing");
+    return report_damage(r, number_of(r), 0, "the segment before this one is missing");
 }
 
 /* Is what lies at the end of the loaded segment damage, and not just the end? */
@@ -253,11 +258,11 @@ static int check_end(struct recovery *r)
     const bool is_last = r->at + 1 == r->listing.segment_count;
     if (knows_more(r) || (!is_last && (r->is_started || r->end == 0))) {
         Q_MARK(WAL_DAMAGE_FOUND);
-        return complain(r, number_of(r), r->end, "a batch known to be durable is damaged");
+        return report_damage(r, number_of(r), r->end, "a batch known to be durable is damaged");
     }
     /* The segment before the oldest one was given up only after the oldest one's first batch. */
     if (r->at == 0 && r->end == 0 && r->is_started && r->promised_durable.segment != 0) {
-        return complain(r, number_of(r), 0, "the first batch of the log is damaged");
+        return report_damage(r, number_of(r), 0, "the first batch of the log is damaged");
     }
     return Q_OK;
 }
@@ -268,9 +273,9 @@ static int replay_all(struct recovery *r)
     for (r->at = 0; r->at < r->listing.segment_count; r->at++) {
         const uint64_t number = number_of(r);
         if (number == 0 || number > WAL_SEGMENT_LAST) {
-            return complain(r, number, 0, "no segment has this number");
+            return report_damage(r, number, 0, "no segment has this number");
         }
-        int err = load(r);
+        int err = open_segment(r);
         if (err == Q_OK && r->at > 0) {
             err = check_joint(r, wal->durable_at);
         }
@@ -289,11 +294,11 @@ static int replay_all(struct recovery *r)
         }
         segment->end = r->end;
         if (r->end > 0) {
-            wal->durable_at = position(r, r->end);
+            wal->durable_at = position_at(r, r->end);
         } else {
             Q_MARK(WAL_LAST_EMPTY);
         }
-        wal->write_at = position(r, r->end);
+        wal->write_at = position_at(r, r->end);
         wal->number_next = number + 1;
     }
     r->at = r->listing.segment_count > 0 ? r->listing.segment_count - 1 : 0;
@@ -359,7 +364,7 @@ static int repair_end(struct recovery *r)
     if (err == Q_OK) {
         err = files->sync_directory(files->context, WAL_DIRECTORY);
     }
-    return err == Q_OK ? Q_OK : complain_io(r, WAL_DIRECTORY, "repair the end of the log", err);
+    return err == Q_OK ? Q_OK : report_io_error(r, WAL_DIRECTORY, "repair the end of the log", err);
 }
 
 static bool is_retained(const struct wal_history *history, uint32_t spare)
@@ -392,7 +397,7 @@ static int adopt_spares(struct recovery *r)
         wal_spare_path(number, path);
         const int err = device->files->remove(device->files->context, path);
         if (err != Q_OK) {
-            return complain_io(r, path, "remove", err);
+            return report_io_error(r, path, "remove", err);
         }
     }
     r->wal->spare_count = device->spare_count;
@@ -409,7 +414,8 @@ static int prepare_directory(struct recovery *r)
     if (err == Q_OK) {
         err = files->list(files->context, WAL_DIRECTORY, visit_name, &r->listing);
     }
-    return err == Q_OK ? Q_OK : complain_io(r, WAL_DIRECTORY, "make or list the directory", err);
+    return err == Q_OK ? Q_OK
+                       : report_io_error(r, WAL_DIRECTORY, "make or list the directory", err);
 }
 
 int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error, size_t error_size)

@@ -71,7 +71,7 @@ void wal_spans_add_entry(struct wal_stream *stream, uint64_t index, uint64_t ter
                                                .at.segment = WAL_SEGMENT_PENDING});
 }
 
-void wal_spans_settle(struct wal_stream *stream, struct wal_position batch)
+void wal_spans_place_pending(struct wal_stream *stream, struct wal_position batch)
 {
     const size_t end = stream->span_count;
     while (stream->span_count > 0 && last_span(stream)->at.segment == WAL_SEGMENT_PENDING) {

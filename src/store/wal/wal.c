@@ -78,7 +78,7 @@ static void start_batch(struct buf *buffer)
     buf_added(buffer, WAL_BATCH_HEADER_SIZE);
 }
 
-static wal_ticket append_record(struct wal *wal, const struct wal_record *record)
+static wal_lsn append_record(struct wal *wal, const struct wal_record *record)
 {
     const size_t size = WAL_RECORD_HEADER_SIZE + record->entry.payload.size;
     wal->appended += size;
@@ -101,37 +101,37 @@ static size_t slot_of(struct wal *wal, group_id stream)
     return slot;
 }
 
-Q_FLATTEN wal_ticket wal_append_entry(struct wal *wal, const struct wal_entry *entry)
+Q_FLATTEN wal_lsn wal_append_entry(struct wal *wal, const struct wal_entry *entry)
 {
     Q_CHECK(entry->index > 0);
     const struct wal_record record = {.kind = WAL_RECORD_ENTRY, .entry = *entry};
-    const wal_ticket ticket = append_record(wal, &record);
+    const wal_lsn ticket = append_record(wal, &record);
     wal_index_entry(wal, slot_of(wal, entry->stream), entry->index, entry->term);
     return ticket;
 }
 
-wal_ticket wal_append_state(struct wal *wal, group_id stream, struct bytes state)
+wal_lsn wal_append_state(struct wal *wal, group_id stream, struct bytes state)
 {
     Q_CHECK(state.size <= WAL_STATE_SIZE_MAX);
     const struct wal_record record = {.kind = WAL_RECORD_STATE,
                                       .entry = {.stream = stream, .payload = state}};
-    const wal_ticket ticket = append_record(wal, &record);
+    const wal_lsn ticket = append_record(wal, &record);
     wal_index_state(wal, slot_of(wal, stream), state);
     return ticket;
 }
 
-wal_ticket wal_append_reset(struct wal *wal, group_id stream)
+wal_lsn wal_append_reset(struct wal *wal, group_id stream)
 {
     const struct wal_record record = {.kind = WAL_RECORD_RESET, .entry = {.stream = stream}};
-    const wal_ticket ticket = append_record(wal, &record);
+    const wal_lsn ticket = append_record(wal, &record);
     wal_index_reset(wal, slot_of(wal, stream));
     return ticket;
 }
 
-wal_ticket wal_append_forget(struct wal *wal, group_id stream)
+wal_lsn wal_append_forget(struct wal *wal, group_id stream)
 {
     const struct wal_record record = {.kind = WAL_RECORD_FORGET, .entry = {.stream = stream}};
-    const wal_ticket ticket = append_record(wal, &record);
+    const wal_lsn ticket = append_record(wal, &record);
     wal_index_forget(wal, slot_of(wal, stream));
     return ticket;
 }
@@ -177,12 +177,12 @@ void wal_request_job(struct wal *wal)
     }
 }
 
-wal_ticket wal_appended(const struct wal *wal)
+wal_lsn wal_appended(const struct wal *wal)
 {
     return wal->appended;
 }
 
-wal_ticket wal_durable(const struct wal *wal)
+wal_lsn wal_durable(const struct wal *wal)
 {
     return wal->durable;
 }
@@ -294,7 +294,7 @@ bool wal_job_begin(struct wal *wal)
         buf_added(&job->buffer, padding);
     }
     job->ticket = wal->appended;
-    wal_index_settle(wal, wal->write_at);
+    wal_index_place_pending(wal, wal->write_at);
     wal_retention_choose_deleted(wal);
     choose_retired(wal, is_first);
     wal->head_size = is_first ? size : wal->head_size;

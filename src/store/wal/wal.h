@@ -26,7 +26,7 @@ struct wal;
 
 /* A place in the log that only grows: bytes of records ever appended by this process. A record is
  * durable when wal_durable() >= the value returned by its append. */
-typedef uint64_t wal_ticket;
+typedef uint64_t wal_lsn;
 
 #define WAL_SEGMENT_SIZE_DEFAULT ((uint64_t)64 * 1024 * 1024)
 /* Twice the groups of a cluster: those that are gone are not all forgotten before others come. */
@@ -77,12 +77,12 @@ int wal_replay(struct wal *wal, wal_entry_fn visit, void *context, char *error, 
 void wal_close(struct wal *wal);
 
 /* Copies the record into the pending batch. Cannot fail. */
-wal_ticket wal_append_entry(struct wal *wal, const struct wal_entry *entry);
-wal_ticket wal_append_state(struct wal *wal, group_id stream, struct bytes state);
+wal_lsn wal_append_entry(struct wal *wal, const struct wal_entry *entry);
+wal_lsn wal_append_state(struct wal *wal, group_id stream, struct bytes state);
 /* Voids every earlier entry of the stream (a snapshot replaced them). */
-wal_ticket wal_append_reset(struct wal *wal, group_id stream);
+wal_lsn wal_append_reset(struct wal *wal, group_id stream);
 /* Ends a stream: voids its entries and its state (the replica is not here any more). */
-wal_ticket wal_append_forget(struct wal *wal, group_id stream);
+wal_lsn wal_append_forget(struct wal *wal, group_id stream);
 /* Entries of the stream with an index <= upto are not needed any more. */
 void wal_release(struct wal *wal, group_id stream, uint64_t upto);
 
@@ -92,8 +92,8 @@ void wal_release(struct wal *wal, group_id stream, uint64_t upto);
  * wal_stats is satisfactory. */
 void wal_shrink(struct wal *wal, uint64_t tail_max);
 
-wal_ticket wal_appended(const struct wal *wal); /* Everything appended so far. */
-wal_ticket wal_durable(const struct wal *wal);
+wal_lsn wal_appended(const struct wal *wal); /* Everything appended so far. */
+wal_lsn wal_durable(const struct wal *wal);
 bool wal_has_pending(const struct wal *wal);
 bool wal_in_flight(const struct wal *wal);
 bool wal_has_failed(const struct wal *wal);

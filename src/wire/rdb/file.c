@@ -39,7 +39,7 @@ static int visit_item(void *context, const struct rdb_item *item)
     return file->source.visit(file->source.context, item);
 }
 
-static void refuse(struct rdb_file *file, enum rdb_fault fault)
+static void refuse_file(struct rdb_file *file, enum rdb_fault fault)
 {
     file->fault = file->reader.err == Q_OK ? fault : file->fault;
     rdb_fail(&file->reader, Q_EPROTO);
@@ -65,7 +65,7 @@ static void read_header(struct rdb_file *file)
         file->version = file->version * 10 + (header[i] & 0xfU);
     }
     if (!is_sound || file->version == 0 || is_valkey != (file->version >= RDB_VERSION_VALKEY_9)) {
-        refuse(file, RDB_FAULT_SIGNATURE);
+        refuse_file(file, RDB_FAULT_SIGNATURE);
     }
     file->reader.version = file->version;
 }
@@ -77,7 +77,7 @@ static void read_checksum(struct rdb_file *file)
         file->version >= FIRST_CHECKSUM_VERSION ? rdb_read_uint(&file->reader, 8) : 0;
     file->has_checksum = stated != 0;
     if (stated != 0 && stated != computed) {
-        refuse(file, RDB_FAULT_CHECKSUM);
+        refuse_file(file, RDB_FAULT_CHECKSUM);
     }
 }
 
@@ -176,7 +176,7 @@ static bool read_property(struct rdb_file *file, struct rdb_record *record)
         return true;
     case RDB_OPCODE_KEY_META:
         if (file->version >= RDB_VERSION_VALKEY_9) {
-            refuse(file, RDB_FAULT_SLOT_IMPORT);
+            refuse_file(file, RDB_FAULT_SLOT_IMPORT);
         }
         skip_key_metadata(reader);
         return true;
@@ -195,7 +195,7 @@ static void read_key(struct rdb_file *file, struct rdb_record *record)
     if (file->type == TYPE_MODULE) {
         skip_module(&file->reader, record);
     } else if (record->value_kind == RDB_UNSUPPORTED) {
-        refuse(file, RDB_FAULT_TYPE);
+        refuse_file(file, RDB_FAULT_TYPE);
     }
 }
 

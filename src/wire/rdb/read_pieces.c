@@ -28,7 +28,7 @@ struct decoder {
     uint8_t history[HISTORY_SIZE]; /* A ring of the latest output. */
 };
 
-static void emit(struct rdb_reader *reader, uint64_t offset, struct bytes bytes)
+static void emit_piece(struct rdb_reader *reader, uint64_t offset, struct bytes bytes)
 {
     rdb_emit(reader, &(struct rdb_item){.kind = RDB_ITEM_PIECE, .piece = {offset, bytes}});
 }
@@ -65,8 +65,8 @@ static void put_bytes(struct decoder *decoder, size_t length, size_t distance)
             distance > 0 ? decoder->history[(at - distance) % HISTORY_SIZE] : take_byte(decoder);
         if ((at + 1) % BITMAP_CHUNK_SIZE == 0 || at + 1 == decoder->size) {
             const uint64_t offset = at - at % BITMAP_CHUNK_SIZE;
-            emit(decoder->reader, offset,
-                 bytes_of(decoder->history + offset % HISTORY_SIZE, at + 1 - offset));
+            emit_piece(decoder->reader, offset,
+                       bytes_of(decoder->history + offset % HISTORY_SIZE, at + 1 - offset));
         }
     }
     decoder->written = end;
@@ -89,12 +89,12 @@ void rdb_read_pieces(struct rdb_reader *reader, uint64_t size, uint64_t compress
 {
     struct decoder decoder = {
         .reader = reader, .unread = compressed_size > 0 ? compressed_size : size, .size = size};
-    emit(reader, size, bytes_of(NULL, 0));
+    emit_piece(reader, size, bytes_of(NULL, 0));
     while (decoder.written < size && reader->err == Q_OK) {
         if (compressed_size > 0) {
             decode_command(&decoder);
         } else {
-            emit(reader, decoder.written, read_block(&decoder));
+            emit_piece(reader, decoder.written, read_block(&decoder));
             decoder.written = size - decoder.unread;
         }
     }

@@ -139,7 +139,7 @@ TEST(a_shard_is_read_as_it_was_written_whatever_the_pieces)
     struct stat status;
     EXPECT(fstatat(scene.fd, "00000001.shard", &status, 0) == 0 && (status.st_mode & 0777) == 0600);
     /* Its table leads to each slot. */
-    struct shard_stream stream;
+    struct shard_reader stream;
     struct bytes bytes;
     const struct shard_chain chain = {.files = {scene.file}, .count = 1};
     REQUIRE(shard_stream_open(&stream, scene.store, &chain) == Q_OK && stream.table.count == KEYS);

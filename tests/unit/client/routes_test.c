@@ -12,7 +12,7 @@ static struct quorate_reply *reply(const char *text)
     return reply_of(bytes_of_text(text), &scanner);
 }
 
-static bool learn(struct routes *routes, const char *text)
+static bool discover_cluster(struct routes *routes, const char *text)
 {
     struct quorate_reply *slots = reply(text);
     const bool is_learnt = routes_learn(routes, slots);
@@ -42,7 +42,7 @@ TEST(slots_lead_to_nodes_that_were_named_for_them)
 {
     struct routes *routes = new_routes("a:1,z:9");
     EXPECT(strcmp(leader_of(routes, 0), "") == 0);
-    EXPECT(learn(routes, SLOTS));
+    EXPECT(discover_cluster(routes, SLOTS));
     EXPECT(strcmp(leader_of(routes, 0), "a:1") == 0);
     EXPECT(strcmp(leader_of(routes, 99), "a:1") == 0);
     EXPECT(strcmp(leader_of(routes, 100), "[::]:2") == 0);
@@ -51,7 +51,7 @@ TEST(slots_lead_to_nodes_that_were_named_for_them)
     EXPECT(routes_moved(routes, bytes_of_text("MOVED 5 c:3")));
     EXPECT(strcmp(leader_of(routes, 5), "c:3") == 0);
     EXPECT(strcmp(leader_of(routes, 6), "a:1") == 0);
-    EXPECT(learn(routes, "*0\r\n")); /* It cannot say. */
+    EXPECT(discover_cluster(routes, "*0\r\n")); /* It cannot say. */
     EXPECT(strcmp(leader_of(routes, 5), "") == 0);
     heap_free(routes);
 }
@@ -71,9 +71,9 @@ TEST(nonsense_changes_nothing)
                                         "MOVED 5 a:0",   "MOVED 5 a:65536", "MOVED 5 :1",
                                         "MOVED 5 a b:1", "ERR 5 a:1"};
     struct routes *routes = new_routes("a:1");
-    EXPECT(learn(routes, SLOTS));
+    EXPECT(discover_cluster(routes, SLOTS));
     for (size_t i = 0; i < sizeof answers / sizeof answers[0]; i++) {
-        EXPECT(!learn(routes, answers[i]));
+        EXPECT(!discover_cluster(routes, answers[i]));
     }
     for (size_t i = 0; i < sizeof moves / sizeof moves[0]; i++) {
         EXPECT(!routes_moved(routes, bytes_of_text(moves[i])));
@@ -85,7 +85,7 @@ TEST(nonsense_changes_nothing)
 TEST(an_address_that_is_none_leaves_its_slots_to_anybody)
 {
     struct routes *routes = new_routes("a:1");
-    EXPECT(learn(routes, "*1\r\n*3\r\n:0\r\n:5\r\n*2\r\n$0\r\n\r\n:1\r\n"));
+    EXPECT(discover_cluster(routes, "*1\r\n*3\r\n:0\r\n:5\r\n*2\r\n$0\r\n\r\n:1\r\n"));
     EXPECT(routes->leaders[0] == PLACE_NONE);
     heap_free(routes);
 }
@@ -101,7 +101,8 @@ TEST(a_server_that_names_ever_new_nodes_finds_an_end)
     }
     EXPECT(refused == 3 * PLACES_MAX - (PLACES_MAX - 2));
     EXPECT(routes->count == PLACES_MAX);
-    EXPECT(learn(routes, SLOTS)); /* Those that it does not name make room, seeds do not. */
+    EXPECT(
+        discover_cluster(routes, SLOTS)); /* Those that it does not name make room, seeds do not. */
     EXPECT(strcmp(leader_of(routes, 5), "a:1") == 0);
     EXPECT(strcmp(leader_of(routes, 500), "[::]:2") == 0);
     EXPECT(strcmp(routes->places[1].address, "b:1") == 0);

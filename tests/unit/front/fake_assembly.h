@@ -4,19 +4,19 @@
 
 #include "node/router/gather_memory.h"
 
-enum assembly_verdict assembly_grow(struct router *router,
-                                    struct assembly *assembly,
-                                    uint64_t bytes,
-                                    uint64_t bytes_max)
+enum gather_memory_verdict gather_memory_grow(struct router *router,
+                                              struct gather_memory *assembly,
+                                              uint64_t bytes,
+                                              uint64_t bytes_max)
 {
     (void)router;
     (void)assembly;
     (void)bytes;
     (void)bytes_max;
-    return ASSEMBLY_GOES_ON;
+    return GATHER_MEMORY_GOES_ON;
 }
 
-void assembly_end(struct router *router, struct assembly *assembly)
+void gather_memory_end(struct router *router, struct gather_memory *assembly)
 {
     (void)router;
     (void)assembly;

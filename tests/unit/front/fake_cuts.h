@@ -31,7 +31,7 @@ void node_pause_cancel(struct router *router, struct write_pause *pause)
     (void)pause;
 }
 
-void node_cut_open(struct control *control, struct cut_opening *opening)
+void node_backup_open(struct control *control, struct backup_opening *opening)
 {
     struct fake_node *node = fake_of(control);
     REQUIRE(node->cut_opening == NULL);
@@ -39,7 +39,7 @@ void node_cut_open(struct control *control, struct cut_opening *opening)
     opening->control = control;
 }
 
-void node_cut_open_cancel(struct cut_opening *opening)
+void node_backup_open_cancel(struct backup_opening *opening)
 {
     struct fake_node *node = fake_of(opening->control);
     REQUIRE(node->cut_opening == opening);
@@ -47,15 +47,15 @@ void node_cut_open_cancel(struct cut_opening *opening)
     node->cancelled++;
 }
 
-void node_cut_read(struct control *control, struct cut_page *page)
+void node_backup_read(struct control *control, struct backup_page *page)
 {
     struct fake_node *node = fake_of(control);
     REQUIRE(node->cut_page == NULL);
     node->cut_page = page;
-    page->of = (struct cut *)(void *)node; /* For node_cut_read_cancel alone. */
+    page->of = (struct backup_snapshot *)(void *)node; /* For node_backup_read_cancel alone. */
 }
 
-void node_cut_read_cancel(struct cut_page *page)
+void node_backup_read_cancel(struct backup_page *page)
 {
     struct fake_node *node = (struct fake_node *)(void *)page->of;
     REQUIRE(node->cut_page == page);
@@ -64,16 +64,17 @@ void node_cut_read_cancel(struct cut_page *page)
 }
 
 /* There is one with id 5. */
-bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut)
+bool node_backup_renew(struct control *control, uint64_t id, struct node_backup *out_cut)
 {
     (void)control;
     if (id == 5) {
-        *out_cut = (struct node_cut){.id = id, .group = 2, .index = 9, .term = 3, .time_ms = 1234};
+        *out_cut =
+            (struct node_backup){.id = id, .group = 2, .index = 9, .term = 3, .time_ms = 1234};
     }
     return id == 5;
 }
 
-bool node_cut_close(struct control *control, uint64_t id)
+bool node_backup_close(struct control *control, uint64_t id)
 {
     (void)control;
     return id == 5;

@@ -113,7 +113,7 @@ uint64_t links_silent_ms(const struct links *links, node_id id)
                                                                                       : UINT64_MAX;
 }
 
-bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
+bool node_can_force_single(const struct node_context *ctx, node_id lost)
 {
     (void)ctx;
     (void)lost;

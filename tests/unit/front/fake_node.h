@@ -57,8 +57,8 @@ struct fake_node {
     size_t changes_asked;
     size_t changes_cancelled;
     struct node_invitation *invitation; /* As `change`. */
-    struct cut_opening *cut_opening;    /* Likewise, ... */
-    struct cut_page *cut_page;          /* ... and this. */
+    struct backup_opening *cut_opening; /* Likewise, ... */
+    struct backup_page *cut_page;       /* ... and this. */
     char invited[NODE_ADDRESS_SIZE_MAX];
     broadcast_receiver_fn receive;
     void *receiver;

@@ -32,13 +32,13 @@ static void write_of(origin_id origin, const char *key)
     REQUIRE(!w.failed && time > 0);
     struct payload *payload = payload_new(writer_size(&w));
     memcpy(payload->data, bytes, payload->size);
-    const struct stretch stretch = {.origin = origin, .until = time, .count = 1};
+    const struct origin_range range = {.origin = origin, .until = time, .count = 1};
     const struct origin_operation operation = {time, payload_bytes(payload)};
     size_t new = 0;
     REQUIRE(leaderless_add_origin(&replica->core, origin, 0) != NULL);
     leaderless_make_stream_room(replica, origin, 1);
     REQUIRE(leaderless_take(&replica->core, &node->leaderless->clock.stamps,
-                            leaderless_clock_now_ms(node->leaderless), &stretch, &operation,
+                            leaderless_clock_now_ms(node->leaderless), &range, &operation,
                             &new) == LEADERLESS_TAKEN);
     leaderless_note_write(node->leaderless, time);
     leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, NULL);

@@ -6,10 +6,10 @@
 
 static void run_until_member(node_id place)
 {
-    for (int i = 0; i < 20000 && !node_takes_part(loose_node(place)->groups); i++) {
+    for (int i = 0; i < 20000 && !node_is_active(loose_node(place)->groups); i++) {
         world_step(&world);
     }
-    REQUIRE(node_takes_part(loose_node(place)->groups));
+    REQUIRE(node_is_active(loose_node(place)->groups));
 }
 
 /* Nodes 1 and 2 of three, with a leaderless keyspace on all three. */

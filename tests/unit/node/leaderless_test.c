@@ -612,9 +612,9 @@ TEST(nothing_is_taken_from_who_has_left)
         groups_leaderless(loose_node(replicas.nodes[0])->groups, loose_shard());
     const node_id stranger = outsider();
     const struct leaderless_message message = {
-        .kind = LEADERLESS_MSG_STRETCH,
+        .kind = LEADERLESS_MSG_RANGE,
         .map_version = replica->ctx->view.map->version,
-        .stretch = {.origin = stranger, .until = replica->core.applied.entries[0].hlc}};
+        .range = {.origin = stranger, .until = replica->core.applied.entries[0].hlc}};
     receive(replica->shards, replicas.nodes[1], &message);
     EXPECT(vector_time(&replica->core.applied, stranger) == 0);
     EXPECT(vector_place(&replica->core.applied, stranger) == replica->core.applied.count);

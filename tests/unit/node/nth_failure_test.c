@@ -564,9 +564,9 @@ TEST(no_failing_disk_call_of_a_recovery_does_harm)
         f.engines[1].real = memory_engine_branch(state);
         f.disks[1].fail_at = call;
         f.disks[1].calls = &seen;
-        const struct rescue_disk disk = rescue_disk_of(&f.world.places[1]);
+        const struct recover_disk disk = rescue_disk_of(&f.world.places[1]);
         char error[512] = "";
-        failures += rescue_apply(&disk, &rescue.plan, error, sizeof error) != Q_OK;
+        failures += recover_apply(&disk, &rescue.plan, error, sizeof error) != Q_OK;
         is_reached = f.disks[1].operations >= call;
         f.disks[1].fail_at = 0;
         rescue_case_apply(&rescue, &f.world, 1);

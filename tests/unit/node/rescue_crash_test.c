@@ -57,9 +57,9 @@ static void restore(void)
 
 static int apply(void)
 {
-    const struct rescue_disk disk = rescue_disk_of(&f.world.places[VICTIM]);
+    const struct recover_disk disk = rescue_disk_of(&f.world.places[VICTIM]);
     char error[512] = "";
-    const int err = rescue_apply(&disk, &rescue.plan, error, sizeof error);
+    const int err = recover_apply(&disk, &rescue.plan, error, sizeof error);
     REQUIRE((err == Q_OK) == (error[0] == '\0'));
     return err;
 }

@@ -93,7 +93,7 @@ static void expect_stop(struct scene *scene, const char *forgotten)
     REQUIRE(health == Q_ESTALE);
     REQUIRE(strstr(error, "old copy") != NULL && strstr(error, forgotten) != NULL);
     REQUIRE(strstr(error, "leave this node stopped") != NULL);
-    REQUIRE(!node_takes_part(victim_of(scene)->groups));
+    REQUIRE(!node_is_active(victim_of(scene)->groups));
     REQUIRE(scene->spoken == 0);
     world_crash(world, scene->victim, 0);
 }
@@ -102,7 +102,7 @@ static void expect_welcome(struct scene *scene)
 {
     world_start(&scene->world, scene->victim);
     world_run_for(&scene->world, 500);
-    REQUIRE(node_takes_part(victim_of(scene)->groups));
+    REQUIRE(node_is_active(victim_of(scene)->groups));
     REQUIRE(node_raft(victim_of(scene)->groups, GROUP_FIRST)->leader == scene->leader);
 }
 
@@ -177,7 +177,7 @@ TEST(the_newest_state_of_the_directory_is_welcome_after_an_old_one_was_refused)
     scene.world.places[scene.victim].may_fail = false;
     expect_welcome(&scene);
     temporary_directory_remove(&newest);
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     scene_close(&scene);
 }
 
@@ -191,9 +191,9 @@ TEST(after_a_restart_of_all_nodes_nobody_remembers_anything_and_all_take_part_at
     for (node_id id = 1; id <= 3; id++) {
         world_start(&scene.world, id);
     }
-    world_run_for(&scene.world, UINT64_C(2) * RESUME_ASK_EVERY_MS);
+    world_run_for(&scene.world, UINT64_C(2) * ROLLBACK_CHECK_ASK_EVERY_MS);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_takes_part(scene.world.places[id].node->groups));
+        EXPECT(node_is_active(scene.world.places[id].node->groups));
     }
     (void)world_settle(&scene.world);
     scene_close(&scene);
@@ -206,13 +206,13 @@ TEST(with_one_node_down_another_takes_part_again_after_the_grace)
     world_crash(&scene.world, scene.other, 0);
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
-    world_run_for(&scene.world, RESUME_GRACE_MS - 10);
-    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    world_run_for(&scene.world, ROLLBACK_CHECK_GRACE_MS - 10);
+    EXPECT(!node_is_active(victim_of(&scene)->groups));
     struct node_status status;
     node_status(victim_of(&scene), &status);
     EXPECT(strstr(status.waiting_for, "remember") != NULL);
     world_run_for(&scene.world, 20);
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     node_status(victim_of(&scene), &status);
     EXPECT(status.waiting_for[0] == '\0');
     (void)world_settle(&scene.world);
@@ -226,11 +226,11 @@ TEST(the_grace_ends_when_all_that_have_not_answered_refuse_connections)
     world_crash(&scene.world, scene.other, 0);
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
-    world_run_for(&scene.world, RESUME_GRACE_MS / 4);
-    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    world_run_for(&scene.world, ROLLBACK_CHECK_GRACE_MS / 4);
+    EXPECT(!node_is_active(victim_of(&scene)->groups));
     node_peer_refused(scene.world.places[scene.victim].node->groups, scene.other);
     world_run_for(&scene.world, 10);
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     scene_close(&scene);
 }
 
@@ -245,8 +245,8 @@ TEST(a_refusal_does_not_stand_for_an_answer)
     world_run_for(&scene.world, 10);
     node_peer_refused(scene.world.places[scene.victim].node->groups, scene.other);
     node_peer_refused(scene.world.places[scene.victim].node->groups, scene.leader);
-    world_run_for(&scene.world, (uint64_t)2 * RESUME_GRACE_MS);
-    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    world_run_for(&scene.world, (uint64_t)2 * ROLLBACK_CHECK_GRACE_MS);
+    EXPECT(!node_is_active(victim_of(&scene)->groups));
     scene_close(&scene);
 }
 
@@ -259,7 +259,7 @@ TEST(alone_it_never_takes_part)
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, 5000);
-    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    EXPECT(!node_is_active(victim_of(&scene)->groups));
     EXPECT(node_raft(victim_of(&scene)->groups, GROUP_FIRST)->role == RAFT_FOLLOWER);
     scene_close(&scene);
 }
@@ -273,10 +273,10 @@ TEST(alone_it_takes_part_after_the_grace_if_it_was_told_to)
     world_crash(&scene.world, scene.victim, 0);
     scene.world.options.resume_alone = true;
     world_start(&scene.world, scene.victim);
-    world_run_for(&scene.world, RESUME_GRACE_MS - 10);
-    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    world_run_for(&scene.world, ROLLBACK_CHECK_GRACE_MS - 10);
+    EXPECT(!node_is_active(victim_of(&scene)->groups));
     world_run_for(&scene.world, 20);
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     world_run_for(&scene.world, 5000);
     EXPECT(node_raft(victim_of(&scene)->groups, GROUP_FIRST)->role != RAFT_LEADER);
     scene_close(&scene);
@@ -295,11 +295,11 @@ TEST(an_old_copy_that_was_told_to_go_on_alone_stops_when_it_hears_others)
     scene.world.places[scene.victim].may_fail = true;
     scene.world.options.resume_alone = true;
     world_start(&scene.world, scene.victim);
-    world_run_for(&scene.world, RESUME_GRACE_MS + 50);
+    world_run_for(&scene.world, ROLLBACK_CHECK_GRACE_MS + 50);
     const char *error = NULL;
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     world_cut(&scene.world, scene.leader, scene.victim, false);
-    world_run_for(&scene.world, RESUME_ASK_EVERY_DONE_MS + 100);
+    world_run_for(&scene.world, ROLLBACK_CHECK_ASK_EVERY_DONE_MS + 100);
     EXPECT(node_health(victim_of(&scene)->ctx, &error) == Q_ESTALE);
     scene_close(&scene);
 }
@@ -319,11 +319,11 @@ TEST(a_witness_that_answers_late_still_stops_an_old_copy)
     world_cut(&scene.world, scene.leader, scene.victim, true);
     scene.world.places[scene.victim].may_fail = true;
     world_start(&scene.world, scene.victim);
-    world_run_for(&scene.world, RESUME_GRACE_MS + 50);
+    world_run_for(&scene.world, ROLLBACK_CHECK_GRACE_MS + 50);
     const char *error = NULL;
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     world_cut(&scene.world, scene.leader, scene.victim, false);
-    world_run_for(&scene.world, RESUME_ASK_EVERY_DONE_MS + 100);
+    world_run_for(&scene.world, ROLLBACK_CHECK_ASK_EVERY_DONE_MS + 100);
     EXPECT(node_health(victim_of(&scene)->ctx, &error) == Q_ESTALE);
     scene_close(&scene);
 }
@@ -380,7 +380,7 @@ TEST(before_it_takes_part_it_says_nothing_by_which_its_start_is_remembered)
     struct answer answer = {0};
     answer_set(&scene.world, scene.victim, &answer, "key", "value");
     world_run_for(&scene.world, 4000); /* Others ask for its map meanwhile. */
-    EXPECT(!node_takes_part(scene.world.places[scene.victim].node->groups));
+    EXPECT(!node_is_active(scene.world.places[scene.victim].node->groups));
     EXPECT(scene.spoken == 0 && answer.count == 0);
     EXPECT(links_peer(leader->links, scene.victim)->incarnation == before);
     scene.world.judge = NULL;
@@ -410,10 +410,10 @@ TEST(answers_to_an_earlier_process_do_not_count)
         }
     }
     world_run_for(&scene.world, 3000);
-    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    EXPECT(!node_is_active(victim_of(&scene)->groups));
     scene.world.judge = NULL;
     world_run_for(&scene.world, 300);
-    EXPECT(node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_is_active(victim_of(&scene)->groups));
     for (node_id id = 1; id <= 3; id++) {
         free(kept[id]);
         kept[id] = NULL;

@@ -388,7 +388,7 @@ TEST(a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation)
     const node_id others[] = {scene.leader, scene.other};
     for (size_t i = 0; i < 2; i++) {
         struct node *node = scene.world.places[others[i]].node;
-        links_peer(node->links, scene.lagging)->raft->witness = (struct witness){0};
+        links_peer(node->links, scene.lagging)->raft->witness = (struct high_water_tracker){0};
         groups_replica(node->groups, GROUP_FIRST)->witness_count = 0;
         groups_replica(node->groups, CLUSTER_GROUP_ROOT)->witness_count = 0;
     }
@@ -624,8 +624,8 @@ TEST(a_transfer_that_is_given_up_is_reported_and_frees_log_and_disk)
     struct traffic traffic;
     open_half_sent(&scene, &traffic);
     traffic.stop_at = 0;
-    snapshot_give_up(groups_replica(groups_at(&scene, scene.other), GROUP_FIRST));
-    snapshot_give_up(groups_replica(groups_at(&scene, scene.leader), GROUP_FIRST));
+    snapshot_abandon(groups_replica(groups_at(&scene, scene.other), GROUP_FIRST));
+    snapshot_abandon(groups_replica(groups_at(&scene, scene.leader), GROUP_FIRST));
     world_run_for(&scene.world, 100);
     EXPECT(held_at(&scene, scene.leader) == UINT64_MAX &&
            held_at(&scene, scene.other) == UINT64_MAX);

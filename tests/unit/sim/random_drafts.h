@@ -59,7 +59,7 @@ struct plan {
     enum fault fault;
 };
 
-struct cell {
+struct crdt_entry {
     bool present;
     struct buf value; /* Owned. */
     /* For FAULT_STALE: the value before the last update, and when that one ended. */

@@ -100,21 +100,21 @@ static inline int by_point(const void *left, const void *right)
 }
 
 /* Performs one draft with the fault, if this is a place for it. True when it was planted. */
-static inline bool perform_faulty(struct draft *d, struct cell *cell, enum fault fault)
+static inline bool perform_faulty(struct draft *d, struct crdt_entry *entry, enum fault fault)
 {
     const bool acknowledged = d->outcome == HISTORY_OK;
     struct buf copy = {0};
-    bool present = cell->present;
+    bool present = entry->present;
     switch (fault) {
     case FAULT_NONE: return false;
     case FAULT_LOSE:
         if (!acknowledged || reads(d->kind)) {
             return false;
         }
-        buf_append(&copy, buf_bytes(&cell->value));
+        buf_append(&copy, buf_bytes(&entry->value));
         perform(d, &present, &copy);
         present =
-            present != cell->present || !bytes_equal(buf_bytes(&copy), buf_bytes(&cell->value));
+            present != entry->present || !bytes_equal(buf_bytes(&copy), buf_bytes(&entry->value));
         buf_deinit(&copy);
         return present; /* With no effect to lose, try the next one. */
     case FAULT_DOUBLE:
@@ -122,44 +122,44 @@ static inline bool perform_faulty(struct draft *d, struct cell *cell, enum fault
             d->kind == HISTORY_DELETE) {
             return false; /* The second of two equal writes at once changes nothing. */
         }
-        perform(d, &cell->present, &cell->value);
+        perform(d, &entry->present, &entry->value);
         (void)snprintf(d->expected, sizeof d->expected, "%s", d->result);
-        perform(d, &cell->present, &cell->value);
+        perform(d, &entry->present, &entry->value);
         (void)snprintf(d->result, sizeof d->result, "%s", d->expected);
         return true;
     case FAULT_STALE:
-        if (!acknowledged || !reads(d->kind) || cell->last_end >= d->from ||
-            cell->earlier_ends >= cell->last_start) {
+        if (!acknowledged || !reads(d->kind) || entry->last_end >= d->from ||
+            entry->earlier_ends >= entry->last_start) {
             return false;
         }
-        perform(d, &cell->before_present, &cell->before);
+        perform(d, &entry->before_present, &entry->before);
         return true;
     case FAULT_ABORTED:
         if (d->outcome != HISTORY_FAILED || reads(d->kind)) {
             return false;
         }
-        perform(d, &cell->present, &cell->value);
+        perform(d, &entry->present, &entry->value);
         return true;
     }
     return false;
 }
 
 /* Performs one draft, and remembers what was there before when it changed something. */
-static inline void perform_well(struct draft *d, struct cell *cell)
+static inline void perform_well(struct draft *d, struct crdt_entry *entry)
 {
-    const bool present = cell->present;
+    const bool present = entry->present;
     struct buf value = {0};
-    buf_append(&value, buf_bytes(&cell->value));
-    perform(d, &cell->present, &cell->value);
-    if (present != cell->present || !bytes_equal(buf_bytes(&value), buf_bytes(&cell->value))) {
-        if (cell->last_end > cell->earlier_ends) {
-            cell->earlier_ends = cell->last_end;
+    buf_append(&value, buf_bytes(&entry->value));
+    perform(d, &entry->present, &entry->value);
+    if (present != entry->present || !bytes_equal(buf_bytes(&value), buf_bytes(&entry->value))) {
+        if (entry->last_end > entry->earlier_ends) {
+            entry->earlier_ends = entry->last_end;
         }
-        cell->last_end = d->outcome == HISTORY_OK ? d->to : UINT64_MAX;
-        cell->last_start = d->from;
-        cell->before_present = present;
-        buf_clear(&cell->before);
-        buf_append(&cell->before, buf_bytes(&value));
+        entry->last_end = d->outcome == HISTORY_OK ? d->to : UINT64_MAX;
+        entry->last_start = d->from;
+        entry->before_present = present;
+        buf_clear(&entry->before);
+        buf_append(&entry->before, buf_bytes(&value));
     }
     buf_deinit(&value);
 }
@@ -168,26 +168,26 @@ static inline void perform_well(struct draft *d, struct cell *cell)
 static inline bool run(const struct plan *plan, struct draft *drafts, size_t count)
 {
     struct draft **order = heap_alloc(count * sizeof(void *));
-    struct cell *cells = heap_alloc(plan->keys * sizeof *cells);
+    struct crdt_entry *crdt = heap_alloc(plan->keys * sizeof *crdt);
     for (size_t i = 0; i < count; i++) {
         order[i] = &drafts[i];
     }
     qsort(order, count, sizeof(void *), by_point);
     bool planted = false;
     for (size_t i = 0; i < count; i++) {
-        struct cell *cell = &cells[order[i]->key];
+        struct crdt_entry *entry = &crdt[order[i]->key];
         /* Somewhere in the middle, so that there is a before and an after. */
-        if (!planted && i > count / 3 && perform_faulty(order[i], cell, plan->fault)) {
+        if (!planted && i > count / 3 && perform_faulty(order[i], entry, plan->fault)) {
             planted = true;
         } else if (order[i]->effective) {
-            perform_well(order[i], cell);
+            perform_well(order[i], entry);
         }
     }
     for (size_t i = 0; i < plan->keys; i++) {
-        buf_deinit(&cells[i].value);
-        buf_deinit(&cells[i].before);
+        buf_deinit(&crdt[i].value);
+        buf_deinit(&crdt[i].before);
     }
-    heap_free(cells);
+    heap_free(crdt);
     heap_free((void *)order);
     return planted;
 }

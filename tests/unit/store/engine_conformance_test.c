@@ -34,13 +34,13 @@ static void subject_open(struct subject *subject, size_t which)
         REQUIRE(rocks_open(subject->directory.path, &subject->engine, error, sizeof error) == Q_OK);
         return;
     }
-    const struct table_options options = {.memory_max = (size_t)1 << 20,
-                                          .flusher = flush_thread_init(&subject->thread)};
+    const struct write_cache_options options = {.memory_max = (size_t)1 << 20,
+                                                .flusher = flush_thread_init(&subject->thread)};
     const struct rocks_settings settings = {.urgency = &subject->thread.urgency,
                                             .cache_size = ROCKS_CACHE_SIZE_DEFAULT};
-    REQUIRE(rocks_open_below_table(subject->directory.path, &settings, &subject->below, error,
+    REQUIRE(rocks_open_below_cache(subject->directory.path, &settings, &subject->below, error,
                                    sizeof error) == Q_OK);
-    subject->engine = table_new(subject->below, &options);
+    subject->engine = write_cache_new(subject->below, &options);
 }
 
 static void subject_close(struct subject *subject)

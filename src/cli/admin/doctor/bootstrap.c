@@ -10,13 +10,13 @@ static bool is_raised(const char *metrics, const char *line_start)
     return line != NULL && line[strlen(line_start)] != '0';
 }
 
-bool doctor_founding_is_suspect(const char *metrics)
+bool doctor_bootstrap_is_suspect(const char *metrics)
 {
     return is_raised(metrics, "\nquorate_foreign_clusters ") ||
            is_raised(metrics, "\nquorate_cluster_list_ignored ");
 }
 
-void doctor_founding_check(const json_t *status, doctor_founding_fn found, void *context)
+void doctor_bootstrap_check(const json_t *status, doctor_bootstrap_fn found, void *context)
 {
     char text[SPLIT_BRAIN_TEXT_SIZE];
     const json_t *foreign = json_object_get(status, "foreign_clusters");

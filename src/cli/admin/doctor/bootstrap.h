@@ -6,11 +6,11 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-typedef void (*doctor_founding_fn)(void *context, const char *check, const char *text);
+typedef void (*doctor_bootstrap_fn)(void *context, const char *check, const char *text);
 
-/* Whether a node's /metrics show that its /status has something for doctor_founding_check. */
-bool doctor_founding_is_suspect(const char *metrics);
+/* Whether a node's /metrics show that its /status has something for doctor_bootstrap_check. */
+bool doctor_bootstrap_is_suspect(const char *metrics);
 /* Calls `found` for each finding in a node's status document. */
-void doctor_founding_check(const json_t *status, doctor_founding_fn found, void *context);
+void doctor_bootstrap_check(const json_t *status, doctor_bootstrap_fn found, void *context);
 
 #endif

@@ -52,7 +52,7 @@ struct doctor {
 };
 
 /* What a node's page says, and how it came. */
-struct page {
+struct doctor_page {
     struct buf text;   /* Owned; with a terminator. */
     double asked_at_s; /* By the clock here, half way of the journey. */
     double took_s;
@@ -83,13 +83,13 @@ __attribute__((format(printf, 5, 6))) static void find(struct doctor *doctor,
 
 /* ---- a node's page ---- */
 
-static const char *text_on(const struct page *page)
+static const char *text_on(const struct doctor_page *page)
 {
     return (const char *)buf_bytes(&page->text).data;
 }
 
 /* The number behind `name`, labels included, at the beginning of a line; -1 when there is none. */
-static double metric(const struct page *page, const char *name)
+static double metric(const struct doctor_page *page, const char *name)
 {
     char line[128]; /* No page begins with one. */
     (void)snprintf(line, sizeof line, "\n%s ", name);
@@ -97,7 +97,7 @@ static double metric(const struct page *page, const char *name)
     return at != NULL ? strtod(at + strlen(line), NULL) : -1;
 }
 
-static bool fetch(int timeout_ms, const char *address, struct page *out, char *error)
+static bool fetch(int timeout_ms, const char *address, struct doctor_page *out, char *error)
 {
     struct http_answer answer;
     const uint64_t began_us = clock_monotonic_us();
@@ -120,7 +120,7 @@ static bool fetch(int timeout_ms, const char *address, struct page *out, char *e
 
 /* ---- what may be wrong with a node ---- */
 
-static void check_disk(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_disk(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const struct doctor_load load = doctor_load_of(text_on(page));
     if (load.log_write_p99_s > SLOW_DISK_S) {
@@ -136,7 +136,7 @@ static void check_disk(struct doctor *doctor, int64_t node, const struct page *p
     }
 }
 
-static void check_space(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_space(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double mib = 1024 * 1024;
     const double free = metric(page, "quorate_disk_free_bytes") / mib;
@@ -156,7 +156,7 @@ static void check_space(struct doctor *doctor, int64_t node, const struct page *
     }
 }
 
-static void check_quotas(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_quotas(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     static const char QUOTA[] = "\nquorate_keyspace_quota_bytes{keyspace=\"";
     for (const char *at = strstr(text_on(page), QUOTA); at != NULL; at = strstr(at + 1, QUOTA)) {
@@ -176,7 +176,7 @@ static void check_quotas(struct doctor *doctor, int64_t node, const struct page 
     }
 }
 
-static void check_clock(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_clock(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double ahead_s = metric(page, "quorate_wall_clock_seconds") - page->asked_at_s;
     const double unsure_s = page->took_s / 2 + 0.001;
@@ -191,7 +191,7 @@ static void check_clock(struct doctor *doctor, int64_t node, const struct page *
     }
 }
 
-static void check_time(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_time(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     struct doctor_time time;
     if (!doctor_time_check(text_on(page), &time)) {
@@ -206,14 +206,14 @@ static void check_time(struct doctor *doctor, int64_t node, const struct page *p
     }
 }
 
-static void check_loop(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_loop(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     find(doctor, node, "answers", page->took_s > ROUND_S ? WORTH_KNOWING : FINE,
          "after %.1f ms, asked from here%s", page->took_s * 1000,
          page->took_s > ROUND_S ? ": the node is busy, or far away" : "");
 }
 
-static void check_load(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_load(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const struct doctor_load load = doctor_load_of(text_on(page));
     if (load.busy_share > BUSY_SHARE) {
@@ -224,7 +224,7 @@ static void check_load(struct doctor *doctor, int64_t node, const struct page *p
     }
 }
 
-static void check_cache(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_cache(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double share = doctor_load_miss_share(text_on(page));
     if (share > 0) {
@@ -237,7 +237,7 @@ static void check_cache(struct doctor *doctor, int64_t node, const struct page *
     }
 }
 
-static void check_crossing(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_crossing(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double writes = metric(page, "quorate_cross_shard_transactions_total");
     const double reads = metric(page, "quorate_cross_shard_reads_total");
@@ -250,7 +250,7 @@ static void check_crossing(struct doctor *doctor, int64_t node, const struct pag
     }
 }
 
-static void check_files(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_files(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double open = metric(page, "process_open_fds");
     const double most = metric(page, "process_max_fds");
@@ -270,7 +270,7 @@ static void check_expiry(struct doctor *doctor, int64_t node, const char *what, 
          what, days, days < EXPIRY_DAYS ? ": replace the files, which needs no restart" : "");
 }
 
-static void check_tls(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_tls(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double own = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"node\"}");
     const double ca = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"ca\"}");
@@ -289,7 +289,7 @@ static void check_tls(struct doctor *doctor, int64_t node, const struct page *pa
     }
 }
 
-static void check_replicas(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_replicas(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double repaired =
         metric(page, "quorate_fences_total") + metric(page, "quorate_copy_repairs_total");
@@ -312,7 +312,7 @@ static void check_replicas(struct doctor *doctor, int64_t node, const struct pag
     }
 }
 
-static void check_transfers(struct doctor *doctor, int64_t node, const struct page *page)
+static void check_transfers(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     const double stalled_s = metric(page, "quorate_transfer_stalled_seconds");
     if (stalled_s > STALLED_S) {
@@ -328,7 +328,7 @@ static void check_transfers(struct doctor *doctor, int64_t node, const struct pa
 static void check_lag(struct doctor *doctor,
                       const json_t *nodes,
                       int64_t leader,
-                      const struct page *page)
+                      const struct doctor_page *page)
 {
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const int64_t number = cluster_number(json_array_get(nodes, i), "number");
@@ -386,7 +386,7 @@ static bool check_identity(struct doctor *doctor, int64_t number, const char *ad
 static void check_page(struct doctor *doctor,
                        const json_t *nodes,
                        int64_t number,
-                       const struct page *page)
+                       const struct doctor_page *page)
 {
     check_load(doctor, number, page);
     check_cache(doctor, number, page);
@@ -421,7 +421,7 @@ static void found_wrong(void *context, const char *check, const char *text)
 static void check_founding(struct doctor *doctor, int64_t number, const char *address)
 {
     json_t *status = status_at(doctor, address);
-    doctor_founding_check(status, found_wrong, &(struct examined){doctor, number});
+    doctor_bootstrap_check(status, found_wrong, &(struct examined){doctor, number});
     json_decref(status);
 }
 
@@ -430,7 +430,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     const int64_t number = cluster_number(node, "number");
     const char *address = member_address(node);
     char error[FINDING_SIZE] = "the others do not know its HTTP address";
-    struct page page = {0};
+    struct doctor_page page = {0};
     if (member_address_problem(node) != NULL) {
         find(doctor, number, "answers", WORTH_KNOWING,
              "not examined, and backups cannot read from it: %.300s", member_address_problem(node));
@@ -445,7 +445,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
              error);
         return;
     }
-    if (doctor_founding_is_suspect(text_on(&page))) {
+    if (doctor_bootstrap_is_suspect(text_on(&page))) {
         check_founding(doctor, number, address);
     }
     const bool is_leaving = strcmp(cluster_field(node, "member", scratch), "removing") == 0;
@@ -584,7 +584,7 @@ static void check_cluster(struct doctor *doctor, json_t *status)
              "election is under way",
              leaderless, json_array_size(shards));
     }
-    doctor_refills_check(status, found_refill, doctor);
+    doctor_check_lagging_replicas(status, found_refill, doctor);
 }
 
 static size_t count_processes(const json_t *status)
@@ -742,12 +742,12 @@ static void print_findings(const struct doctor *doctor, const char *verdict)
 json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
 {
     struct doctor doctor = {.findings = json_array(), .held = json_object()};
-    struct page page = {0};
+    struct doctor_page page = {0};
     buf_append(&page.text, bytes_of(metrics, strlen(metrics) + 1));
     check_status(&doctor, status);
     check_access(&doctor, is_open);
-    doctor_founding_check(status, found_wrong,
-                          &(struct examined){&doctor, cluster_number(status, "self")});
+    doctor_bootstrap_check(status, found_wrong,
+                           &(struct examined){&doctor, cluster_number(status, "self")});
     check_page(&doctor, json_object_get(status, "nodes"), cluster_number(status, "self"), &page);
     doctor_expiry_check(NULL, status, doctor.held, found_hold, &doctor);
     json_decref(doctor.held);

@@ -5,7 +5,7 @@
 /* A restart or a change of leader leaves replicas behind for less time. */
 #define LASTING_S 3
 
-void doctor_refills_check(const json_t *status, doctor_refill_fn report, void *context)
+void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report, void *context)
 {
     const json_t *refills = json_object_get(status, "refills");
     for (size_t i = 0; i < json_array_size(refills); i++) {

@@ -7,6 +7,6 @@
 typedef void (*doctor_refill_fn)(void *context, int64_t node, bool is_wrong, const char *text);
 
 /* A failed snapshot is wrong. So is a lasting refill of a replica that its shard counts on. */
-void doctor_refills_check(const json_t *status, doctor_refill_fn report, void *context);
+void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report, void *context);
 
 #endif

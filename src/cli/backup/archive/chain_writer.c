@@ -43,22 +43,23 @@ int chain_writer_flush(struct chain_writer *writer, struct archive *archive)
     result = result == Q_EEXIST ? compare_with_stored(writer, archive, name)
                                 : archive_store_result(archive, result);
     if (result == Q_OK) {
-        link_advance(catalog, writer->pending_kind, writer->pending_hash,
-                     writer->has_pending_items);
+        segment_header_advance(catalog, writer->pending_kind, writer->pending_hash,
+                               writer->has_pending_items);
         catalog->end.log_size += buf_size(&writer->pending);
         buf_deinit(&writer->pending);
     }
     return result;
 }
 
-static enum link_kind choose_commit(struct chain_writer *writer, const struct catalog *catalog)
+static enum segment_header_kind choose_commit(struct chain_writer *writer,
+                                              const struct catalog *catalog)
 {
     const uint64_t previous = writer->fingerprint;
-    writer->fingerprint = link_fingerprint(catalog);
+    writer->fingerprint = segment_header_fingerprint(catalog);
     return writer->fingerprint == previous &&
                    catalog->end.segment - catalog->full_link < FULL_LINK_DISTANCE_MAX
-               ? LINK_PROGRESS
-               : LINK_FULL;
+               ? SEGMENT_HEADER_PROGRESS
+               : SEGMENT_HEADER_FULL;
 }
 
 void chain_writer_seal(struct chain_writer *writer,
@@ -69,12 +70,12 @@ void chain_writer_seal(struct chain_writer *writer,
     Q_CHECK(buf_size(&writer->pending) == 0);
     const struct catalog *catalog = &archive->catalog;
     struct buf body = {0};
-    writer->pending_kind = commits ? choose_commit(writer, catalog) : LINK_PART;
-    link_write(&body, writer->pending_kind, catalog);
+    writer->pending_kind = commits ? choose_commit(writer, catalog) : SEGMENT_HEADER_PART;
+    segment_header_write(&body, writer->pending_kind, catalog);
     buf_append(&body, buf_bytes(items));
     writer->has_pending_items = buf_size(items) > 0;
     buf_recycle(items, ITEMS_CAPACITY_MAX);
-    writer->pending_hash = link_hash(buf_bytes(&body));
+    writer->pending_hash = segment_header_hash(buf_bytes(&body));
     envelope_write(&writer->pending, archive_place(archive, ENVELOPE_SEGMENT, catalog->end.segment),
                    buf_bytes(&body));
     buf_deinit(&body);

@@ -12,7 +12,7 @@
 struct chain_writer {
     /* A segment that may or may not be in the store. Only these bytes may get its number. */
     struct buf pending;
-    enum link_kind pending_kind;
+    enum segment_header_kind pending_kind;
     uint64_t pending_hash;
     bool has_pending_items;
     uint64_t fingerprint;    /* Of the catalog in the last full link; 0 = the next one is full. */

@@ -103,7 +103,7 @@ static void skip_to(struct archive_cursor *cursor, uint64_t number)
 }
 
 /* Opens the next segment, or skips what has no items. */
-static int advance(struct archive_cursor *cursor)
+static int open_next_segment(struct archive_cursor *cursor)
 {
     struct archive *archive = cursor->archive;
     const uint64_t number = cursor->next_segment;
@@ -123,12 +123,13 @@ static int advance(struct archive_cursor *cursor)
     if (result != Q_OK) {
         return result;
     }
-    struct link link;
-    if (link_read(body, &link) && link.kind == LINK_PROGRESS && !link.has_items) {
+    struct segment_header link;
+    if (segment_header_read(body, &link) && link.kind == SEGMENT_HEADER_PROGRESS &&
+        !link.has_items) {
         cursor->link_watermark_ms = link.complete_ms;
     }
     cursor->next_segment++;
-    cursor->reader = (struct segment_reader){.in = reader_of(link_items(body))};
+    cursor->reader = (struct segment_reader){.in = reader_of(segment_header_items(body))};
     return Q_OK;
 }
 
@@ -147,7 +148,7 @@ struct archive_cursor *archive_cursor_new(struct archive *archive, const struct 
 int archive_cursor_next(struct archive_cursor *cursor, struct archive_item *out_item)
 {
     while (reader_is_done(&cursor->reader.in) && cursor->next_segment < cursor->end_segment) {
-        const int result = advance(cursor);
+        const int result = open_next_segment(cursor);
         if (result != Q_OK) {
             return result;
         }

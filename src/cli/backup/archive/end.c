@@ -39,8 +39,8 @@ int archive_check_end(const struct cluster_client *client, struct archive *archi
 {
     char time[ARCHIVE_TIME_SIZE];
     if (may_reach_soon(archive, at_ms)) {
-        cluster_complain(client, "the archive ends at %s; waiting for the archiver's next commit",
-                         archive_time_text(catalog_latest_ms(&archive->catalog), time));
+        cluster_error(client, "the archive ends at %s; waiting for the archiver's next commit",
+                      archive_time_text(catalog_latest_ms(&archive->catalog), time));
     }
     for (const uint64_t end_ms = clock_monotonic_ms() + NEXT_COMMIT_MS;
          may_reach_soon(archive, at_ms) && clock_monotonic_ms() < end_ms;) {
@@ -52,16 +52,16 @@ int archive_check_end(const struct cluster_client *client, struct archive *archi
     }
     const enum archive_end end = archive_end_of(archive);
     if (end == ARCHIVE_END_DOUBTFUL) {
-        cluster_complain(client, "warning: %s", archive_end_warning(archive));
+        cluster_error(client, "warning: %s", archive_end_warning(archive));
     } else if (at_ms == ARCHIVE_LATEST && end == ARCHIVE_END_PARTLY_PROVEN) {
-        cluster_complain(client,
-                         "the archiver is running or was killed, so the end of the archive is "
-                         "proven only up to %s: the loss of later segments would not show",
-                         archive_time_text(archive->proven_ms, time));
+        cluster_error(client,
+                      "the archiver is running or was killed, so the end of the archive is "
+                      "proven only up to %s: the loss of later segments would not show",
+                      archive_time_text(archive->proven_ms, time));
     } else if (at_ms == ARCHIVE_LATEST && end == ARCHIVE_END_UNPROVEN) {
-        cluster_complain(client,
-                         "the archiver is running or was killed, and no part of the end of the "
-                         "archive is proven: the loss of its last segments would not show");
+        cluster_error(client,
+                      "the archiver is running or was killed, and no part of the end of the "
+                      "archive is proven: the loss of its last segments would not show");
     }
     return Q_OK;
 }

@@ -282,15 +282,14 @@ static void warn_of_early_undo(const struct cluster_client *client,
         const uint64_t before_ms = (uint64_t)cluster_number(event, "before_ms");
         const uint64_t loss_ms = (uint64_t)cluster_number(event, "time_ms") - before_ms;
         if (loss_ms > UNDO_LOSS_MS_MAX) {
-            cluster_complain(
-                client,
-                "warning: undoing the %s of keyspace %s at %s loses the %" PRIu64
-                " s before it, which %s",
-                text_of(event, "kind"), text_of(event, "keyspace"), text_of(event, "time"),
-                loss_ms / 1000,
-                before_ms == latest_ms
-                    ? "are not archived yet: list again when the archiver has caught up"
-                    : "are in a gap");
+            cluster_error(client,
+                          "warning: undoing the %s of keyspace %s at %s loses the %" PRIu64
+                          " s before it, which %s",
+                          text_of(event, "kind"), text_of(event, "keyspace"),
+                          text_of(event, "time"), loss_ms / 1000,
+                          before_ms == latest_ms
+                              ? "are not archived yet: list again when the archiver has caught up"
+                              : "are in a gap");
         }
     }
 }
@@ -313,9 +312,9 @@ static void add_retention(const struct cluster_client *client,
     (void)json_object_set_new(listing, "pending_retain_s",
                               pending_s != 0 ? json_integer(pending_s) : json_null());
     if (pending_s != 0) {
-        cluster_complain(
-            client, "warning: history older than %lld s will be deleted: see the archiver's log",
-            (long long)pending_s);
+        cluster_error(client,
+                      "warning: history older than %lld s will be deleted: see the archiver's log",
+                      (long long)pending_s);
     }
 }
 
@@ -347,14 +346,14 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
     }
     warn_of_early_undo(client, json_object_get(listing, "events"), catalog_latest_ms(catalog));
     if (archive_end_warning(archive) != NULL) {
-        cluster_complain(client, "warning: %s", archive_end_warning(archive));
+        cluster_error(client, "warning: %s", archive_end_warning(archive));
     }
     if (list.seen_count > EVENTS_MAX) {
-        cluster_complain(client, "warning: the %zu oldest flushes and drops are left out",
-                         list.seen_count - EVENTS_MAX);
+        cluster_error(client, "warning: the %zu oldest flushes and drops are left out",
+                      list.seen_count - EVENTS_MAX);
     }
     if (result != Q_OK) {
-        cluster_complain(client, "not all flushes and drops are listed: %s", error);
+        cluster_error(client, "not all flushes and drops are listed: %s", error);
     }
     json_decref(listing);
     heap_free(list.items);

@@ -29,22 +29,22 @@ static bool is_listed(const json_t *archives, const char *name)
 static void suggest_names(const struct cluster_client *client, const json_t *archives)
 {
     for (size_t i = 0; i < json_array_size(archives); i++) {
-        cluster_complain(client,
-                         "the cluster has not heard from archive %s for %" PRId64
-                         " s; if its destination is gone, run `quorate backup %s --retire`",
-                         name_at(archives, i),
-                         (int64_t)cluster_number(json_array_get(archives, i), "silent_ms") / 1000,
-                         name_at(archives, i));
+        cluster_error(client,
+                      "the cluster has not heard from archive %s for %" PRId64
+                      " s; if its destination is gone, run `quorate backup %s --retire`",
+                      name_at(archives, i),
+                      (int64_t)cluster_number(json_array_get(archives, i), "silent_ms") / 1000,
+                      name_at(archives, i));
     }
 }
 
 /* `archives` are those that the cluster knows. False after a message. */
-static bool find_name(const struct cut_client *cuts,
+static bool find_name(const struct snapshot_client *snapshots,
                       struct object_store *store,
                       const json_t *archives,
                       char out_name[NAME_SIZE])
 {
-    const struct cluster_client *client = &cuts->client;
+    const struct cluster_client *client = &snapshots->client;
     const char *location = object_store_location(store);
     char error[ARCHIVE_ERROR_SIZE];
     struct archive *archive = archive_open(store, error);
@@ -53,7 +53,7 @@ static bool find_name(const struct cut_client *cuts,
         return true;
     }
     if (archive == NULL) {
-        cluster_complain(client, "%s", error);
+        cluster_error(client, "%s", error);
         if (!archive_exists(store)) {
             suggest_names(client, archives);
         }
@@ -65,46 +65,45 @@ static bool find_name(const struct cut_client *cuts,
     /* `quorate recover` gives the cluster a new id, but keeps its archives. */
     const bool is_known =
         is_listed(archives, out_name) ||
-        (manifest_read_hex(cluster_field(cuts->cluster, "cluster", unused), &cluster_id) &&
+        (manifest_read_hex(cluster_field(snapshots->cluster, "cluster", unused), &cluster_id) &&
          cluster_id == archive->catalog.cluster_id);
     archive_close(archive);
     if (!is_known) {
-        cluster_complain(client,
-                         "%s is the archive of another cluster: this one holds nothing for it",
-                         location);
+        cluster_error(client, "%s is the archive of another cluster: this one holds nothing for it",
+                      location);
         return false;
     }
     if (object_store_lock(store) != Q_OK) {
-        cluster_complain(client, "%s", object_store_error(store));
+        cluster_error(client, "%s", object_store_error(store));
         return false;
     }
     return true;
 }
 
-static bool release(struct cut_client *cuts, const char *name)
+static bool release(struct snapshot_client *snapshots, const char *name)
 {
-    struct log_client log = {.cuts = cuts, .name = name};
+    struct log_client log = {.snapshots = snapshots, .name = name};
     const int result = log_client_release(&log);
     if (result == Q_OK) {
-        cluster_complain(&cuts->client,
-                         "archive %s is retired; what it holds can still be restored", name);
+        cluster_error(&snapshots->client,
+                      "archive %s is retired; what it holds can still be restored", name);
     } else if (result != Q_EINVAL) {
-        cluster_complain(&cuts->client, "the cluster has not answered: repeat the command");
+        cluster_error(&snapshots->client, "the cluster has not answered: repeat the command");
     }
     return result == Q_OK;
 }
 
 enum cli_exit archiver_retire(const struct backup_request *request, struct object_store *store)
 {
-    struct cut_client cuts = {0};
+    struct snapshot_client snapshots = {0};
     char name[NAME_SIZE];
-    json_t *answer = cut_client_init(&cuts, &request->client)
+    json_t *answer = snapshot_client_init(&snapshots, &request->client)
                          ? cluster_get(&request->client, "/v1/cluster/archives", "archives")
                          : NULL;
-    const bool is_retired = answer != NULL &&
-                            find_name(&cuts, store, json_object_get(answer, "archives"), name) &&
-                            release(&cuts, name);
+    const bool is_retired =
+        answer != NULL && find_name(&snapshots, store, json_object_get(answer, "archives"), name) &&
+        release(&snapshots, name);
     json_decref(answer);
-    cut_client_deinit(&cuts);
+    snapshot_client_deinit(&snapshots);
     return is_retired ? CLI_OK : CLI_ERROR;
 }

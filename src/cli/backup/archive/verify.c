@@ -33,11 +33,11 @@ static bool has_expired(const struct archive *archive, const struct catalog_base
     return is_gone;
 }
 
-static void judge(struct verification *check, const struct catalog_base *base, int result)
+static void record_result(struct verification *check, const struct catalog_base *base, int result)
 {
     if (result != Q_OK && !has_expired(check->archive, base)) {
         json_t *error = json_string(check->archive->error); /* A path need not be UTF-8. */
-        cluster_complain(check->client, "%s", check->archive->error);
+        cluster_error(check->client, "%s", check->archive->error);
         (void)json_array_append_new(check->errors,
                                     error != NULL ? error : json_string(err_text(result)));
     }
@@ -64,7 +64,7 @@ static void verify_bases(struct verification *check)
     json_t *known = json_object();
     for (size_t i = catalog->base_count; i > 0; i--) {
         const struct catalog_base *base = &catalog->bases[i - 1];
-        judge(check, base, base_files_verify(check->archive, base->number, known));
+        record_result(check, base, base_files_verify(check->archive, base->number, known));
     }
     json_decref(known);
 }
@@ -144,10 +144,10 @@ static void verify_span(struct verification *check, const struct catalog_span *s
         }
         const int result = load_indexes(check, base);
         if (json_array_size(check->errors) == 0) { /* verify_bases may have named the manifest. */
-            judge(check, base, result);
+            record_result(check, base, result);
         }
-        judge(check, base,
-              verify_log(check, base->start.segment, end_of_stretch(catalog, span, i)));
+        record_result(check, base,
+                      verify_log(check, base->start.segment, end_of_stretch(catalog, span, i)));
     }
 }
 
@@ -190,14 +190,14 @@ enum cli_exit archive_verify(const struct cluster_client *client, struct archive
         (void)snprintf(archive->error, sizeof archive->error,
                        "%.1100s; `quorate backup --rebuild-catalog` repairs it",
                        archive->end_warning);
-        judge(&check, &(struct catalog_base){.number = UINT64_MAX}, Q_ECORRUPT);
+        record_result(&check, &(struct catalog_base){.number = UINT64_MAX}, Q_ECORRUPT);
     } else if (!archive->is_damaged && archive_end_warning(archive) != NULL) {
-        cluster_complain(client, "warning: %s", archive_end_warning(archive));
+        cluster_error(client, "warning: %s", archive_end_warning(archive));
     }
     if (archive_plan(archive, ARCHIVE_LATEST, &plan) != Q_OK) {
-        judge(&check, &(struct catalog_base){.number = UINT64_MAX}, Q_ENOTFOUND);
+        record_result(&check, &(struct catalog_base){.number = UINT64_MAX}, Q_ENOTFOUND);
     } else {
-        judge(&check, &catalog->bases[0], archive_read_events(archive, ignore_event, NULL));
+        record_result(&check, &catalog->bases[0], archive_read_events(archive, ignore_event, NULL));
     }
     verify_bases(&check);
     for (size_t i = 0; i < catalog->span_count; i++) {

@@ -19,7 +19,7 @@ struct piece {
     uint64_t size;
 };
 
-static struct shard_layer *add_layer(struct shard_stream *stream,
+static struct shard_layer *add_layer(struct shard_reader *stream,
                                      const struct object_store *backup,
                                      const struct data_file *file)
 {
@@ -31,11 +31,11 @@ static struct shard_layer *add_layer(struct shard_stream *stream,
     return layer;
 }
 
-int shard_stream_open(struct shard_stream *stream,
+int shard_stream_open(struct shard_reader *stream,
                       const struct object_store *backup,
                       const struct shard_chain *chain)
 {
-    *stream = (struct shard_stream){.layers = heap_alloc(LAYERS_MAX * sizeof *stream->layers)};
+    *stream = (struct shard_reader){.layers = heap_alloc(LAYERS_MAX * sizeof *stream->layers)};
     struct shard_layer *base = add_layer(stream, backup, &chain->files[0]);
     int err = shard_file_read_table(&base->reader, &stream->table);
     base->edit.size = data_reader_left(&base->reader);
@@ -45,7 +45,7 @@ int shard_stream_open(struct shard_stream *stream,
     return err;
 }
 
-int shard_stream_add(struct shard_stream *stream,
+int shard_stream_add(struct shard_reader *stream,
                      const struct object_store *backup,
                      const struct data_file *delta)
 {
@@ -53,7 +53,7 @@ int shard_stream_add(struct shard_stream *stream,
 }
 
 /* Follows the current edits from the top layer down to one that inserts. Size 0 is the end. */
-static int find_piece(struct shard_stream *stream, uint64_t size_max, struct piece *out_piece)
+static int find_piece(struct shard_reader *stream, uint64_t size_max, struct piece *out_piece)
 {
     struct piece piece = {.source = stream->count, .last = stream->count - 1, .size = size_max};
     struct delta_edit *edit = NULL;
@@ -87,7 +87,7 @@ static int read_piece(struct data_reader *reader, struct piece *piece, struct by
 }
 
 /* Passes the next piece that no layer drops. Without `out_bytes`, it need not be read. */
-static int advance(struct shard_stream *stream, uint64_t size_max, struct bytes *out_bytes)
+static int next_piece(struct shard_reader *stream, uint64_t size_max, struct bytes *out_bytes)
 {
     struct piece piece;
     do {
@@ -109,45 +109,45 @@ static int advance(struct shard_stream *stream, uint64_t size_max, struct bytes 
     return Q_OK;
 }
 
-int shard_stream_read(struct shard_stream *stream, uint64_t size_max, struct bytes *out_bytes)
+int shard_stream_read(struct shard_reader *stream, uint64_t size_max, struct bytes *out_bytes)
 {
     Q_CHECK(size_max > 0);
     const uint64_t offset = stream->offset;
-    const int err = advance(stream, size_max, out_bytes);
+    const int err = next_piece(stream, size_max, out_bytes);
     if (stream->offset == offset) {
         *out_bytes = bytes_of(NULL, 0);
     }
     return err;
 }
 
-int shard_stream_skip(struct shard_stream *stream, uint64_t size)
+int shard_stream_skip(struct shard_reader *stream, uint64_t size)
 {
     const uint64_t end = stream->offset + size;
     int err = Q_OK;
     while (err == Q_OK && stream->offset < end) {
-        err = advance(stream, end - stream->offset, NULL);
+        err = next_piece(stream, end - stream->offset, NULL);
     }
     return err;
 }
 
-void shard_stream_explain(const struct shard_stream *stream, int err, char *error, size_t size)
+void shard_stream_explain(const struct shard_reader *stream, int err, char *error, size_t size)
 {
     data_reader_explain(&stream->layers[stream->last_read].reader, err, error, size);
 }
 
-void shard_stream_close(struct shard_stream *stream)
+void shard_stream_close(struct shard_reader *stream)
 {
     for (size_t i = 0; i < stream->count; i++) {
         data_reader_deinit(&stream->layers[i].reader);
     }
     heap_free(stream->layers);
     shard_table_deinit(&stream->table);
-    *stream = (struct shard_stream){0};
+    *stream = (struct shard_reader){0};
 }
 
 /* ---- a whole shard ---- */
 
-static int scan_all(struct shard_stream *stream, struct shard_scan *scan)
+static int scan_all(struct shard_reader *stream, struct shard_scan *scan)
 {
     struct bytes bytes;
     int err = Q_OK;
@@ -158,7 +158,7 @@ static int scan_all(struct shard_stream *stream, struct shard_scan *scan)
     return err == Q_OK && !shard_scan_is_done(scan) ? Q_ECORRUPT : err;
 }
 
-static int verify_files(struct shard_stream *stream)
+static int verify_files(struct shard_reader *stream)
 {
     int err = Q_OK;
     for (size_t i = 0; i < stream->count && err == Q_OK; i++) {
@@ -176,7 +176,7 @@ int shard_read(const struct object_store *backup,
                size_t error_size)
 {
     struct shard_chain chain;
-    struct shard_stream stream;
+    struct shard_reader stream;
     manifest_get_chain(data, &chain);
     if (chain.files[0].has_rows) {
         (void)snprintf(error, error_size,

@@ -6,7 +6,7 @@
 #include "cli/backup/format/rows_file.h"
 
 /* The records as bytes. Calls return what those of a data_reader do, or Q_EPROTO. */
-struct shard_stream {
+struct shard_reader {
     struct shard_table table; /* Of the shard file, without the deltas. */
     uint64_t offset;          /* In the records. */
     /* Private. */
@@ -16,19 +16,19 @@ struct shard_stream {
 };
 
 /* The stream must be closed also after a failure. */
-int shard_stream_open(struct shard_stream *stream,
+int shard_stream_open(struct shard_reader *stream,
                       const struct object_store *backup,
                       const struct shard_chain *chain);
 /* Applies one more delta, which is of `backup`. Only before the first read. */
-int shard_stream_add(struct shard_stream *stream,
+int shard_stream_add(struct shard_reader *stream,
                      const struct object_store *backup,
                      const struct data_file *delta);
 /* Up to `size_max` bytes, borrowed until the next call; none at the end. Nothing is verified. */
-int shard_stream_read(struct shard_stream *stream, uint64_t size_max, struct bytes *out_bytes);
-int shard_stream_skip(struct shard_stream *stream, uint64_t size);
-void shard_stream_explain(const struct shard_stream *stream, int err, char *error, size_t size);
+int shard_stream_read(struct shard_reader *stream, uint64_t size_max, struct bytes *out_bytes);
+int shard_stream_skip(struct shard_reader *stream, uint64_t size);
+void shard_stream_explain(const struct shard_reader *stream, int err, char *error, size_t size);
 /* All zero is fine. */
-void shard_stream_close(struct shard_stream *stream);
+void shard_stream_close(struct shard_reader *stream);
 
 /* Reads and verifies the shard that `data`, an entry of a manifest, describes. `visit` may be NULL.
  * It sees records before the checksums are known, so it must change nothing that counts unless the

@@ -44,7 +44,7 @@ static bool sum_backup(const struct restore *restore,
             sums->keys += chain.keys; /* It is what the manifest says. */
             sums->digest += chain.digest;
         } else if (live_sums_add(sums, read_stored_shard, &shard) != Q_OK) {
-            cluster_complain(&restore->request->client, "%s", shard.error);
+            cluster_error(&restore->request->client, "%s", shard.error);
             return false;
         }
     }
@@ -52,67 +52,71 @@ static bool sum_backup(const struct restore *restore,
 }
 
 /* Q_OK; Q_EAGAIN: it took so long that keys beyond alive_ms may be gone; or a sentence was said. */
-static int sum_shard(struct cut_client *cuts, int64_t shard, struct live_sums *sums)
+static int sum_shard(struct snapshot_client *snapshots, int64_t shard, struct live_sums *sums)
 {
     struct shard_table table = {0};
     int result = Q_EGONE;
     for (int tries = 0; tries < TRIES_MAX && result == Q_EGONE; tries++) {
-        struct cut cut = {0};
-        const int opened = cut_open(cuts, shard, &cut);
+        struct remote_snapshot snapshot = {0};
+        const int opened = remote_snapshot_open(snapshots, shard, &snapshot);
         if (opened != Q_OK) {
             return opened;
         }
-        cut.format = sums->format;
-        result = cut.time_ms >= sums->alive_ms ? Q_EAGAIN
-                                               : cut_read_table(cuts, &cut, sums->alive_ms, &table);
-        cut_close(cuts, &cut);
+        snapshot.format = sums->format;
+        result = snapshot.time_ms >= sums->alive_ms
+                     ? Q_EAGAIN
+                     : remote_snapshot_read_table(snapshots, &snapshot, sums->alive_ms, &table);
+        remote_snapshot_close(snapshots, &snapshot);
     }
     if (result == Q_OK) {
         sums->keys += table.keys;
         sums->digest += table.digest;
     } else if (result != Q_EAGAIN) {
-        cluster_complain(&cuts->client, "the contents of shard %lld could not be asked for",
-                         (long long)shard);
+        cluster_error(&snapshots->client, "the contents of shard %lld could not be asked for",
+                      (long long)shard);
     }
     shard_table_deinit(&table);
     return result;
 }
 
 /* Of a keyspace in the cluster, by its name there. */
-static int sum_cluster(struct cut_client *cuts, const char *name, struct live_sums *sums)
+static int sum_cluster(struct snapshot_client *snapshots, const char *name, struct live_sums *sums)
 {
-    json_t *cluster = json_incref(cuts->cluster); /* Opening may replace it. */
+    json_t *cluster = json_incref(snapshots->cluster); /* Opening may replace it. */
     const json_t *shards = json_object_get(cluster, "shards");
     int result = Q_OK;
     for (size_t i = 0; i < json_array_size(shards) && result == Q_OK; i++) {
         const json_t *shard = json_array_get(shards, i);
         if (strcmp(json_string_value(json_object_get(shard, "keyspace")), name) == 0) {
-            result = sum_shard(cuts, cluster_number(shard, "id"), sums);
+            result = sum_shard(snapshots, cluster_number(shard, "id"), sums);
         }
     }
     json_decref(cluster);
     return result;
 }
 
-static bool check_keyspace(struct restore *restore, struct cut_client *cuts, const json_t *keyspace)
+static bool check_keyspace(struct restore *restore,
+                           struct snapshot_client *snapshots,
+                           const json_t *keyspace)
 {
     const json_t *number = json_object_get(keyspace, "number");
     const bool is_first = json_is_integer(number) && json_integer_value(number) == 0;
     const char *name = json_string_value(json_object_get(keyspace, "name"));
-    const unsigned format = cut_record_format(restore->cluster, keyspace);
+    const unsigned format = remote_snapshot_record_format(restore->cluster, keyspace);
     uint64_t soon_ms = SOON_MS;
     struct live_sums there = {0};
     int result = Q_EAGAIN;
     for (int tries = 0; tries < TRIES_MAX && result == Q_EAGAIN; tries++) {
         const uint64_t now_ms = cluster_time_now_ms(restore->writer.time);
         there = (struct live_sums){.alive_ms = now_ms + soon_ms, .format = format};
-        result = sum_cluster(cuts, is_first ? restore->marker : name, &there);
+        result = sum_cluster(snapshots, is_first ? restore->marker : name, &there);
         soon_ms *= 10;
     }
     struct live_sums here = {.alive_ms = there.alive_ms, .format = format};
     if (result == Q_EAGAIN) {
-        cluster_complain(&cuts->client, "the cluster's clock has jumped ahead during the restore: "
-                                        "correct it, and repeat the command");
+        cluster_error(&snapshots->client,
+                      "the cluster's clock has jumped ahead during the restore: "
+                      "correct it, and repeat the command");
     }
     if (result != Q_OK || !sum_backup(restore, keyspace, &here)) {
         return false;
@@ -121,8 +125,8 @@ static bool check_keyspace(struct restore *restore, struct cut_client *cuts, con
         return true;
     }
     const bool is_single = restore->name[0] != '\0';
-    cluster_complain(
-        &cuts->client,
+    cluster_error(
+        &snapshots->client,
         "keyspace %s is NOT what the backup holds: %llu %s there, %llu here, or other "
         "contents%s",
         name, (unsigned long long)there.keys, plural(there.keys, "key", "keys"),
@@ -167,13 +171,13 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
                            "a key with expiring siblings, more than %d siblings or several types",
                            REPLACE_SIBLINGS_MAX);
         }
-        cluster_complain(
+        cluster_error(
             &restore->request->client,
             "keyspace %s has %s, which needs cluster version 2. Nothing was changed: "
             "restore into a new cluster of this release, or run `quorate upgrade finalize`",
             cluster_field(keyspace, "name", scratch), what);
     } else if (result != Q_OK) {
-        cluster_complain(&restore->request->client, "%s", error);
+        cluster_error(&restore->request->client, "%s", error);
     }
     return result == Q_OK;
 }
@@ -187,11 +191,11 @@ bool restore_is_supported(const struct restore *restore)
     if ((has_functions || restore->record_format >= RECORD_FORMAT_3) &&
         cluster_number(restore->cluster, "cluster_version") < needed) {
         const char *what = has_functions ? "functions" : "hash fields that expire";
-        cluster_complain(&restore->request->client,
-                         "the backup has %s, which need cluster version %d. "
-                         "Nothing was changed: restore into a new cluster of this release, or run "
-                         "`quorate upgrade finalize`",
-                         has_bitmaps ? "bitmaps of more than 16 MiB" : what, needed);
+        cluster_error(&restore->request->client,
+                      "the backup has %s, which need cluster version %d. "
+                      "Nothing was changed: restore into a new cluster of this release, or run "
+                      "`quorate upgrade finalize`",
+                      has_bitmaps ? "bitmaps of more than 16 MiB" : what, needed);
         return false;
     }
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
@@ -204,12 +208,12 @@ bool restore_is_supported(const struct restore *restore)
 
 bool restore_check(struct restore *restore)
 {
-    struct cut_client cuts;
+    struct snapshot_client snapshots;
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
-    bool is_same = cut_client_init(&cuts, &restore->request->client);
+    bool is_same = snapshot_client_init(&snapshots, &restore->request->client);
     for (size_t i = 0; i < json_array_size(keyspaces) && is_same; i++) {
-        is_same = check_keyspace(restore, &cuts, json_array_get(keyspaces, i));
+        is_same = check_keyspace(restore, &snapshots, json_array_get(keyspaces, i));
     }
-    cut_client_deinit(&cuts);
+    snapshot_client_deinit(&snapshots);
     return is_same;
 }

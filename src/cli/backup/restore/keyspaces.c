@@ -81,7 +81,7 @@ int restore_change(
         json_decref(cluster);
     }
     if (!is_done && status != expected) {
-        (void)cluster_complain_of(client, status, answer);
+        (void)cluster_error_of(client, status, answer);
     }
     json_decref(answer);
     json_decref(body);
@@ -103,19 +103,19 @@ bool restore_first_is_empty(struct restore *restore, const char *name)
     const struct cluster_client *client = &restore->request->client;
     const char *question = cluster_session_exact_dbsize(&restore->session);
     if (cluster_session_ask_number(&restore->session, question, &keys) != Q_OK) {
-        cluster_complain(client,
-                         "%s does not say whether the cluster is empty: %s; --host and "
-                         "--port name another node's address for Redis clients",
-                         restore->session.locator->address, restore->session.error);
+        cluster_error(client,
+                      "%s does not say whether the cluster is empty: %s; --host and "
+                      "--port name another node's address for Redis clients",
+                      restore->session.locator->address, restore->session.error);
         return false;
     }
     if (keys > 0 && restore->name[0] != '\0') {
-        cluster_complain(client,
-                         "keyspace %s exists and holds %lld %s. Nothing was changed: delete "
-                         "them first, or choose another name with --as",
-                         name, (long long)keys, plural((uint64_t)keys, "key", "keys"));
+        cluster_error(client,
+                      "keyspace %s exists and holds %lld %s. Nothing was changed: delete "
+                      "them first, or choose another name with --as",
+                      name, (long long)keys, plural((uint64_t)keys, "key", "keys"));
     } else if (keys > 0) {
-        cluster_complain(
+        cluster_error(
             client,
             "the cluster is not empty: keyspace %s holds %lld %s. A backup is "
             "restored into a new cluster: start one, or delete these keys first" SINGLE_HINT,
@@ -129,10 +129,10 @@ static bool is_new(struct restore *restore, const json_t *keyspaces, const json_
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (keyspace != first) {
-            cluster_complain(&restore->request->client,
-                             "the cluster has a keyspace %s. A backup is restored into a new "
-                             "cluster: start one, or drop this keyspace first" SINGLE_HINT,
-                             name_of(keyspace));
+            cluster_error(&restore->request->client,
+                          "the cluster has a keyspace %s. A backup is restored into a new "
+                          "cluster: start one, or drop this keyspace first" SINGLE_HINT,
+                          name_of(keyspace));
             return false;
         }
     }
@@ -146,15 +146,15 @@ bool restore_may_begin(struct restore *restore)
     const json_t *first = restore_find_first(keyspaces);
     bool may = false;
     if (first == NULL) {
-        cluster_complain(client, "the cluster has no keyspace of number 0 yet: wait until it is "
-                                 "formed");
+        cluster_error(client, "the cluster has no keyspace of number 0 yet: wait until it is "
+                              "formed");
     } else if (strcmp(name_of(first), restore->marker) == 0) {
-        cluster_complain(client, "a restore of this backup has broken off here: it is done again");
+        cluster_error(client, "a restore of this backup has broken off here: it is done again");
         restore->is_repeated = true;
         may = true;
     } else if (restore_is_unfinished(first)) {
-        cluster_complain(client, "another backup is being restored here, or was not to its end: "
-                                 "start a new cluster");
+        cluster_error(client, "another backup is being restored here, or was not to its end: "
+                              "start a new cluster");
     } else {
         may = is_new(restore, keyspaces, first);
     }
@@ -180,11 +180,11 @@ static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, 
     if (!json_is_integer(was) || json_integer_value(was) <= processes) {
         return json_deep_copy(was);
     }
-    cluster_complain(&restore->request->client,
-                     "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; "
-                     "`quorate keyspace alter %s --rf %lld` when there are",
-                     name_of(keyspace), (long long)json_integer_value(was), (long long)processes,
-                     name_of(keyspace), (long long)json_integer_value(was));
+    cluster_error(&restore->request->client,
+                  "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; "
+                  "`quorate keyspace alter %s --rf %lld` when there are",
+                  name_of(keyspace), (long long)json_integer_value(was), (long long)processes,
+                  name_of(keyspace), (long long)json_integer_value(was));
     return json_integer(processes);
 }
 
@@ -210,7 +210,7 @@ static json_t *prefixes_of(const struct restore *restore, const json_t *keyspace
         return NULL;
     }
     if (cluster_number(restore->cluster, "cluster_version") < 4) {
-        cluster_complain(
+        cluster_error(
             &restore->request->client,
             "warning: prefix rules are not restored, because they need cluster version 4");
         return NULL;
@@ -392,11 +392,11 @@ static void copy_leader_zone(const struct restore *restore, json_t *to, const js
     }
     char quoted[80] = "";
     (void)json_dumpb(zone, quoted, sizeof quoted - 1, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
-    cluster_complain(&restore->request->client,
-                     "warning: the leader zone %s is not restored, because %s. Set one with "
-                     "`quorate keyspace alter %s --leader-zone ZONE`",
-                     quoted, has_zone ? "it needs cluster version 4" : "no node is in it",
-                     restore->name[0] != '\0' ? restore->name : name_of(from));
+    cluster_error(&restore->request->client,
+                  "warning: the leader zone %s is not restored, because %s. Set one with "
+                  "`quorate keyspace alter %s --leader-zone ZONE`",
+                  quoted, has_zone ? "it needs cluster version 4" : "no node is in it",
+                  restore->name[0] != '\0' ? restore->name : name_of(from));
 }
 
 /* Scripts must go on naming the restored data as they did when they wrote it. */
@@ -410,18 +410,18 @@ static void copy_script_numbers(const struct restore *restore, json_t *to, const
         if (json_object_get(from, "script_numbers") == NULL &&
             json_object_get(restore->manifest, "program") != NULL &&
             from == json_array_get(json_object_get(restore->manifest, "keyspaces"), 0)) {
-            cluster_complain(
+            cluster_error(
                 &restore->request->client,
                 "the backup does not record how scripts wrote numbers, so `%s` is assumed. If its "
                 "cluster was %s version 4, run `quorate keyspace alter NAME --script-numbers %s`",
                 setting, is_legacy ? "at" : "below", is_legacy ? "shortest" : "legacy");
         }
     } else if (is_legacy != script_numbers_are_legacy(restore->cluster, NULL)) {
-        cluster_complain(&restore->request->client,
-                         "warning: this cluster gives the fractions of scripts another text than "
-                         "the backup's cluster did. If they are part of names, upgrade it and run "
-                         "`quorate keyspace alter %s --script-numbers %s`",
-                         restore->name[0] != '\0' ? restore->name : name_of(from), setting);
+        cluster_error(&restore->request->client,
+                      "warning: this cluster gives the fractions of scripts another text than "
+                      "the backup's cluster did. If they are part of names, upgrade it and run "
+                      "`quorate keyspace alter %s --script-numbers %s`",
+                      restore->name[0] != '\0' ? restore->name : name_of(from), setting);
     }
 }
 
@@ -435,20 +435,20 @@ static void keep_cross_slot(const struct cluster_client *client,
         return;
     }
     if (cluster_number(there, "shards") > 1) {
-        cluster_complain(client,
-                         "warning: clients used keys of different hash slots together in keyspace "
-                         "%s. It now has several shards, so such commands fail with CROSSSLOT",
-                         name);
+        cluster_error(client,
+                      "warning: clients used keys of different hash slots together in keyspace "
+                      "%s. It now has several shards, so such commands fail with CROSSSLOT",
+                      name);
         return;
     }
     char path[PATH_SIZE];
     json_t *answer = NULL;
     (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name_of(there));
     if (cluster_ask(client, "PATCH", path, json_pack("{s:b}", "cross_slot", 1), &answer) != 200) {
-        cluster_complain(client,
-                         "warning: clients use keys of different hash slots together in keyspace "
-                         "%s, which this cluster has not recorded: do not reshard it",
-                         name);
+        cluster_error(client,
+                      "warning: clients use keys of different hash slots together in keyspace "
+                      "%s, which this cluster has not recorded: do not reshard it",
+                      name);
     }
     json_decref(answer);
 }

@@ -72,8 +72,8 @@ bool restore_once_begin(struct restore_request *request, const char *at, enum cl
     request->begun_id = read_begun_id(cluster);
     bool goes_on = false;
     if (cluster_number(cluster, "cluster_version") < 5) {
-        cluster_complain(client, "--once needs cluster version 5: upgrade every node, then run "
-                                 "quorate upgrade finalize");
+        cluster_error(client, "--once needs cluster version 5: upgrade every node, then run "
+                              "quorate upgrade finalize");
     } else if (request->begun_id == 0 &&
                find_recorded(cluster, request->once_id | COMPLETE) != NULL) {
         print_complete(request);
@@ -110,8 +110,8 @@ struct object_store *restore_once_find_begun(const struct restore_request *reque
         const char *name = json_string_value(json_array_get(names, i - 1));
         struct object_store *backup = object_store_at(series, name);
         if (is_begun(request, backup)) {
-            cluster_complain(&request->client, "%s has moved on; the restore continues from %s",
-                             request->directory, name);
+            cluster_error(&request->client, "%s has moved on; the restore continues from %s",
+                          request->directory, name);
             object_store_close(store);
             store = backup;
             break;
@@ -153,9 +153,9 @@ bool restore_once_record_users(const struct restore *restore)
                       json_pack("{sI}", ID_FIELD, (json_int_t)(request->once_id | COMPLETE)));
     json_decref(cluster);
     if (!is_recorded) {
-        cluster_complain(&request->client,
-                         "the keys and users are restored, but that is not recorded yet: repeat "
-                         "the command as an administrator");
+        cluster_error(&request->client,
+                      "the keys and users are restored, but that is not recorded yet: repeat "
+                      "the command as an administrator");
     }
     return is_recorded;
 }

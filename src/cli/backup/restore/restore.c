@@ -153,8 +153,8 @@ static int take(void *context, const struct record *record)
     const int result = restore_writer_take(&restore->writer, record);
     const uint64_t done = restore->writer.written + restore->writer.skipped;
     if (record->is_last && done % 256 == 0) {
-        progress_tell(&restore->progress, (double)done / (double)(restore->total_keys + 1),
-                      restore->writer.bytes);
+        progress_update(&restore->progress, (double)done / (double)(restore->total_keys + 1),
+                        restore->writer.bytes);
     }
     return result;
 }
@@ -164,7 +164,8 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
     char scratch[24];
     (void)snprintf(scratch, sizeof scratch, "%u", number);
     cluster_session_select(&restore->session, scratch);
-    restore->writer.merges = cut_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2;
+    restore->writer.merges =
+        remote_snapshot_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2;
     restore->writer.keeps_siblings =
         strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
 }
@@ -206,11 +207,11 @@ static bool fill(struct restore *restore)
         const json_t *import = json_object_get(json_array_get(keyspaces, i), "import");
         result = result == Q_OK ? restore_import_state(restore, import) : result;
         if (result != Q_OK) {
-            cluster_complain(&restore->request->client,
-                             "writing to %s failed: %s. Repeat the command when that is over: it "
-                             "begins anew, and nothing will be there twice",
-                             restore->session.locator->address,
-                             error[0] == '\0' ? restore->session.error : error);
+            cluster_error(&restore->request->client,
+                          "writing to %s failed: %s. Repeat the command when that is over: it "
+                          "begins anew, and nothing will be there twice",
+                          restore->session.locator->address,
+                          error[0] == '\0' ? restore->session.error : error);
             return false;
         }
     }
@@ -225,9 +226,9 @@ static void warn_of_lagging_replicas(const struct cluster_client *client)
     for (size_t i = 0; i < json_array_size(refills); i++) {
         char scratch[24];
         const json_t *refill = json_array_get(refills, i);
-        cluster_complain(client, "warning: shard %lld is not on all its replicas yet: %s",
-                         (long long)cluster_number(refill, "shard"),
-                         cluster_field(refill, "text", scratch));
+        cluster_error(client, "warning: shard %lld is not on all its replicas yet: %s",
+                      (long long)cluster_number(refill, "shard"),
+                      cluster_field(refill, "text", scratch));
     }
     json_decref(status);
 }
@@ -245,7 +246,7 @@ static void open_session(struct restore *restore)
     if (cluster_session_open(&restore->session) == Q_OK) {
         restore->cluster = restore_fetch_cluster(&request->client);
     } else {
-        cluster_complain(&request->client, "%s", restore->session.error);
+        cluster_error(&request->client, "%s", restore->session.error);
     }
 }
 
@@ -349,10 +350,10 @@ static bool restore_users(struct restore *restore)
     }
     restore->is_open = user_default_is_open(&request->client);
     if (restore->is_open) {
-        cluster_complain(&request->client,
-                         "warning: the cluster is open to all: the user default needs no "
-                         "password%s. `quorate user set` closes it (docs/guide/users.md)",
-                         users == NULL && !is_single ? ", and the backup has no users" : "");
+        cluster_error(&request->client,
+                      "warning: the cluster is open to all: the user default needs no "
+                      "password%s. `quorate user set` closes it (docs/guide/users.md)",
+                      users == NULL && !is_single ? ", and the backup has no users" : "");
     }
     return true;
 }
@@ -385,7 +386,7 @@ static bool survey_shard(struct restore *restore, json_t *data)
 {
     char error[OBJECT_ERROR_SIZE] = "";
     if (restore_survey(restore->source, data, error, sizeof error) != Q_OK) {
-        cluster_complain(&restore->request->client, "%s", error);
+        cluster_error(&restore->request->client, "%s", error);
         return false;
     }
     struct shard_chain chain;
@@ -404,7 +405,7 @@ static bool read_backup(struct restore *restore)
     if (request->only_users) {
         const bool has_users = json_array_size(json_object_get(restore->manifest, "users")) > 0;
         if (!has_users) {
-            cluster_complain(&request->client, "%s has no users", request->directory);
+            cluster_error(&request->client, "%s has no users", request->directory);
         }
         return has_users;
     }
@@ -428,11 +429,11 @@ static bool accepts_key_count(const struct restore *restore)
         return true;
     }
     const bool refuses = request->once_id != 0;
-    cluster_complain(&request->client,
-                     "%s%s holds no keys, and may be of a new cluster: name an earlier backup or "
-                     "time%s",
-                     refuses ? "" : "warning: ", request->directory,
-                     refuses ? ", or leave --once out. Nothing was changed" : " if you expect any");
+    cluster_error(&request->client,
+                  "%s%s holds no keys, and may be of a new cluster: name an earlier backup or "
+                  "time%s",
+                  refuses ? "" : "warning: ", request->directory,
+                  refuses ? ", or leave --once out. Nothing was changed" : " if you expect any");
     return !refuses;
 }
 
@@ -528,12 +529,12 @@ enum cli_exit restore_run(const struct restore_request *request, bool *out_is_ba
                         ? manifest_read(store, &source.manifest, &source.id, error, sizeof error)
                         : Q_EIO;
     if (err == Q_ENOTFOUND && is_empty(store)) {
-        cluster_complain(
+        cluster_error(
             &request->client,
             "%s is empty, so it holds neither a backup nor an archive: check the location",
             object_store_location(store));
     } else if (err != Q_OK) {
-        cluster_complain(&request->client, "%s", error);
+        cluster_error(&request->client, "%s", error);
     } else {
         source.time_ms = restore_backup_time_ms(source.manifest);
     }

@@ -55,10 +55,10 @@ static void list_choices(const struct restore *restore, const json_t *keyspaces)
                           cluster_field(json_array_get(keyspaces, i), "name", unused));
     }
     buf_append(&names, bytes_of("", 1));
-    cluster_complain(&request->client, "%s; %s has: %s",
-                     request->keyspace != NULL ? "--keyspace: the backup has no such keyspace"
-                                               : "--as needs --keyspace",
-                     request->directory, (const char *)buf_bytes(&names).data);
+    cluster_error(&request->client, "%s; %s has: %s",
+                  request->keyspace != NULL ? "--keyspace: the backup has no such keyspace"
+                                            : "--as needs --keyspace",
+                  request->directory, (const char *)buf_bytes(&names).data);
     buf_deinit(&names);
 }
 
@@ -90,18 +90,18 @@ static bool may_fill_first(struct restore *restore)
     json_t *keyspace = chosen_keyspace(restore);
     char unused[24];
     if (strcmp(cluster_field(keyspace, "engine", unused), "leaderless") == 0) {
-        cluster_complain(&restore->request->client,
-                         "%s is keyspace 0, which cannot become leaderless. Nothing was changed: "
-                         "choose another name with --as",
-                         restore->name);
+        cluster_error(&restore->request->client,
+                      "%s is keyspace 0, which cannot become leaderless. Nothing was changed: "
+                      "choose another name with --as",
+                      restore->name);
         return false;
     }
     if (!restore->request->is_in_place) {
-        cluster_complain(&restore->request->client,
-                         "%s is keyspace 0, which Redis clients use while it is filled: the backup "
-                         "would overwrite what they write. Nothing was changed: restore a copy "
-                         "with --as NAME, or stop all its clients and add --in-place",
-                         restore->is_repeated ? restore->marker : restore->name);
+        cluster_error(&restore->request->client,
+                      "%s is keyspace 0, which Redis clients use while it is filled: the backup "
+                      "would overwrite what they write. Nothing was changed: restore a copy "
+                      "with --as NAME, or stop all its clients and add --in-place",
+                      restore->is_repeated ? restore->marker : restore->name);
         return false;
     }
     (void)json_object_set_new(keyspace, "name", json_string(restore->name));
@@ -116,9 +116,9 @@ bool restore_single_name_is_free(const struct restore *restore)
     const bool is_free = request->is_in_place ||
                          find_named(json_object_get(restore->cluster, "keyspaces"), name) == NULL;
     if (!is_free) {
-        cluster_complain(&request->client,
-                         "keyspace %s exists. Nothing was changed: choose another name with --as",
-                         name);
+        cluster_error(&request->client,
+                      "keyspace %s exists. Nothing was changed: choose another name with --as",
+                      name);
     }
     return is_free;
 }
@@ -132,10 +132,10 @@ bool restore_single_may_begin(struct restore *restore)
     const json_t *begun = find_named(keyspaces, restore->marker);
     restore->is_repeated = begun != NULL;
     if (holder != NULL && (holder != first || begun != NULL)) {
-        cluster_complain(client,
-                         "keyspace %s exists. Nothing was changed: drop it first, or choose "
-                         "another name with --as",
-                         restore->name);
+        cluster_error(client,
+                      "keyspace %s exists. Nothing was changed: drop it first, or choose "
+                      "another name with --as",
+                      restore->name);
         return false;
     }
     if (first == NULL || (holder != first && begun != first)) {
@@ -145,7 +145,7 @@ bool restore_single_may_begin(struct restore *restore)
         return false;
     }
     if (restore->is_repeated) {
-        cluster_complain(client, "this restore has broken off here: it is done again");
+        cluster_error(client, "this restore has broken off here: it is done again");
     }
     return true;
 }
@@ -159,15 +159,15 @@ void restore_single_advise(const struct restore *restore)
 {
     const struct cluster_client *client = &restore->request->client;
     if (!fills_first(restore)) {
-        cluster_complain(client, "run `quorate keyspace drop %s --force`, then repeat the command",
-                         restore->marker);
+        cluster_error(client, "run `quorate keyspace drop %s --force`, then repeat the command",
+                      restore->marker);
         return;
     }
-    cluster_complain(client,
-                     "clients may have written to keyspace 0. To start again, stop them, save what "
-                     "they wrote, run FLUSHDB in database 0 and repeat the command. To keep it as "
-                     "it is, run `quorate keyspace alter %s --rename %s`",
-                     restore->marker, restore->name);
+    cluster_error(client,
+                  "clients may have written to keyspace 0. To start again, stop them, save what "
+                  "they wrote, run FLUSHDB in database 0 and repeat the command. To keep it as "
+                  "it is, run `quorate keyspace alter %s --rename %s`",
+                  restore->marker, restore->name);
 }
 
 static json_t *final_settings(const struct restore *restore)
@@ -197,12 +197,12 @@ static void warn_of_other_number(const struct restore *restore, int64_t own)
     const json_t *holder = find_numbered(json_object_get(cluster, "keyspaces"), own);
     char unused[24];
     const char *name = holder != NULL ? cluster_field(holder, "name", unused) : "NAME";
-    cluster_complain(client,
-                     "warning: clients that SELECT %lld do not see the restored keys, because "
-                     "keyspace %s has that number now. To give it back, stop them, save what they "
-                     "wrote there, and run `quorate keyspace drop %s --force` and `quorate "
-                     "keyspace alter %s --number %lld`",
-                     (long long)own, name, name, restore->name, (long long)own);
+    cluster_error(client,
+                  "warning: clients that SELECT %lld do not see the restored keys, because "
+                  "keyspace %s has that number now. To give it back, stop them, save what they "
+                  "wrote there, and run `quorate keyspace drop %s --force` and `quorate "
+                  "keyspace alter %s --number %lld`",
+                  (long long)own, name, name, restore->name, (long long)own);
     json_decref(cluster);
 }
 

@@ -32,7 +32,7 @@ void restore_writer_deinit(struct restore_writer *writer)
     buf_deinit(&writer->elements);
 }
 
-static int run(struct restore_writer *writer, struct resp_batch *batch)
+static int write_batch(struct restore_writer *writer, struct resp_batch *batch)
 {
     return cluster_session_write(writer->session, batch, writer->refused, writer->refused_context);
 }
@@ -54,11 +54,11 @@ static void push_strings(struct restore_writer *writer)
 int restore_writer_flush(struct restore_writer *writer)
 {
     push_strings(writer);
-    int result = run(writer, &writer->removals);
-    result = result == Q_OK ? run(writer, &writer->writes) : result;
-    result = result == Q_OK ? run(writer, &writer->expiries) : result;
+    int result = write_batch(writer, &writer->removals);
+    result = result == Q_OK ? write_batch(writer, &writer->writes) : result;
+    result = result == Q_OK ? write_batch(writer, &writer->expiries) : result;
     /* Of keys that were given up meanwhile. */
-    return result == Q_OK ? run(writer, &writer->removals) : result;
+    return result == Q_OK ? write_batch(writer, &writer->removals) : result;
 }
 
 static int flush_if_full(struct restore_writer *writer)
@@ -166,7 +166,7 @@ static void push(struct restore_writer *writer)
 }
 
 /* More of the collection follows. */
-static int push_and_go_on(struct restore_writer *writer)
+static int push_partial(struct restore_writer *writer)
 {
     push(writer);
     return writer->kind == RECORD_LIST ? restore_writer_flush(writer) : flush_if_full(writer);
@@ -183,7 +183,7 @@ static int take_element(struct restore_writer *writer, const struct record_part 
     const bool begins_command = part->kind != writer->kind || size > ELEMENTS_SIZE ||
                                 writer->element_count >= ELEMENTS_MAX ||
                                 (is_ambiguous && part->kind != RECORD_LIST);
-    const int result = begins_command && writer->element_count > 0 ? push_and_go_on(writer) : Q_OK;
+    const int result = begins_command && writer->element_count > 0 ? push_partial(writer) : Q_OK;
     if (result != Q_OK || writer->is_given_up) {
         return result;
     }
@@ -193,7 +193,7 @@ static int take_element(struct restore_writer *writer, const struct record_part 
     }
     resp_word(&writer->elements, part->value);
     writer->element_count += has_name ? 2 : 1;
-    return is_ambiguous && !is_last ? push_and_go_on(writer) : Q_OK;
+    return is_ambiguous && !is_last ? push_partial(writer) : Q_OK;
 }
 
 static int take_expiring_field(struct restore_writer *writer, const struct record_part *part)

@@ -40,7 +40,7 @@ static void keep_first(struct level *level, size_t count)
     }
 }
 
-static void enter(struct walk *walk, const char *prefix)
+static void enter_directory(struct walk *walk, const char *prefix)
 {
     struct level *level = heap_alloc(sizeof *level);
     memcpy(level->folder, prefix, (size_t)(object_base_name(prefix) - prefix));
@@ -139,7 +139,7 @@ static int find_size(struct object_store *store, struct object_entry *entry)
 }
 
 /* Q_OK with an entry; Q_ENOTFOUND if this step has found none. */
-static int step(struct walk *walk, struct object_entry *out_entry)
+static int next_entry(struct walk *walk, struct object_entry *out_entry)
 {
     struct level *level = walk->level;
     if (level->next == level->count && level->has_more) {
@@ -155,7 +155,7 @@ static int step(struct walk *walk, struct object_entry *out_entry)
     const char *name = level->names[level->next++];
     memcpy(level->last, name, strlen(name) + 1);
     if (is_folder_name(name) && walk->query->is_recursive) {
-        enter(walk, name);
+        enter_directory(walk, name);
         return Q_ENOTFOUND;
     }
     *out_entry = (struct object_entry){.name = name, .is_folder = is_folder_name(name)};
@@ -169,11 +169,11 @@ int directory_list(struct object_store *store,
                    void *context)
 {
     struct walk walk = {.store = store, .query = query, .page_size = page_size};
-    enter(&walk, query->prefix);
+    enter_directory(&walk, query->prefix);
     int err = Q_OK;
     for (bool goes_on = true; goes_on && walk.level != NULL;) {
         struct object_entry entry;
-        err = step(&walk, &entry);
+        err = next_entry(&walk, &entry);
         goes_on = err == Q_ENOTFOUND || (err == Q_OK && visit(context, &entry));
     }
     while (walk.level != NULL) {

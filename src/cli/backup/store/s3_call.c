@@ -93,9 +93,9 @@ static int classify(const struct s3_config *config, const struct s3_response *re
     return s3_response_has_code(response, "NoSuchUpload") ? Q_EIO : Q_EINVAL;
 }
 
-static int report(struct object_store *store,
-                  const struct s3_request *request,
-                  const struct s3_response *response)
+static int report_failure(struct object_store *store,
+                          const struct s3_request *request,
+                          const struct s3_response *response)
 {
     const struct s3 *s3 = store->state;
     const struct s3_config *config = &s3->connection.config;
@@ -126,9 +126,9 @@ static int report(struct object_store *store,
     return err;
 }
 
-static int exchange(struct object_store *store,
-                    const struct s3_request *request,
-                    struct s3_response *response)
+static int send_request(struct object_store *store,
+                        const struct s3_request *request,
+                        struct s3_response *response)
 {
     struct s3 *s3 = store->state;
     char key[S3_KEY_SIZE];
@@ -146,7 +146,7 @@ static int exchange(struct object_store *store,
     if (s3_response_has_code(response, "ExpiredToken")) {
         s3_identity_expire(store);
     }
-    err = report(store, request, response);
+    err = report_failure(store, request, response);
     /* The credentials may have been rotated while the request was under way. */
     return err == Q_EINVAL && s3_config_refresh(&s3->connection.config) ? Q_EUNAVAILABLE : err;
 }
@@ -159,7 +159,7 @@ static int check_then_write(struct object_store *store,
     if (strcmp(request->condition.name, "if-none-match") == 0) {
         const struct s3_request head = {
             .method = "HEAD", .name = request->name, .action = request->action};
-        const int err = exchange(store, &head, response);
+        const int err = send_request(store, &head, response);
         if (err != Q_ENOTFOUND) {
             return err != Q_OK
                        ? err
@@ -168,12 +168,12 @@ static int check_then_write(struct object_store *store,
     }
     struct s3_request unconditional = *request;
     unconditional.condition.value = NULL;
-    return exchange(store, &unconditional, response);
+    return send_request(store, &unconditional, response);
 }
 
-static int attempt(struct object_store *store,
-                   const struct s3_request *request,
-                   struct s3_response *response)
+static int try_request(struct object_store *store,
+                       const struct s3_request *request,
+                       struct s3_response *response)
 {
     struct s3 *s3 = store->state;
     int err = request->needs_lease ? s3_lease_check(store) : Q_OK;
@@ -181,10 +181,10 @@ static int attempt(struct object_store *store,
         return err;
     }
     if (request->condition.value == NULL) {
-        return exchange(store, request, response);
+        return send_request(store, request, response);
     }
     if (!s3->lacks_conditions) {
-        err = exchange(store, request, response);
+        err = send_request(store, request, response);
         s3->lacks_conditions = response->status == 501;
     }
     return s3->lacks_conditions ? check_then_write(store, request, response) : err;
@@ -209,7 +209,7 @@ int s3_call(struct object_store *store,
             struct s3_response *response)
 {
     const struct s3 *s3 = store->state;
-    int err = attempt(store, request, response);
+    int err = try_request(store, request, response);
     /* The time counts from the first failure: on a slow link, one part may take longer. */
     const uint64_t until_ms =
         clock_monotonic_ms() + (request->gives_up_early ? 0 : s3->connection.config.timeout_ms);
@@ -222,7 +222,7 @@ int s3_call(struct object_store *store,
             break;
         }
         (void)poll(NULL, 0, (int)object_min(backoff_ms(attempts, response), left_ms));
-        err = attempt(store, request, response);
+        err = try_request(store, request, response);
     }
     return err;
 }

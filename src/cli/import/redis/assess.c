@@ -34,7 +34,7 @@ struct assessment {
     bool lets_scripts_write;
 };
 
-__attribute__((format(printf, 4, 5))) static void add(
+__attribute__((format(printf, 4, 5))) static void add_finding(
     struct assessment *assessment, const char *level, const char *area, const char *format, ...)
 {
     char text[IMPORT_ERROR_SIZE];
@@ -50,17 +50,17 @@ __attribute__((format(printf, 4, 5))) static void add(
                                           assessment->redis->address, "text", text));
 }
 
-static bool is(struct bytes bytes, const char *text)
+static bool equals_text(struct bytes bytes, const char *text)
 {
     return bytes_equal(bytes, bytes_of_text(text));
 }
 
 /* Q_OK with *out_is_answered false if the server refuses, which is noted. */
-static int ask(struct assessment *assessment,
-               const char *area,
-               const char *name,
-               const char *argument,
-               bool *out_is_answered)
+static int query_server(struct assessment *assessment,
+                        const char *area,
+                        const char *name,
+                        const char *argument,
+                        bool *out_is_answered)
 {
     struct redis *redis = assessment->redis;
     const int result = redis_try(redis, name, argument);
@@ -68,8 +68,8 @@ static int ask(struct assessment *assessment,
     /* A server that lacks one of the other commands lacks the feature, too. */
     if (result == Q_OK && !*out_is_answered &&
         (strcmp(name, "INFO") == 0 || !resp_connection_failed(redis->connection, "ERR unknown"))) {
-        add(assessment, WARNING, area, "not checked, because the server refuses %s %s", name,
-            argument);
+        add_finding(assessment, WARNING, area, "not checked, because the server refuses %s %s",
+                    name, argument);
     }
     return result;
 }
@@ -89,9 +89,9 @@ static void assess_command(struct assessment *assessment, struct bytes name, int
         return;
     }
     const bool is_administration = redis_is_among(parent, REDIS_ADMIN_COMMANDS);
-    add(assessment, is_administration ? WARNING : BLOCKER, "commands",
-        "%.*s is not supported (%lld calls)", (int)name.size, (const char *)name.data,
-        (long long)calls);
+    add_finding(assessment, is_administration ? WARNING : BLOCKER, "commands",
+                "%.*s is not supported (%lld calls)", (int)name.size, (const char *)name.data,
+                (long long)calls);
 }
 
 /* A server counts commands but not their options, so only its release tells which may be in use. */
@@ -120,7 +120,8 @@ static void assess_options(struct assessment *assessment, struct bytes commandst
             char name[IMPORT_EXAMPLE_SIZE];
             import_print_key(resp_info_take(&rest, ' '), name);
             if (redis_has_run(commandstats, name)) {
-                add(assessment, WARNING, "commands",
+                add_finding(
+                    assessment, WARNING, "commands",
                     "%s is not supported with %s. The server does not tell whether clients use "
                     "that; if so, --follow may stop",
                     name, NEWER[i].options);
@@ -129,8 +130,8 @@ static void assess_options(struct assessment *assessment, struct bytes commandst
     }
     if (assessment->redis_release >= REDIS_UNTESTED ||
         assessment->valkey_release >= VALKEY_UNTESTED) {
-        add(assessment, WARNING, "commands",
-            "the server is newer than this check, and may have options that stop --follow");
+        add_finding(assessment, WARNING, "commands",
+                    "the server is newer than this check, and may have options that stop --follow");
     }
 }
 
@@ -140,7 +141,8 @@ static int assess_sentinels(struct assessment *assessment)
     const int result =
         assessment->redis->is_surveyed ? redis_find_sentinels(assessment->redis, &sentinels) : Q_OK;
     if (sentinels != REDIS_SENTINELS_NONE) {
-        add(assessment, WARNING, "cut-over",
+        add_finding(
+            assessment, WARNING, "cut-over",
             "Sentinel %s the server. The cut-over then needs +config|get +config|set, and writers "
             "get errors instead of waiting. --reopen undoes it, and CLIENT UNPAUSE does not",
             sentinels == REDIS_SENTINELS_FOUND ? "monitors" : "may monitor");
@@ -152,12 +154,12 @@ static int assess_commands(struct assessment *assessment)
 {
     static const char prefix[] = "cmdstat_";
     bool is_answered = false;
-    const int result = ask(assessment, "commands", "INFO", "commandstats", &is_answered);
+    const int result = query_server(assessment, "commands", "INFO", "commandstats", &is_answered);
     struct bytes info = is_answered ? redis_reply(assessment->redis)->bytes : bytes_of_text("");
     assess_options(assessment, info);
     if (assessment->lets_scripts_write && redis_has_run_scripts(info)) {
-        add(assessment, WARNING, "cut-over",
-            "if the server cannot be paused: " REDIS_OLD_SCRIPTS_ADVICE);
+        add_finding(assessment, WARNING, "cut-over",
+                    "if the server cannot be paused: " REDIS_OLD_SCRIPTS_ADVICE);
     }
     while (info.size > 0) {
         struct bytes line = resp_info_take(&info, '\n');
@@ -174,7 +176,7 @@ static int assess_commands(struct assessment *assessment)
 static int assess_settings(struct assessment *assessment)
 {
     bool is_answered = false;
-    const int result = ask(assessment, "eviction", "INFO", "default", &is_answered);
+    const int result = query_server(assessment, "eviction", "INFO", "default", &is_answered);
     if (!is_answered) {
         return result;
     }
@@ -185,15 +187,18 @@ static int assess_settings(struct assessment *assessment)
     assessment->redis_release = redis_release(info, "redis_version");
     assessment->valkey_release = redis_release(info, "valkey_version");
     assessment->lets_scripts_write = redis_scripts_ignore_min_replicas(info);
-    if (evicted > 0 || (redis_info_number(info, "maxmemory") > 0 && !is(policy, "noeviction"))) {
-        add(assessment, evicted > 0 ? BLOCKER : WARNING, "eviction",
+    if (evicted > 0 ||
+        (redis_info_number(info, "maxmemory") > 0 && !equals_text(policy, "noeviction"))) {
+        add_finding(
+            assessment, evicted > 0 ? BLOCKER : WARNING, "eviction",
             "the policy is %.*s, and %lld keys were evicted. Quorate never evicts: give such keys "
             "a "
             "TTL",
             (int)policy.size, (const char *)policy.data, (long long)evicted);
     }
     if (backlog > 0 && backlog < BACKLOG_ADVISED) {
-        add(assessment, WARNING, "follow",
+        add_finding(
+            assessment, WARNING, "follow",
             "repl-backlog-size is %lld KiB. An importer that misses more loads a new snapshot: "
             "CONFIG SET repl-backlog-size 256mb",
             (long long)backlog / 1024);
@@ -211,7 +216,8 @@ static int assess_replication(struct assessment *assessment)
     result = result == Q_OK ? redis_try(redis, "REPLCONF", "") : result;
     is_possible = is_possible && result == Q_OK && redis_reply(redis)->type != RESP_TYPE_ERROR;
     if (result == Q_OK && !is_possible) {
-        add(assessment, WARNING, "follow",
+        add_finding(
+            assessment, WARNING, "follow",
             "PSYNC or REPLCONF is refused, so --follow may be, too. The one-pass import works");
     }
     return result;
@@ -226,9 +232,11 @@ static void add_each(struct assessment *assessment,
 {
     const struct resp_connection *reply = assessment->redis->connection;
     for (size_t i = 2; i < reply->item_count; i++) {
-        if (reply->items[i - 2].type == RESP_TYPE_ARRAY && is(reply->items[i - 1].bytes, field)) {
+        if (reply->items[i - 2].type == RESP_TYPE_ARRAY &&
+            equals_text(reply->items[i - 1].bytes, field)) {
             const struct bytes name = reply->items[i].bytes;
-            add(assessment, level, area, "%.*s %s", (int)name.size, (const char *)name.data, text);
+            add_finding(assessment, level, area, "%.*s %s", (int)name.size, (const char *)name.data,
+                        text);
         }
     }
 }
@@ -236,12 +244,13 @@ static void add_each(struct assessment *assessment,
 static int assess_extensions(struct assessment *assessment)
 {
     bool is_answered = false;
-    int result = ask(assessment, "modules", "MODULE", "LIST", &is_answered);
+    int result = query_server(assessment, "modules", "MODULE", "LIST", &is_answered);
     if (is_answered) {
         add_each(assessment, "name", WARNING, "modules", "is loaded; Quorate has no modules");
     }
-    result =
-        result == Q_OK ? ask(assessment, "functions", "FUNCTION", "LIST", &is_answered) : result;
+    result = result == Q_OK
+                 ? query_server(assessment, "functions", "FUNCTION", "LIST", &is_answered)
+                 : result;
     if (result == Q_OK && is_answered) {
         add_each(assessment, "library_name", WARNING, "functions",
                  "is a library, which --follow copies and the one-pass import does not");
@@ -252,7 +261,7 @@ static int assess_extensions(struct assessment *assessment)
 static int assess_users(struct assessment *assessment)
 {
     bool is_answered = false;
-    const int result = ask(assessment, "users", "ACL", "LIST", &is_answered);
+    const int result = query_server(assessment, "users", "ACL", "LIST", &is_answered);
     const struct resp_connection *reply = assessment->redis->connection;
     for (size_t i = 1; is_answered && i < reply->item_count; i++) {
         struct bytes rules = reply->items[i].bytes;
@@ -261,12 +270,12 @@ static int assess_users(struct assessment *assessment)
         bool is_open = false;
         while (rules.size > 0) {
             const struct bytes rule = resp_info_take(&rules, ' ');
-            is_open = is_open || is(rule, "nopass");
+            is_open = is_open || equals_text(rule, "nopass");
         }
-        if (!is_open || !is(name, "default")) {
-            add(assessment, WARNING, "users",
-                "%.*s is not copied with the keys: use `quorate import users`", (int)name.size,
-                (const char *)name.data);
+        if (!is_open || !equals_text(name, "default")) {
+            add_finding(assessment, WARNING, "users",
+                        "%.*s is not copied with the keys: use `quorate import users`",
+                        (int)name.size, (const char *)name.data);
         }
     }
     return result;
@@ -327,32 +336,36 @@ static int assess_keys(struct assessment *assessment, const struct cluster_clien
     assessment->bytes += source->bytes;
     for (const struct import_left *left = source->left; left < source->left + source->left_count;
          left++) {
-        add(assessment, BLOCKER, "keys", "database %u has %llu that cannot be stored: %s (%s%s)",
-            source->keyspace, (unsigned long long)left->count, left->kind, left->example,
-            left->count > 1 ? ", ..." : "");
+        add_finding(assessment, BLOCKER, "keys",
+                    "database %u has %llu that cannot be stored: %s (%s%s)", source->keyspace,
+                    (unsigned long long)left->count, left->kind, left->example,
+                    left->count > 1 ? ", ..." : "");
     }
     if (assessment->bitmaps.count > 0) {
-        add(assessment, WARNING, "keys",
+        add_finding(
+            assessment, WARNING, "keys",
             "database %u has %llu that only the bit commands can write: string over 16 MiB (%s%s)",
             source->keyspace, (unsigned long long)assessment->bitmaps.count,
             assessment->bitmaps.example, assessment->bitmaps.count > 1 ? ", ..." : "");
         assessment->bitmaps.count = 0;
     }
     if (source->keyspace > DATABASE_AUTOMATIC_MAX) {
-        add(assessment, WARNING, "keys",
+        add_finding(
+            assessment, WARNING, "keys",
             "database %u needs a keyspace: quorate keyspace create db%u --number %u --shards 1",
             source->keyspace, source->keyspace, source->keyspace);
     }
     if (json_array_size(source->not_imported) > 0 || source->lacks_slots) {
-        add(assessment, WARNING, "keys", "other databases or masters have keys, too: add --all");
+        add_finding(assessment, WARNING, "keys",
+                    "other databases or masters have keys, too: add --all");
     }
     return result;
 }
 
 /* ---- the report ---- */
 
-static enum cli_exit report(const struct assessment *assessment,
-                            const struct cluster_client *client)
+static enum cli_exit print_assessment(const struct assessment *assessment,
+                                      const struct cluster_client *client)
 {
     size_t blockers = 0;
     for (size_t i = 0; i < json_array_size(assessment->findings); i++) {
@@ -397,10 +410,10 @@ enum cli_exit import_redis_assess(const struct cluster_client *client,
         }
         result = result == Q_OK ? assess_keys(&assessment, client) : result;
         if (result != Q_OK) {
-            cluster_complain(client, "%s", jobs[i].source->error);
+            cluster_error(client, "%s", jobs[i].source->error);
         }
     }
-    const enum cli_exit code = result == Q_OK ? report(&assessment, client) : CLI_ERROR;
+    const enum cli_exit code = result == Q_OK ? print_assessment(&assessment, client) : CLI_ERROR;
     for (size_t i = 0; i < count; i++) {
         jobs[i].source->close(jobs[i].source);
     }

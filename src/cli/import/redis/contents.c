@@ -178,7 +178,7 @@ static int ask_stream(void *context,
     }
     *out_answer = is_gone ? NULL : redis->connection;
     stream->has_failed = result != Q_OK;
-    progress_tell(stream->sink->progress, redis->source.part, redis->source.bytes);
+    progress_update(stream->sink->progress, redis->source.part, redis->source.bytes);
     return result;
 }
 
@@ -402,7 +402,7 @@ static int read_in_parts(struct redis *redis,
             result = (may_have_times(redis, key) ? take_timed_fields
                                                  : take_elements)(redis, sink, key, count, from);
         }
-        progress_tell(sink->progress, redis->source.part, redis->source.bytes);
+        progress_update(sink->progress, redis->source.part, redis->source.bytes);
     }
     return result == Q_OK ? end_elements(redis, sink) : result;
 }
@@ -447,7 +447,7 @@ static int read_bitmap(struct redis *redis,
             result =
                 bytes_are_zero(piece) ? Q_OK : take_piece(redis, sink, &bitmap, from + at, piece);
         }
-        progress_tell(sink->progress, redis->source.part, redis->source.bytes);
+        progress_update(sink->progress, redis->source.part, redis->source.bytes);
     }
     return result == Q_OK ? end_elements(redis, sink) : result;
 }

@@ -218,7 +218,7 @@ static bool has_command(const struct redis *redis)
 }
 
 /* Into the database, and what the server can. */
-static int enter(struct redis *redis)
+static int select_database(struct redis *redis)
 {
     const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"),
                                   bytes_of_text("")};
@@ -272,7 +272,7 @@ struct import_source *import_redis_open(const struct import_redis_options *optio
     redis->source.keyspace = options->database;
     (void)snprintf(redis->source.name, IMPORT_NAME_SIZE, "%.300s (database %u)", options->address,
                    options->database);
-    if (enter(redis) != Q_OK || redis_survey(redis) != Q_OK) {
+    if (select_database(redis) != Q_OK || redis_survey(redis) != Q_OK) {
         memcpy(error, redis->source.error, IMPORT_ERROR_SIZE);
         redis_free(redis);
         return NULL;

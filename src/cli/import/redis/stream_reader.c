@@ -195,7 +195,7 @@ static bool make_pending(struct walk *walk, size_t at)
     return child_count(walk, at) == 4;
 }
 
-static int give(struct walk *walk, pair_fn make, size_t at)
+static int emit_pair(struct walk *walk, pair_fn make, size_t at)
 {
     buf_clear(&walk->name);
     buf_clear(&walk->value);
@@ -219,7 +219,7 @@ static int give_each(struct walk *walk, pair_fn make, size_t list)
     int result = Q_OK;
     size_t at = list + 1;
     for (size_t left = child_count(walk, list); left > 0 && result == Q_OK; left--) {
-        result = give(walk, make, at);
+        result = emit_pair(walk, make, at);
         at = skip(walk, at);
     }
     return result;
@@ -242,7 +242,7 @@ int import_stream_read_whole(const struct stream_reader *reader,
 {
     struct walk walk = {.reader = reader, .answer = answer, .is_whole = true};
     const size_t groups = field_at(&walk, 0, "groups");
-    int result = give(&walk, make_state, 0);
+    int result = emit_pair(&walk, make_state, 0);
     result = result == Q_OK ? give_each(&walk, make_entry, field_at(&walk, 0, "entries")) : result;
     result = result == Q_OK ? give_each(&walk, make_group, groups) : result;
     size_t at = groups + 1;
@@ -268,7 +268,7 @@ static int read_list(
     *out_last = 0;
     for (size_t at = 1; result == Q_OK && walk->answer != NULL && at < walk->answer->item_count;
          at = skip(walk, at)) {
-        result = give(walk, make, at);
+        result = emit_pair(walk, make, at);
         *out_last = at;
     }
     return result;
@@ -331,7 +331,7 @@ int import_stream_read(const struct stream_reader *reader, struct bytes key)
     const struct bytes words[] = {bytes_of_text("XINFO"), bytes_of_text("STREAM"), key};
     int result = reader->ask(reader->context, words, 3, &walk.answer);
     if (result == Q_OK && walk.answer != NULL) {
-        result = give(&walk, make_state, 0);
+        result = emit_pair(&walk, make_state, 0);
         result = result == Q_OK ? read_pages(&walk, make_entry) : result;
         result = result == Q_OK ? read_groups(&walk) : result;
     }

@@ -9,17 +9,17 @@
 
 #include <stdio.h>
 
-static bool is(struct bytes bytes, const char *text)
+static bool equals_text(struct bytes bytes, const char *text)
 {
     return bytes_equal(bytes, bytes_of_text(text));
 }
 
 /* ---- replication ---- */
 
-static int judge_replication(struct redis *redis, struct bytes info)
+static int check_replication(struct redis *redis, struct bytes info)
 {
     const struct bytes link = resp_info_field(info, "master_link_status");
-    if (link.size == 0 || is(link, "up")) {
+    if (link.size == 0 || equals_text(link, "up")) {
         return Q_OK;
     }
     (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
@@ -37,9 +37,9 @@ static int survey_without_info(struct redis *redis)
     bool is_replica = false;
     int result = redis_try(redis, "HELLO", "2");
     for (size_t i = 1; result == Q_OK && i < connection->item_count; i++) {
-        is_replica = is_replica || (is(connection->items[i - 1].bytes, "role") &&
-                                    is(connection->items[i].bytes, "replica"));
-        redis->is_in_cluster |= is(connection->items[i].bytes, "cluster");
+        is_replica = is_replica || (equals_text(connection->items[i - 1].bytes, "role") &&
+                                    equals_text(connection->items[i].bytes, "replica"));
+        redis->is_in_cluster |= equals_text(connection->items[i].bytes, "cluster");
     }
     result = result == Q_OK ? redis_try(redis, "DBSIZE", "") : result;
     if (result == Q_OK && is_replica && redis_reply(redis)->type == RESP_TYPE_INTEGER &&
@@ -63,7 +63,7 @@ int64_t redis_statistic(struct bytes list, const char *name)
     int64_t number = -1;
     while (list.size > 0) {
         struct bytes item = resp_info_take(&list, ',');
-        if (is(resp_info_take(&item, '='), name)) {
+        if (equals_text(resp_info_take(&item, '='), name)) {
             (void)bytes_to_int64(item, &number);
         }
     }
@@ -121,10 +121,11 @@ struct cluster_line redis_take_cluster_line(struct bytes *nodes)
     (void)resp_info_take(&address, ','); /* The port of the cluster bus. */
     line.hostname = resp_info_take(&address, ',');
     struct bytes flags = resp_info_take(&rest, ' ');
-    line.is_myself = is(resp_info_take(&flags, ','), "myself");
+    line.is_myself = equals_text(resp_info_take(&flags, ','), "myself");
     while (flags.size > 0) {
         const struct bytes flag = resp_info_take(&flags, ',');
-        line.has_failed = line.has_failed || is(flag, "fail") || is(flag, "noaddr");
+        line.has_failed =
+            line.has_failed || equals_text(flag, "fail") || equals_text(flag, "noaddr");
     }
     line.master = resp_info_take(&rest, ' ');
     for (int i = 0; i < 4; i++) { /* Ping, pong, epoch, link. */
@@ -171,7 +172,7 @@ struct cluster_line redis_own_master(struct bytes nodes)
     for (struct bytes rest = nodes; rest.size > 0;) {
         const struct cluster_line line = redis_take_cluster_line(&rest);
         if (line.is_myself) {
-            id = is(line.master, "-") ? line.id : line.master;
+            id = equals_text(line.master, "-") ? line.id : line.master;
         }
     }
     while (nodes.size > 0) {
@@ -258,7 +259,7 @@ int redis_survey(struct redis *redis)
         redis->is_surveyed = true;
         redis->is_in_cluster = !is_quorate && redis_info_number(info, "cluster_enabled") == 1;
         redis->run_digest = hash_bytes(resp_info_field(info, "run_id"));
-        result = judge_replication(redis, info);
+        result = check_replication(redis, info);
         if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
             /* From release 0.3.0 on, a stand-alone port leaves out what it has not counted. */
             result = redis_try(redis, "INFO", "keyspaces");
@@ -301,7 +302,7 @@ int redis_begin_scan(struct redis *redis)
     return result;
 }
 
-static int judge_counts(struct redis *redis, struct bytes info, uint64_t seen)
+static int check_counts(struct redis *redis, struct bytes info, uint64_t seen)
 {
     const int64_t wanted = redis_counts_of(info, redis->options.database).lasting;
     if (redis->change_digest != 0 && redis->change_digest == digest_changes(info) &&
@@ -352,8 +353,8 @@ int redis_end_scan(struct redis *redis, uint64_t seen)
         return Q_OK;
     }
     int result = redis_ask(redis, &name, 1, "INFO");
-    result = result == Q_OK ? judge_replication(redis, redis_reply(redis)->bytes) : result;
-    result = result == Q_OK ? judge_counts(redis, redis_reply(redis)->bytes, seen) : result;
+    result = result == Q_OK ? check_replication(redis, redis_reply(redis)->bytes) : result;
+    result = result == Q_OK ? check_counts(redis, redis_reply(redis)->bytes, seen) : result;
     return result == Q_OK && redis->is_in_cluster && redis->all_databases != NULL
                ? check_slots(redis)
                : result;

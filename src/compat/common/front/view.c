@@ -94,7 +94,8 @@ void view_name_silent(const struct node *node, const char *text, char out[VIEW_R
         const struct cluster_node *member = &map->nodes[i];
         char address[NODE_ADDRESS_SIZE_MAX];
         if (node_is_alive(node->control, member->id) ||
-            !(view_has(member) || leaver_awaited_at(node->ctx, member->peer.text) == member->id)) {
+            !(view_has(member) ||
+              eviction_awaited_at(node->ctx, member->peer.text) == member->id)) {
             continue;
         }
         view_client_address(node->control, member, address);

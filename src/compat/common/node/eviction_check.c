@@ -10,39 +10,41 @@
 #include "node/raft/liveness.h"
 #include "node/router/forward/forward_check.h"
 
-enum leaver_state leaver_state_of(const struct control *control, node_id id, uint64_t named_at_ms)
+enum eviction_state eviction_state_of(const struct control *control,
+                                      node_id id,
+                                      uint64_t named_at_ms)
 {
     const struct node_context *ctx = control->ctx;
     const struct peer *peer = links_peer(control->links, id);
     if (peer == NULL) {
-        return id == ctx->self ? LEAVER_ALIVE : LEAVER_DEAD;
+        return id == ctx->self ? EVICTION_ALIVE : EVICTION_DEAD;
     }
     if (peer->heard_at_ms > named_at_ms) {
-        return LEAVER_ALIVE;
+        return EVICTION_ALIVE;
     }
     if (forward_check_answered_at_ms(peer) > named_at_ms) {
-        return LEAVER_ALIVE; /* Only the link between the two may be broken. */
+        return EVICTION_ALIVE; /* Only the link between the two may be broken. */
     }
     /* An idle node may have had nothing to say, and one that has just restarted no connection. */
     const bool had_time = ctx->now_ms >= named_at_ms + ctx->options.election_max_ms;
-    return had_time && peer_is_dead(control->links, id) ? LEAVER_DEAD : LEAVER_UNKNOWN;
+    return had_time && peer_is_dead(control->links, id) ? EVICTION_DEAD : EVICTION_UNKNOWN;
 }
 
-void leaver_probe(struct control *control, node_id id)
+void eviction_probe(struct control *control, node_id id)
 {
-    liveness_ask(control->groups, id);
+    liveness_probe(control->groups, id);
     forward_check_probe_indirectly(control->router, id);
 }
 
-bool leaver_is_needed(const struct control *control, node_id id, uint64_t named_at_ms)
+bool eviction_is_needed(const struct control *control, node_id id, uint64_t named_at_ms)
 {
     const struct cluster_map *map = control->ctx->view.map;
     const struct cluster_node *node = cluster_map_node(map, id);
-    return node != NULL && leaver_state_of(control, id, named_at_ms) == LEAVER_ALIVE &&
+    return node != NULL && eviction_state_of(control, id, named_at_ms) == EVICTION_ALIVE &&
            last_replica_is_held_by(map, node, NULL);
 }
 
-node_id leaver_awaited_at(const struct node_context *ctx, const char *peer)
+node_id eviction_awaited_at(const struct node_context *ctx, const char *peer)
 {
     const struct cluster_map *map = ctx->view.map;
     const struct cluster_node *node = cluster_map_node_by_peer(map, bytes_of_text(peer));
@@ -51,9 +53,9 @@ node_id leaver_awaited_at(const struct node_context *ctx, const char *peer)
     return is_awaited ? node->id : NODE_NONE;
 }
 
-int leaver_check_eviction(const struct control *control,
-                          const struct cluster_shard *shard,
-                          uint32_t silence_ms)
+int eviction_check(const struct control *control,
+                   const struct cluster_shard *shard,
+                   uint32_t silence_ms)
 {
     const struct cluster_map *map = control->ctx->view.map;
     const struct cluster_members *replicas = &shard->replicas;

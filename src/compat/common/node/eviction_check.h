@@ -11,21 +11,23 @@
 
 #include <stdbool.h>
 
-enum leaver_state { LEAVER_UNKNOWN, LEAVER_ALIVE, LEAVER_DEAD };
+enum eviction_state { EVICTION_UNKNOWN, EVICTION_ALIVE, EVICTION_DEAD };
 
-/* The caller repeats leaver_probe while the result is LEAVER_UNKNOWN. */
-enum leaver_state leaver_state_of(const struct control *control, node_id id, uint64_t named_at_ms);
+/* The caller repeats eviction_probe while the result is EVICTION_UNKNOWN. */
+enum eviction_state eviction_state_of(const struct control *control,
+                                      node_id id,
+                                      uint64_t named_at_ms);
 /* Asks the node for a sign of life, directly and through the other members. */
-void leaver_probe(struct control *control, node_id id);
+void eviction_probe(struct control *control, node_id id);
 /* The node was alive, and holds a last complete replica: the cluster must not go on without it. */
-bool leaver_is_needed(const struct control *control, node_id id, uint64_t named_at_ms);
+bool eviction_is_needed(const struct control *control, node_id id, uint64_t named_at_ms);
 /* The node at that peer address whose removal waits for its last complete replica, and which a
  * client may therefore name again; NODE_NONE = there is none. */
-node_id leaver_awaited_at(const struct node_context *ctx, const char *peer);
+node_id eviction_awaited_at(const struct node_context *ctx, const char *peer);
 /* Q_OK: the shard keeps a complete replica without those that were silent for `silence_ms`.
  * Q_EAGAIN: one that answers may still be filling. Q_EUNAVAILABLE: there is none. */
-int leaver_check_eviction(const struct control *control,
-                          const struct cluster_shard *shard,
-                          uint32_t silence_ms);
+int eviction_check(const struct control *control,
+                   const struct cluster_shard *shard,
+                   uint32_t silence_ms);
 
 #endif

@@ -19,7 +19,7 @@ static const struct whole_file kind = {.path = ALONE_PATH,
                                        .version = 1,
                                        .body_max = SURVEY_SIZE_MAX};
 
-bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
+bool node_can_force_single(const struct node_context *ctx, node_id lost)
 {
     const struct cluster_map *map = ctx->view.map;
     const struct cluster_members voter = {.count = 1, .nodes = {lost}};
@@ -29,53 +29,53 @@ bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
            !cluster_shard_is_moving(&map->root);
 }
 
-int rescue_alone_decide(const struct rescue_disk *disk, char *error, size_t error_size)
+int force_single_node_decide(const struct recover_disk *disk, char *error, size_t error_size)
 {
-    struct rescue_survey survey;
+    struct recover_survey survey;
     struct buf body = {0};
-    int err = rescue_survey_take(disk, &survey, error, error_size);
+    int err = recover_survey_take(disk, &survey, error, error_size);
     if (err != Q_OK) {
         return err;
     }
-    rescue_survey_write(&survey, &body);
+    recover_survey_write(&survey, &body);
     err = whole_file_store(&kind, disk->files, buf_bytes(&body));
     if (err != Q_OK) {
         (void)snprintf(error, error_size, "writing the file " ALONE_PATH " failed: %s",
                        err_text(err));
     }
     buf_deinit(&body);
-    rescue_survey_deinit(&survey);
+    recover_survey_deinit(&survey);
     return err;
 }
 
-static int apply(const struct rescue_disk *disk,
-                 struct rescue_survey *survey,
-                 char *error,
-                 size_t error_size)
+static int apply_recovery(const struct recover_disk *disk,
+                          struct recover_survey *survey,
+                          char *error,
+                          size_t error_size)
 {
-    struct rescue_plan plan;
-    int err = rescue_plan_make(survey, 1, &plan, error, error_size);
+    struct recover_plan plan;
+    int err = recover_plan_make(survey, 1, &plan, error, error_size);
     if (err != Q_OK) {
         return err;
     }
-    err = rescue_apply(disk, &plan, error, error_size);
+    err = recover_apply(disk, &plan, error, error_size);
     if (err == Q_OK) {
         log_event(LOG_WARN, "goes_on_alone", "cluster=%016llx former=%016llx node=%u",
                   (unsigned long long)plan.map->cluster_id, (unsigned long long)plan.former_id,
                   survey->self);
     }
-    rescue_plan_deinit(&plan);
+    recover_plan_deinit(&plan);
     return err;
 }
 
-int rescue_alone_finish(const struct rescue_disk *disk, char *error, size_t error_size)
+int force_single_node_finish(const struct recover_disk *disk, char *error, size_t error_size)
 {
-    struct rescue_survey survey;
+    struct recover_survey survey;
     struct buf body = {0};
     uint16_t version = 0;
     int err = whole_file_load(&kind, disk->files, &body, &version);
     if (err == Q_OK) {
-        err = rescue_survey_read(buf_bytes(&body), &survey);
+        err = recover_survey_read(buf_bytes(&body), &survey);
     }
     buf_deinit(&body);
     if (err != Q_OK) {
@@ -84,8 +84,8 @@ int rescue_alone_finish(const struct rescue_disk *disk, char *error, size_t erro
                        err_text(err));
         return err == Q_ENOTFOUND ? Q_OK : err;
     }
-    err = apply(disk, &survey, error, error_size);
-    rescue_survey_deinit(&survey);
+    err = apply_recovery(disk, &survey, error, error_size);
+    recover_survey_deinit(&survey);
     if (err == Q_OK) {
         err = whole_file_remove(disk->files, ALONE_PATH);
         if (err != Q_OK) {

@@ -25,14 +25,14 @@
 
 /* No node runs on the directory. Decides that it goes on alone, and writes nothing else; the engine
  * is only read. Q_OK, or why not, with its text: then all is as before. */
-int rescue_alone_decide(const struct rescue_disk *disk, char *error, size_t error_size);
+int force_single_node_decide(const struct recover_disk *disk, char *error, size_t error_size);
 /* Before each start: does what was decided, if anything was. Q_OK, or an error with its text: then
  * no node may start. */
-int rescue_alone_finish(const struct rescue_disk *disk, char *error, size_t error_size);
+int force_single_node_finish(const struct recover_disk *disk, char *error, size_t error_size);
 
 /* `lost` is the only other member, and the only one that votes on the cluster map; and this node
  * may go on without it when it was silent for ALONE_SILENCE_MS. */
 #define ALONE_SILENCE_MS 3000
-bool node_can_go_on_alone(const struct node_context *ctx, node_id lost);
+bool node_can_force_single(const struct node_context *ctx, node_id lost);
 
 #endif

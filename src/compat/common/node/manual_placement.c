@@ -29,11 +29,11 @@
 #define GONE_MS 3000
 
 /* `telling` of changes that are about no shard. */
-#define TELLS_RESHARD (SEATING_SHARDS_MAX + 0)
-#define TELLS_LEAVE   (SEATING_SHARDS_MAX + 1)
-#define TELLS_CANCEL  (SEATING_SHARDS_MAX + 2)
+#define TELLS_RESHARD (MANUAL_PLACEMENT_SHARDS_MAX + 0)
+#define TELLS_LEAVE   (MANUAL_PLACEMENT_SHARDS_MAX + 1)
+#define TELLS_CANCEL  (MANUAL_PLACEMENT_SHARDS_MAX + 2)
 
-static void finish(struct seating *seating, int result, const char *text)
+static void finish_placement(struct manual_placement *seating, int result, const char *text)
 {
     struct router *router = seating->control->router;
     router_change_map_cancel(router, &seating->change);
@@ -47,47 +47,47 @@ static void finish(struct seating *seating, int result, const char *text)
 }
 
 /* Those who are to leave the cluster, from 0 on; NODE_NONE past the last. */
-static node_id leaver_at(const struct seating *seating, size_t at)
+static node_id leaver_at(const struct manual_placement *seating, size_t at)
 {
     return at < seating->evicted_count    ? seating->evicted[at]
            : at == seating->evicted_count ? seating->leaving
                                           : NODE_NONE;
 }
 
-static enum leaver_state state_of_leaving(const struct seating *seating)
+static enum eviction_state state_of_leaving(const struct manual_placement *seating)
 {
-    return leaver_state_of(seating->control, seating->leaving, seating->named_at_ms);
+    return eviction_state_of(seating->control, seating->leaving, seating->named_at_ms);
 }
 
-static void probe_leaving(struct seating *seating)
+static void probe_leaving(struct manual_placement *seating)
 {
     const uint64_t now_ms = seating->control->ctx->now_ms;
-    if (seating->leaving == NODE_NONE || state_of_leaving(seating) != LEAVER_UNKNOWN) {
+    if (seating->leaving == NODE_NONE || state_of_leaving(seating) != EVICTION_UNKNOWN) {
         seating->probe_at_ms = 0;
     } else if (now_ms >= seating->probe_at_ms) {
         seating->probe_at_ms = now_ms + AGAIN_MS;
-        leaver_probe(seating->control, seating->leaving);
+        eviction_probe(seating->control, seating->leaving);
     }
 }
 
 /* ---- what the wish was made from ---- */
 
-static uint16_t read_targets(const struct seating *seating,
-                             struct cluster_members out_targets[SEATING_SHARDS_MAX])
+static uint16_t read_targets(const struct manual_placement *seating,
+                             struct cluster_members out_targets[MANUAL_PLACEMENT_SHARDS_MAX])
 {
     uint16_t count = 0;
-    while (count < SEATING_SHARDS_MAX &&
-           node_seats_of(seating->control->ctx, cluster_name_bytes(&seating->keyspace), count,
-                         &out_targets[count])) {
+    while (count < MANUAL_PLACEMENT_SHARDS_MAX &&
+           node_placement_of(seating->control->ctx, cluster_name_bytes(&seating->keyspace), count,
+                             &out_targets[count])) {
         count++;
     }
     return count;
 }
 
 /* Ends the wish, and returns true, if the targets have changed in a way that it does not know. */
-static bool ends_as_overtaken(struct seating *seating)
+static bool ends_as_overtaken(struct manual_placement *seating)
 {
-    struct cluster_members targets[SEATING_SHARDS_MAX];
+    struct cluster_members targets[MANUAL_PLACEMENT_SHARDS_MAX];
     const uint16_t count = read_targets(seating, targets);
     bool is_known = count == seating->known_count;
     for (size_t i = 0; i < count && is_known; i++) {
@@ -98,14 +98,14 @@ static bool ends_as_overtaken(struct seating *seating)
     if (is_known || seating->known_count == 0) {
         return false;
     }
-    finish(seating, Q_ESTALE, "somebody else has changed the shards meanwhile");
+    finish_placement(seating, Q_ESTALE, "somebody else has changed the shards meanwhile");
     return true;
 }
 
 /* ---- the plan ---- */
 
 /* Asks the members of which it is not known yet whether they are alive. True: there are none. */
-static bool is_everyone_known(const struct seating *seating)
+static bool is_everyone_known(const struct manual_placement *seating)
 {
     struct control *control = seating->control;
     bool is_known = true;
@@ -113,30 +113,30 @@ static bool is_everyone_known(const struct seating *seating)
         const struct peer *peer = links_peer_at(control->links, i);
         if (peer->heard_at_ms < seating->began_ms &&
             links_silent_ms(control->links, peer->id) < seating->silence_ms) {
-            liveness_ask(control->groups, peer->id);
+            liveness_probe(control->groups, peer->id);
             is_known = false;
         }
     }
     return is_known;
 }
 
-static void make_plan(struct seating *seating)
+static void make_plan(struct manual_placement *seating)
 {
     const int result = is_everyone_known(seating) ? seating->plan(seating) : Q_EAGAIN;
     seating->is_planned = result == Q_OK;
     seating->known_count = read_targets(seating, seating->known);
     seating->again_ms = seating->control->ctx->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
     if (result != Q_OK && result != Q_EAGAIN) {
-        finish(seating, result, seating->text);
+        finish_placement(seating, result, seating->text);
     }
 }
 
 /* ---- one step ---- */
 
 /* What it says is judged in the next turn: `done` must not be called from within another call. */
-static void answered(struct map_change *change)
+static void on_change_done(struct map_change *change)
 {
-    struct seating *seating = change->owner;
+    struct manual_placement *seating = change->owner;
     seating->is_asking = false;
     if (change->result != Q_OK) {
         seating->again_ms = seating->control->ctx->now_ms + AGAIN_MS;
@@ -148,25 +148,28 @@ static void answered(struct map_change *change)
         seating->has_resharded = true;
         seating->known_count = seating->shard_count;
         memcpy(seating->known, seating->shards, sizeof seating->known);
-    } else if (seating->telling < SEATING_SHARDS_MAX) {
+    } else if (seating->telling < MANUAL_PLACEMENT_SHARDS_MAX) {
         seating->has_told[seating->telling] = true;
         seating->known[seating->telling] = seating->shards[seating->telling];
     }
 }
 
-static void ask(struct seating *seating, size_t about, const struct cluster_command *command)
+static void propose_change(struct manual_placement *seating,
+                           size_t about,
+                           const struct cluster_command *command)
 {
     seating->telling = about;
     seating->is_asking = true;
-    seating->change = (struct map_change){.done = answered, .owner = seating};
+    seating->change = (struct map_change){.done = on_change_done, .owner = seating};
     router_change_map(seating->control->router, &seating->change, command, 0);
 }
 
-static void ask_for_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
+static void ask_for_reshard(struct manual_placement *seating,
+                            const struct cluster_keyspace *keyspace)
 {
-    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * SEATING_SHARDS_MAX];
+    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * MANUAL_PLACEMENT_SHARDS_MAX];
     struct writer w = writer_of(seats, sizeof seats);
-    uint8_t labels[2 * SEATING_SHARDS_MAX];
+    uint8_t labels[2 * MANUAL_PLACEMENT_SHARDS_MAX];
     struct writer label_writer = writer_of(labels, sizeof labels);
     for (size_t i = 0; i < seating->shard_count; i++) {
         cluster_command_add_seats(&w, &seating->shards[i]);
@@ -183,18 +186,19 @@ static void ask_for_reshard(struct seating *seating, const struct cluster_keyspa
         .seats = bytes_of(seats, writer_size(&w)),
     };
     command.keyspace.shard_count = seating->shard_count;
-    ask(seating, TELLS_RESHARD, &command);
+    propose_change(seating, TELLS_RESHARD, &command);
 }
 
 /* A reshard waits until every replica is there. Of one that is to go and does not answer that would
  * be for ever: then there is none, and who wants it asks again when the node has left. A node
  * that was alive when it was named is waited for, because the reshard may carry its keys. */
-static void go_on_without_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
+static void advance_without_reshard(struct manual_placement *seating,
+                                    const struct cluster_keyspace *keyspace)
 {
     const struct control *control = seating->control;
     const node_id leaver = leaver_at(seating, 0);
     if (leaver == NODE_NONE ||
-        (leaver == seating->leaving ? state_of_leaving(seating) != LEAVER_DEAD
+        (leaver == seating->leaving ? state_of_leaving(seating) != EVICTION_DEAD
                                     : node_is_alive(control, leaver))) {
         return;
     }
@@ -203,7 +207,7 @@ static void go_on_without_reshard(struct seating *seating, const struct cluster_
         .made_for = keyspace->changed,
         .keyspace = *keyspace, /* With the number of shards that it has. */
     };
-    ask(seating, TELLS_CANCEL, &command);
+    propose_change(seating, TELLS_CANCEL, &command);
 }
 
 /* A node that has just joined may not be given anything before it has said that it is ready. */
@@ -247,7 +251,7 @@ static bool is_held_by_dead(const struct control *control, const struct cluster_
 }
 
 /* True: nothing is left to be said of the shards, and maybe something to be waited for. */
-static bool is_told(struct seating *seating,
+static bool is_told(struct manual_placement *seating,
                     const struct cluster_keyspace *keyspace,
                     bool *out_is_moving)
 {
@@ -259,8 +263,8 @@ static bool is_told(struct seating *seating,
             continue;
         }
         if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
-            seating_label(shard) != seating->labels[shard->index]) {
-            finish(seating, Q_ESTALE, "somebody else has asked for other shards");
+            manual_placement_label(shard) != seating->labels[shard->index]) {
+            finish_placement(seating, Q_ESTALE, "somebody else has asked for other shards");
             return false;
         }
         const struct cluster_members *wanted = &seating->shards[shard->index];
@@ -270,7 +274,8 @@ static bool is_told(struct seating *seating,
             continue;
         }
         if (seating->has_told[shard->index]) {
-            finish(seating, Q_ESTALE, "somebody else has changed the members of the same shard");
+            finish_placement(seating, Q_ESTALE,
+                             "somebody else has changed the members of the same shard");
             return false;
         }
         if (ends_as_overtaken(seating)) {
@@ -283,7 +288,7 @@ static bool is_told(struct seating *seating,
             .epoch = shard->epoch,
             .members = *wanted,
         };
-        ask(seating, shard->index, &command);
+        propose_change(seating, shard->index, &command);
         return false;
     }
     return true;
@@ -302,16 +307,16 @@ static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
 
 /* Before cluster version 5 the map cannot say that a removing node was alive when it was named, and
  * `gives_up_unfinalized` assumes that it was not. So a live node hands over its replicas first. */
-static bool must_hand_over_first(const struct seating *seating, node_id id)
+static bool must_hand_over_first(const struct manual_placement *seating, node_id id)
 {
     const struct node_context *ctx = seating->control->ctx;
     return id == seating->leaving && ctx->options.gives_up_unfinalized &&
            !node_has_version(ctx, CLUSTER_VERSION_5) && has_leaderless_replica(ctx->view.map, id) &&
-           state_of_leaving(seating) != LEAVER_DEAD;
+           state_of_leaving(seating) != EVICTION_DEAD;
 }
 
 /* Only when no shard is to have them: the planner would look for nodes in their place. */
-static bool has_let_go(struct seating *seating)
+static bool has_let_go(struct manual_placement *seating)
 {
     for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
         const struct cluster_node *node =
@@ -328,14 +333,14 @@ static bool has_let_go(struct seating *seating)
             .made_for = node->changed,
             .node = {.id = node->id, .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING},
         };
-        ask(seating, TELLS_LEAVE, &command);
+        propose_change(seating, TELLS_LEAVE, &command);
         return false;
     }
     return true;
 }
 
 /* Records in the map that `leaving` was named while dead. True: nothing is left to record. */
-static bool has_judged_leaving(struct seating *seating)
+static bool has_judged_leaving(struct manual_placement *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
     const struct cluster_node *node = cluster_map_node(ctx->view.map, seating->leaving);
@@ -343,20 +348,20 @@ static bool has_judged_leaving(struct seating *seating)
         !has_leaderless_replica(ctx->view.map, node->id)) {
         return true;
     }
-    const enum leaver_state state = state_of_leaving(seating);
-    if (state == LEAVER_DEAD) {
+    const enum eviction_state state = state_of_leaving(seating);
+    if (state == EVICTION_DEAD) {
         const struct cluster_command command = {
             .kind = CLUSTER_COMMAND_STATE,
             .made_for = node->changed,
             .node = {.id = node->id, .state = CLUSTER_NODE_REMOVING, .is_given_up = true},
         };
-        ask(seating, TELLS_LEAVE, &command);
+        propose_change(seating, TELLS_LEAVE, &command);
     }
-    return state == LEAVER_ALIVE;
+    return state == EVICTION_ALIVE;
 }
 
 /* This node cannot wait for its own end. */
-static bool is_any_leaver_left(const struct seating *seating)
+static bool is_any_leaver_left(const struct manual_placement *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
     for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
@@ -369,7 +374,7 @@ static bool is_any_leaver_left(const struct seating *seating)
 }
 
 /* Asks the nodes that have not shown the final map; the question makes them fetch it. */
-static void wait_for_peers(struct seating *seating)
+static void wait_for_peers(struct manual_placement *seating)
 {
     struct control *control = seating->control;
     if (!seating->are_gone) {
@@ -387,25 +392,25 @@ static void wait_for_peers(struct seating *seating)
             peer->heard_at_ms > seating->done_at_ms ? peer->heard_at_ms : seating->done_at_ms;
         if (peer->connected && peer->map_version < seating->done_version &&
             control->ctx->now_ms < since_ms + SPREAD_SILENCE_MS) {
-            liveness_ask(control->groups, peer->id);
+            liveness_probe(control->groups, peer->id);
             waits = true;
         }
     }
     if (waits) {
         seating->again_ms = control->ctx->now_ms + SPREAD_ASK_MS;
     } else {
-        finish(seating, Q_OK, "");
+        finish_placement(seating, Q_OK, "");
     }
 }
 
-static void reach_end(struct seating *seating)
+static void reach_end(struct manual_placement *seating)
 {
     seating->done_version = seating->control->ctx->view.map->version;
     seating->done_at_ms = seating->control->ctx->now_ms;
     wait_for_peers(seating);
 }
 
-static bool is_wanted(const struct seating *seating, node_id id)
+static bool is_wanted(const struct manual_placement *seating, node_id id)
 {
     bool is_found = false;
     for (size_t i = 0; i < seating->shard_count && !is_found; i++) {
@@ -414,7 +419,7 @@ static bool is_wanted(const struct seating *seating, node_id id)
     return is_found;
 }
 
-static void replace_wanted(struct seating *seating, node_id old_id, node_id new_id)
+static void replace_wanted(struct manual_placement *seating, node_id old_id, node_id new_id)
 {
     for (size_t i = 0; i < seating->shard_count; i++) {
         for (size_t k = 0; k < seating->shards[i].count; k++) {
@@ -427,7 +432,7 @@ static void replace_wanted(struct seating *seating, node_id old_id, node_id new_
 }
 
 /* A node that has restarted empty since the wish was made takes its predecessor's place in it. */
-static void follow_replacements(struct seating *seating)
+static void follow_replacements(struct manual_placement *seating)
 {
     const struct cluster_map *map = seating->control->ctx->view.map;
     for (size_t n = 0; n < map->node_count; n++) {
@@ -439,7 +444,7 @@ static void follow_replacements(struct seating *seating)
 }
 
 /* Whatever is to be done next for the map to be as it is wanted. */
-static void go_on(struct seating *seating)
+static void propose_next_change(struct manual_placement *seating)
 {
     const struct cluster_map *map = seating->control->ctx->view.map;
     const struct cluster_keyspace *keyspace =
@@ -460,12 +465,13 @@ static void go_on(struct seating *seating)
         return; /* The cluster has just been formed. */
     }
     if (keyspace->next_count > 0) {
-        go_on_without_reshard(seating, keyspace);
+        advance_without_reshard(seating, keyspace);
         return;
     }
     if (keyspace->shard_count != seating->shard_count) {
         if (seating->has_resharded) {
-            finish(seating, Q_ESTALE, "somebody else has asked for another number of shards");
+            finish_placement(seating, Q_ESTALE,
+                             "somebody else has asked for another number of shards");
         } else if (!ends_as_overtaken(seating)) {
             ask_for_reshard(seating, keyspace);
         }
@@ -481,7 +487,7 @@ static void go_on(struct seating *seating)
 /* ---- the node's turn ---- */
 
 /* Some node of the plan has left, or is leaving, since the plan was made. */
-static bool is_outdated(const struct seating *seating)
+static bool is_outdated(const struct manual_placement *seating)
 {
     for (size_t i = 0; i < seating->shard_count; i++) {
         for (size_t k = 0; k < seating->shards[i].count; k++) {
@@ -496,13 +502,13 @@ static bool is_outdated(const struct seating *seating)
 }
 
 /* A step was refused. That is the owner's mistake only if the map is as it was for the plan. */
-static int judge_refusal(const struct seating *seating)
+static int handle_refusal(const struct manual_placement *seating)
 {
     return seating->map_version != 0 || (seating->plan != NULL && is_outdated(seating)) ? Q_ESTALE
                                                                                         : Q_EINVAL;
 }
 
-static void step(struct seating *seating)
+static void advance_placement(struct manual_placement *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
     probe_leaving(seating);
@@ -517,24 +523,26 @@ static void step(struct seating *seating)
     if (last == Q_EINVAL || last == Q_EUNAVAILABLE || last == Q_EUNKNOWN) {
         char text[sizeof seating->text];
         (void)snprintf(text, sizeof text, "%s", seating->change.text);
-        finish(seating, last == Q_EINVAL ? judge_refusal(seating) : Q_EUNAVAILABLE, text);
+        finish_placement(seating, last == Q_EINVAL ? handle_refusal(seating) : Q_EUNAVAILABLE,
+                         text);
         return;
     }
     if (ctx->now_ms >= seating->deadline_ms) {
-        finish(seating, Q_EUNAVAILABLE,
-               seating->is_planned
-                   ? "the replicas are still on their way to where they are to be; it goes on"
-                   : seating->text);
+        finish_placement(
+            seating, Q_EUNAVAILABLE,
+            seating->is_planned
+                ? "the replicas are still on their way to where they are to be; it goes on"
+                : seating->text);
         return;
     }
     if (ctx->booted && !seating->is_planned) {
         make_plan(seating);
     } else if (ctx->booted && ctx->view.map->version >= seating->map_version) {
-        go_on(seating);
+        propose_next_change(seating);
     }
 }
 
-void seating_turn(struct control *control)
+void manual_placement_turn(struct control *control)
 {
     /* Whoever is told may begin another one, which has its turn later. */
     struct list due;
@@ -549,17 +557,17 @@ void seating_turn(struct control *control)
     while (link != NULL) {
         list_remove(link);
         list_append(&control->policy->seatings, link);
-        step(LIST_ITEM(link, struct seating, link));
+        advance_placement(LIST_ITEM(link, struct manual_placement, link));
         link = list_first(&due);
     }
 }
 
-uint64_t seating_deadline(const struct control *control)
+uint64_t manual_placement_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
     for (struct list *link = control->policy->seatings.next; link != &control->policy->seatings;
          link = link->next) {
-        const struct seating *seating = LIST_ITEM(link, struct seating, link);
+        const struct manual_placement *seating = LIST_ITEM(link, struct manual_placement, link);
         const uint64_t next =
             seating->again_ms > control->ctx->now_ms ? seating->again_ms : seating->deadline_ms;
         at = !seating->is_asking && next < at ? next : at;
@@ -568,7 +576,7 @@ uint64_t seating_deadline(const struct control *control)
     return at;
 }
 
-static bool is_any_shard_moving(const struct seating *seating)
+static bool is_any_shard_moving(const struct manual_placement *seating)
 {
     const struct cluster_map *map = seating->control->ctx->view.map;
     const struct cluster_keyspace *keyspace =
@@ -581,7 +589,7 @@ static bool is_any_shard_moving(const struct seating *seating)
     return false;
 }
 
-void seating_end_own_removal(struct control *control)
+void manual_placement_end_own_removal(struct control *control)
 {
     if (control->ctx->failure != Q_EGONE ||
         cluster_map_node(control->ctx->view.map, control->ctx->self) != NULL) {
@@ -589,34 +597,36 @@ void seating_end_own_removal(struct control *control)
     }
     const struct list *all = &control->policy->seatings;
     for (struct list *link = all->next; link != all; link = link->next) {
-        struct seating *seating = LIST_ITEM(link, struct seating, link);
+        struct manual_placement *seating = LIST_ITEM(link, struct manual_placement, link);
         if (seating->leaving != control->ctx->self) {
             continue;
         }
         if (seating->done_version == 0 && is_any_shard_moving(seating)) {
-            finish(seating, Q_EUNAVAILABLE, "this node has left; other replicas are still moving");
+            finish_placement(seating, Q_EUNAVAILABLE,
+                             "this node has left; other replicas are still moving");
         } else {
-            finish(seating, Q_OK, "");
+            finish_placement(seating, Q_OK, "");
         }
         return;
     }
 }
 
-void seating_stop(struct control *control)
+void manual_placement_stop(struct control *control)
 {
     struct list *link = list_first(&control->policy->seatings);
     while (link != NULL) {
-        finish(LIST_ITEM(link, struct seating, link), Q_EUNAVAILABLE, "this node stops");
+        finish_placement(LIST_ITEM(link, struct manual_placement, link), Q_EUNAVAILABLE,
+                         "this node stops");
         link = list_first(&control->policy->seatings);
     }
 }
 
 /* ---- for others ---- */
 
-void node_seat(struct control *control, struct seating *seating)
+void node_place_replicas(struct control *control, struct manual_placement *seating)
 {
     Q_CHECK(seating->done != NULL && seating->control == NULL &&
-            seating->shard_count <= SEATING_SHARDS_MAX);
+            seating->shard_count <= MANUAL_PLACEMENT_SHARDS_MAX);
     control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     seating->control = control;
     seating->began_ms = control->ctx->now_ms;
@@ -637,7 +647,7 @@ void node_seat(struct control *control, struct seating *seating)
     list_append(&control->policy->seatings, &seating->link);
 }
 
-void node_seat_cancel(struct seating *seating)
+void node_place_cancel(struct manual_placement *seating)
 {
     if (seating->control != NULL) {
         router_change_map_cancel(seating->control->router, &seating->change);
@@ -646,10 +656,10 @@ void node_seat_cancel(struct seating *seating)
     }
 }
 
-bool node_seats_of(const struct node_context *ctx,
-                   struct bytes keyspace,
-                   uint16_t shard,
-                   struct cluster_members *out_members)
+bool node_placement_of(const struct node_context *ctx,
+                       struct bytes keyspace,
+                       uint16_t shard,
+                       struct cluster_members *out_members)
 {
     const struct cluster_map *map = node_map(ctx);
     const struct cluster_keyspace *found =

@@ -29,16 +29,17 @@
 #include "node/router/map_change.h"
 
 /* Two nodes for each, in the largest cluster. */
-#define SEATING_SHARDS_MAX (CLUSTER_NODES_MAX / 2)
+#define MANUAL_PLACEMENT_SHARDS_MAX (CLUSTER_NODES_MAX / 2)
 
-/* One wish under way. The caller owns it, zeroed, and keeps it until `done` or node_seat_cancel. */
-struct seating {
+/* One wish under way. The caller owns it, zeroed, and keeps it until `done` or node_place_cancel.
+ */
+struct manual_placement {
     struct cluster_name keyspace;
-    /* Up to SEATING_SHARDS_MAX; 0 = only wait until the others have the map. */
+    /* Up to MANUAL_PLACEMENT_SHARDS_MAX; 0 = only wait until the others have the map. */
     uint16_t shard_count;
     /* By index: at least one node each, none twice in a shard. */
-    struct cluster_members shards[SEATING_SHARDS_MAX];
-    uint8_t labels[SEATING_SHARDS_MAX]; /* By index, if the placement is rendezvous. */
+    struct cluster_members shards[MANUAL_PLACEMENT_SHARDS_MAX];
+    uint8_t labels[MANUAL_PLACEMENT_SHARDS_MAX]; /* By index, if the placement is rendezvous. */
     /* Silent nodes that are to leave the cluster as well, and are in no shard. */
     size_t evicted_count;
     node_id evicted[CLUSTER_NODES_MAX];
@@ -48,10 +49,10 @@ struct seating {
     /* NULL, or fills in all the above but the time-out, once each member has been heard anew or has
      * been silent for `silence_ms`. Returns Q_OK; Q_EAGAIN to be called again; or the result. The
      * last two put the reason into `text`. */
-    int (*plan)(struct seating *seating);
+    int (*plan)(struct manual_placement *seating);
     uint32_t silence_ms;
-    /* Called once, from a later turn of the node and never from within node_seat. */
-    void (*done)(struct seating *seating);
+    /* Called once, from a later turn of the node and never from within node_place_replicas. */
+    void (*done)(struct manual_placement *seating);
     void *owner; /* For the caller. */
 
     /* Out. Q_OK: it is so, and who left has passed on what only it had; Q_EUNAVAILABLE: the map
@@ -74,39 +75,39 @@ struct seating {
     bool are_gone; /* Those who leave are not in the map any more, or not waited for. */
     bool is_asking;
     bool has_resharded;
-    bool has_told[SEATING_SHARDS_MAX]; /* A TARGET for it was taken. */
+    bool has_told[MANUAL_PLACEMENT_SHARDS_MAX]; /* A TARGET for it was taken. */
     /* The shards' targets as the wish found them, or has set them since. */
     uint16_t known_count;
-    struct cluster_members known[SEATING_SHARDS_MAX];
+    struct cluster_members known[MANUAL_PLACEMENT_SHARDS_MAX];
     size_t telling; /* What the change under way is about: a shard by index. */
     struct map_change change;
 };
 
 /* The shard's label if its placement is rendezvous, and its index if that is mod. */
-static inline uint8_t seating_label(const struct cluster_shard *shard)
+static inline uint8_t manual_placement_label(const struct cluster_shard *shard)
 {
     return (uint8_t)placement_label(&shard->split, shard->index);
 }
 
-void node_seat(struct control *control, struct seating *seating);
+void node_place_replicas(struct control *control, struct manual_placement *seating);
 /* The caller lost interest: `done` will not be called. Of one that is not under way, nothing
  * happens. */
-void node_seat_cancel(struct seating *seating);
+void node_place_cancel(struct manual_placement *seating);
 
 /* The members of a shard as the newest map has them, in force or about to be; false when there is
  * no such keyspace or shard. */
-bool node_seats_of(const struct node_context *ctx,
-                   struct bytes keyspace,
-                   uint16_t shard,
-                   struct cluster_members *out_members);
+bool node_placement_of(const struct node_context *ctx,
+                       struct bytes keyspace,
+                       uint16_t shard,
+                       struct cluster_members *out_members);
 
 /* policy.c calls these. */
-void seating_turn(struct control *control);
-uint64_t seating_deadline(const struct control *control);
+void manual_placement_turn(struct control *control);
+uint64_t manual_placement_deadline(const struct control *control);
 /* The node has failed and makes no more turns. If that is because it has left the cluster as a wish
  * here asked, the wish ends, so that its owner can answer before the process does. */
-void seating_end_own_removal(struct control *control);
+void manual_placement_end_own_removal(struct control *control);
 /* All that is under way ends with Q_EUNAVAILABLE. */
-void seating_stop(struct control *control);
+void manual_placement_stop(struct control *control);
 
 #endif

@@ -27,7 +27,7 @@
 #define LEADERLESS_MS 5000
 
 struct map_rebuild {
-    struct roll_call roll_call;
+    struct member_probe roll_call;
     uint64_t promise_version; /* The promise binds while the node has this map. */
     struct node_set promise;
     uint64_t look_at_ms;
@@ -138,7 +138,7 @@ bool map_rebuild_fence(struct control *control, const struct node_set *members)
     return true;
 }
 
-struct roll_call *map_rebuild_roll_call(const struct control *control)
+struct member_probe *map_rebuild_member_probe(const struct control *control)
 {
     return &control->policy->map_rebuild->roll_call;
 }
@@ -151,7 +151,7 @@ void map_rebuild_receive_probe(struct control *control,
 {
     if (control->ctx->booted ? map_rebuild_is_enabled(control->ctx)
                              : control->ctx->options.rebuilds_map) {
-        roll_call_receive(control, from, cluster_id, header, r);
+        member_probe_receive(control, from, cluster_id, header, r);
     }
 }
 
@@ -170,7 +170,7 @@ bool map_rebuild_is_enabled(const struct node_context *ctx)
 
 bool map_rebuild_is_displaced(const struct control *control, const struct cluster_node *member)
 {
-    const struct roll_answer *answer = roll_call_answer(control, member);
+    const struct member_probe_result *answer = member_probe_answer(control, member);
     return cluster_node_is_lost(member) || (answer != NULL && answer->is_empty);
 }
 
@@ -203,7 +203,7 @@ static void count_member(const struct control *control,
                          struct census *census)
 {
     const struct node_set *promise = map_rebuild_promise(control);
-    const struct roll_answer *answer = roll_call_answer(control, member);
+    const struct member_probe_result *answer = member_probe_answer(control, member);
     if (map_rebuild_is_displaced(control, member)) {
         const bool is_loss = member->nonce != cluster_vacant_nonce(member->id);
         (void)node_set_add(&census->lost, member->id);
@@ -254,7 +254,7 @@ struct damage {
     uint64_t keyspaces;
 };
 
-static struct damage assess(struct control *control, const struct node_set *lost)
+static struct damage assess_damage(struct control *control, const struct node_set *lost)
 {
     struct map_rebuild *rebuild = control->policy->map_rebuild;
     const struct cluster_map *map = control->ctx->view.map;
@@ -317,7 +317,9 @@ static void explain_keyspaces(const struct cluster_map *map, uint64_t keyspaces,
     }
 }
 
-static void explain(struct control *control, const struct census *census, uint64_t stuck_keyspaces)
+static void explain_rebuild(struct control *control,
+                            const struct census *census,
+                            uint64_t stuck_keyspaces)
 {
     struct map_rebuild *rebuild = control->policy->map_rebuild;
     if (control->ctx->now_ms < rebuild->calling_since_ms + QUIET_MS) {
@@ -342,7 +344,7 @@ const char *map_rebuild_text(const struct control *control)
 
 /* ---- the turn ---- */
 
-static void decide(struct control *control, const struct census *census)
+static void rebuild_map(struct control *control, const struct census *census)
 {
     const uint64_t base = control->ctx->view.map->version;
     struct cluster_map *map = map_new();
@@ -350,17 +352,17 @@ static void decide(struct control *control, const struct census *census)
     cluster_map_rebuild(map, &census->lost, census->with_data);
     view_take(&control->ctx->view, map);
     heap_free(map);
-    root_map_is_newer(control);
+    map_group_has_newer_map(control);
     if (control->ctx->failure == Q_OK) {
         log_event(LOG_WARN, "map_rebuilt", "epoch=%llu from_version=%llu lost=%zu",
                   (unsigned long long)cluster_epoch_of(control->ctx->view.map->version),
                   (unsigned long long)base, census->lost.count);
-        map_tell(control);
+        map_announce(control);
     }
 }
 
 /* Every member has answered, and a rebuild is needed or has begun. */
-static void go_on(struct control *control, const struct census *census)
+static void advance_rebuild(struct control *control, const struct census *census)
 {
     const struct cluster_map *map = control->ctx->view.map;
     const node_id rebuilder = cluster_rebuilder(map, &census->lost);
@@ -370,20 +372,20 @@ static void go_on(struct control *control, const struct census *census)
     if (census->lost.count > map_rebuild_promise(control)->count) {
         (void)map_rebuild_fence(control, &census->lost); /* Else at the next look. */
     } else if (rebuilder == control->ctx->self && census->all_promised) {
-        decide(control, census);
+        rebuild_map(control, census);
     }
 }
 
-static void look(struct control *control)
+static void check_members(struct control *control)
 {
     struct map_rebuild *rebuild = control->policy->map_rebuild;
     struct census census;
     take_census(control, &census);
     const struct node_set none = {0};
-    const struct damage damage = assess(control, census.has_loss ? &census.lost : &none);
+    const struct damage damage = assess_damage(control, census.has_loss ? &census.lost : &none);
     const bool is_calling =
         has_promised(control) || census.has_newcomer || damage.has_root || damage.keyspaces != 0;
-    roll_call_ask(control, is_calling);
+    member_probe_ask(control, is_calling);
     rebuild->text[0] = '\0';
     if (!is_calling) {
         rebuild->calling_since_ms = 0;
@@ -392,12 +394,12 @@ static void look(struct control *control)
     if (rebuild->calling_since_ms == 0) {
         rebuild->calling_since_ms = control->ctx->now_ms;
     }
-    census.with_data |= roll_call_own_data(control);
+    census.with_data |= member_probe_own_data(control);
     const bool is_wanted = has_promised(control) ||
                            is_cured_by_rebuild(control->ctx->view.map, &damage, census.with_data);
-    explain(control, &census, is_wanted ? 0 : damage.keyspaces);
+    explain_rebuild(control, &census, is_wanted ? 0 : damage.keyspaces);
     if (is_wanted && census.missing.count == 0) {
-        go_on(control, &census);
+        advance_rebuild(control, &census);
     }
 }
 
@@ -405,9 +407,9 @@ void map_rebuild_turn(struct control *control)
 {
     struct map_rebuild *rebuild = control->policy->map_rebuild;
     if (control->ctx->now_ms >= map_rebuild_deadline(control)) {
-        rebuild->look_at_ms = control->ctx->now_ms + ROLL_CALL_EVERY_MS;
+        rebuild->look_at_ms = control->ctx->now_ms + MEMBER_PROBE_EVERY_MS;
         if (map_rebuild_is_enabled(control->ctx)) {
-            look(control);
+            check_members(control);
         }
     }
 }

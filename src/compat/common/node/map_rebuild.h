@@ -45,6 +45,6 @@ const char *map_rebuild_text(const struct control *control);
 const struct node_set *map_rebuild_promise(const struct control *control);
 /* Adds them to the promise, durably. False: not now, or they are not other members. */
 bool map_rebuild_fence(struct control *control, const struct node_set *members);
-struct roll_call *map_rebuild_roll_call(const struct control *control);
+struct member_probe *map_rebuild_member_probe(const struct control *control);
 
 #endif

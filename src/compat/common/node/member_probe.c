@@ -43,7 +43,7 @@ static bool has_keys(struct node_context *ctx, group_id group)
     return has;
 }
 
-uint64_t roll_call_own_data(struct control *control)
+uint64_t member_probe_own_data(struct control *control)
 {
     const struct cluster_map *map = control->ctx->view.map;
     uint64_t keyspaces = 0;
@@ -61,10 +61,10 @@ uint64_t roll_call_own_data(struct control *control)
 
 /* ---- asking ---- */
 
-static void send(struct control *control,
-                 node_id to,
-                 enum peer_message_type type,
-                 struct bytes body)
+static void send_message(struct control *control,
+                         node_id to,
+                         enum peer_message_type type,
+                         struct bytes body)
 {
     struct buf *out = links_send_begin(control->links, to, type);
     if (out != NULL) {
@@ -73,7 +73,7 @@ static void send(struct control *control,
     }
 }
 
-void roll_call_ask_one(struct control *control, const struct cluster_node *member)
+void member_probe_ask_one(struct control *control, const struct cluster_node *member)
 {
     const struct probe probe = {.asked_at_ms = control->ctx->now_ms,
                                 .member = member->id,
@@ -85,10 +85,10 @@ void roll_call_ask_one(struct control *control, const struct cluster_node *membe
     struct writer w = writer_of(body, sizeof body);
     probe_write(&w, &probe);
     Q_CHECK(!w.failed);
-    send(control, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
+    send_message(control, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
 }
 
-void roll_call_ask(struct control *control, bool asks_all)
+void member_probe_ask(struct control *control, bool asks_all)
 {
     const struct cluster_map *map = control->ctx->view.map;
     for (size_t i = 0; i < map->node_count; i++) {
@@ -102,7 +102,7 @@ void roll_call_ask(struct control *control, bool asks_all)
         if (is_lost && member->state == CLUSTER_NODE_REMOVING) {
             continue;
         }
-        roll_call_ask_one(control, member);
+        member_probe_ask_one(control, member);
     }
 }
 
@@ -115,7 +115,7 @@ static void answer(struct control *control, node_id to, const struct probe *prob
                                   .member = probe->member,
                                   .member_nonce = probe->member_nonce};
     if (control->ctx->booted) {
-        answer.with_data = roll_call_own_data(control);
+        answer.with_data = member_probe_own_data(control);
         answer.fenced = *map_rebuild_promise(control);
     }
     uint8_t bytes[PROBE_ANSWER_SIZE_MAX];
@@ -124,9 +124,9 @@ static void answer(struct control *control, node_id to, const struct probe *prob
     Q_CHECK(!w.failed);
     const struct bytes body = bytes_of(bytes, writer_size(&w));
     if (to != NODE_NONE) {
-        send(control, to, PEER_PROBE_ANSWER, body);
+        send_message(control, to, PEER_PROBE_ANSWER, body);
     } else {
-        nonmembers_tell(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
+        nonmembers_send(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
     }
 }
 
@@ -166,7 +166,7 @@ static void answer_as_empty(struct control *control,
         return;
     }
     if (!probe->is_leaving) {
-        claims_note_claimed(control);
+        split_brain_note_claimed(control);
         learn_of_cluster(control, cluster_id, probe);
     }
     if (control->ctx->failure == Q_OK) {
@@ -176,12 +176,12 @@ static void answer_as_empty(struct control *control,
 }
 
 /* True when the sender's promise is part of this node's now. */
-static bool follow(struct control *control,
-                   node_id from,
-                   const struct peer_header *header,
-                   const struct node_set *fenced)
+static bool adopt_promise(struct control *control,
+                          node_id from,
+                          const struct peer_header *header,
+                          const struct node_set *fenced)
 {
-    map_heard(control, from, header->map_version);
+    map_note_peer_version(control, from, header->map_version);
     return header->map_version == control->ctx->view.map->version &&
            map_rebuild_fence(control, fenced);
 }
@@ -195,22 +195,23 @@ static void answer_as_member(struct control *control,
         probe->member_nonce != control->ctx->identity.nonce) {
         return;
     }
-    (void)follow(control, from, header, &probe->fenced); /* The answer shows what came of it. */
+    (void)adopt_promise(control, from, header,
+                        &probe->fenced); /* The answer shows what came of it. */
     if (control->ctx->failure != Q_OK) {
         return;
     }
     answer(control, from, probe, header->from_incarnation);
-    if (node_takes_part(control->groups)) {
-        liveness_say(control->groups, from); /* That ends the probes after a reconnection. */
+    if (node_is_active(control->groups)) {
+        liveness_send(control->groups, from); /* That ends the probes after a reconnection. */
     }
 }
 
 /* ---- answers ---- */
 
-static void note(struct control *control,
-                 node_id from,
-                 const struct peer_header *header,
-                 const struct probe_answer *answer)
+static void record_answer(struct control *control,
+                          node_id from,
+                          const struct peer_header *header,
+                          const struct probe_answer *answer)
 {
     const struct cluster_map *map = control->ctx->view.map;
     const struct cluster_node *member = cluster_map_node(map, answer->member);
@@ -221,24 +222,25 @@ static void note(struct control *control,
         answer->asked_at_ms > control->ctx->now_ms) {
         return;
     }
-    struct roll_answer *known = &map_rebuild_roll_call(control)->answers[member - map->nodes];
+    struct member_probe_result *known =
+        &map_rebuild_member_probe(control)->answers[member - map->nodes];
     if (known->member_nonce == member->nonce && known->asked_at_ms > answer->asked_at_ms) {
         return;
     }
-    const bool is_followed = !is_empty && follow(control, from, header, &answer->fenced);
-    *known = (struct roll_answer){.member_nonce = member->nonce,
-                                  .is_empty = is_empty,
-                                  .asked_at_ms = answer->asked_at_ms,
-                                  .map_version = header->map_version,
-                                  .with_data = answer->with_data,
-                                  .fenced_count = is_followed ? answer->fenced.count : 0};
+    const bool is_followed = !is_empty && adopt_promise(control, from, header, &answer->fenced);
+    *known = (struct member_probe_result){.member_nonce = member->nonce,
+                                          .is_empty = is_empty,
+                                          .asked_at_ms = answer->asked_at_ms,
+                                          .map_version = header->map_version,
+                                          .with_data = answer->with_data,
+                                          .fenced_count = is_followed ? answer->fenced.count : 0};
 }
 
-void roll_call_receive(struct control *control,
-                       node_id from,
-                       uint64_t cluster_id,
-                       const struct peer_header *header,
-                       struct reader *r)
+void member_probe_receive(struct control *control,
+                          node_id from,
+                          uint64_t cluster_id,
+                          const struct peer_header *header,
+                          struct reader *r)
 {
     const bool is_from_member = control->ctx->booted &&
                                 cluster_id == node_cluster_id(control->ctx) &&
@@ -257,17 +259,17 @@ void roll_call_receive(struct control *control,
     probe_answer_read(r, &answer);
     const bool is_from_empty = control->ctx->booted && cluster_id == 0 && from == NODE_NONE;
     if (!r->failed && (is_from_member || is_from_empty)) {
-        note(control, from, header, &answer);
+        record_answer(control, from, header, &answer);
     }
 }
 
-const struct roll_answer *roll_call_answer(const struct control *control,
-                                           const struct cluster_node *member)
+const struct member_probe_result *member_probe_answer(const struct control *control,
+                                                      const struct cluster_node *member)
 {
-    const struct roll_answer *answer =
-        &map_rebuild_roll_call(control)->answers[member - control->ctx->view.map->nodes];
+    const struct member_probe_result *answer =
+        &map_rebuild_member_probe(control)->answers[member - control->ctx->view.map->nodes];
     if (answer->member_nonce != member->nonce ||
-        control->ctx->now_ms >= answer->asked_at_ms + ROLL_CALL_VALID_MS) {
+        control->ctx->now_ms >= answer->asked_at_ms + MEMBER_PROBE_VALID_MS) {
         return NULL;
     }
     /* The member has been heard since: it is back on its own directory. */

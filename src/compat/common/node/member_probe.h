@@ -15,11 +15,11 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-#define ROLL_CALL_EVERY_MS 100
+#define MEMBER_PROBE_EVERY_MS 100
 /* From the probe on. Longer than a round trip between machines that are overloaded. */
-#define ROLL_CALL_VALID_MS 3000
+#define MEMBER_PROBE_VALID_MS 3000
 
-struct roll_answer {
+struct member_probe_result {
     uint64_t member_nonce; /* 0 = there is no answer. */
     bool is_empty;         /* The rest is known only of an intact member. */
     uint64_t asked_at_ms;
@@ -28,23 +28,23 @@ struct roll_answer {
     size_t fenced_count; /* Of its promise, all of which is in this node's; else 0. */
 };
 
-struct roll_call {
-    struct roll_answer answers[CLUSTER_NODES_MAX]; /* By the member's place in the map. */
+struct member_probe {
+    struct member_probe_result answers[CLUSTER_NODES_MAX]; /* By the member's place in the map. */
 };
 
 /* Probes all members that are not known to be lost, or only those that may have restarted. */
-void roll_call_ask(struct control *control, bool asks_all);
-void roll_call_ask_one(struct control *control, const struct cluster_node *member);
+void member_probe_ask(struct control *control, bool asks_all);
+void member_probe_ask_one(struct control *control, const struct cluster_node *member);
 /* PEER_PROBE or PEER_PROBE_ANSWER, from whomever. */
-void roll_call_receive(struct control *control,
-                       node_id from,
-                       uint64_t cluster_id,
-                       const struct peer_header *header,
-                       struct reader *r);
+void member_probe_receive(struct control *control,
+                          node_id from,
+                          uint64_t cluster_id,
+                          const struct peer_header *header,
+                          struct reader *r);
 /* The valid answer from the address of a member of the node's map; NULL when there is none. */
-const struct roll_answer *roll_call_answer(const struct control *control,
-                                           const struct cluster_node *member);
+const struct member_probe_result *member_probe_answer(const struct control *control,
+                                                      const struct cluster_node *member);
 /* The Raft keyspaces of which this node holds keys, or writes that it has not applied. */
-uint64_t roll_call_own_data(struct control *control);
+uint64_t member_probe_own_data(struct control *control);
 
 #endif

@@ -49,7 +49,7 @@ static bool find_seats(const struct node_context *ctx,
     return true;
 }
 
-static void answered(struct map_change *change)
+static void on_change_done(struct map_change *change)
 {
     struct own_asking *asking = change->owner;
     asking->is_under_way = false;
@@ -65,7 +65,7 @@ static void change_map(struct router *router,
                        const struct cluster_command *command)
 {
     asking->is_under_way = true;
-    asking->change = (struct map_change){.done = answered, .owner = asking};
+    asking->change = (struct map_change){.done = on_change_done, .owner = asking};
     router_change_map(router, &asking->change, command, 0);
 }
 
@@ -85,7 +85,7 @@ static bool spread_first(struct control *control, struct own_asking *asking)
     return true;
 }
 
-static void ask(struct control *control, struct own_asking *asking)
+static void propose_keyspace(struct control *control, struct own_asking *asking)
 {
     if (spread_first(control, asking)) {
         return;
@@ -129,7 +129,7 @@ static void warn_of_other_layout(const struct node_context *ctx)
     const struct bytes name = cluster_name_bytes(&own->keyspace.name);
     struct cluster_members first;
     if (ctx->identity.map.version == 0 || own->keyspace.shard_count == 0 ||
-        !node_seats_of(ctx, name, 0, &first)) {
+        !node_placement_of(ctx, name, 0, &first)) {
         return;
     }
     const unsigned shards = cluster_map_keyspace_by_name(ctx->view.map, name)->shard_count;
@@ -158,7 +158,7 @@ void own_keyspace_turn(struct control *control)
     struct own_asking *asking = control->policy->own_asking;
     if (!asking->is_under_way && control->ctx->now_ms >= asking->ask_at_ms) {
         asking->ask_at_ms = control->ctx->now_ms + AGAIN_MS;
-        ask(control, asking);
+        propose_keyspace(control, asking);
     }
 }
 

@@ -21,7 +21,7 @@ static int start(struct control *control, char *error, size_t error_size)
 
 static void stop(struct control *control)
 {
-    seating_stop(control);
+    manual_placement_stop(control);
     own_keyspace_stop(control);
     map_rebuild_stop(control);
     heap_free(control->policy);
@@ -35,12 +35,12 @@ static void turn(struct control *control)
         map_rebuild_turn(control);
     }
     reservation_turn(control);
-    seating_turn(control);
+    manual_placement_turn(control);
 }
 
 static uint64_t deadline(const struct control *control)
 {
-    const uint64_t seating_ms = seating_deadline(control);
+    const uint64_t seating_ms = manual_placement_deadline(control);
     if (!control->ctx->booted) {
         return seating_ms;
     }
@@ -67,10 +67,10 @@ static enum displacement displacement(struct control *control, const struct clus
         return DISPLACEMENT_GRANTED;
     }
     if (!peer->may_have_restarted &&
-        links_silent_ms(control->links, member->id) < HOSTING_WATCHED_MS) {
+        links_silent_ms(control->links, member->id) < JOIN_HANDLER_WATCHED_MS) {
         return DISPLACEMENT_NONE;
     }
-    roll_call_ask_one(control, member);
+    member_probe_ask_one(control, member);
     return DISPLACEMENT_PENDING;
 }
 
@@ -79,7 +79,7 @@ const struct node_policy DIALECT_POLICY = {
     .stop = stop,
     .turn = turn,
     .deadline = deadline,
-    .failed = seating_end_own_removal,
+    .failed = manual_placement_end_own_removal,
     .receive_probe = map_rebuild_receive_probe,
     .promise = promise,
     .displacement = displacement,

@@ -14,19 +14,19 @@
 /* A node that was let in has normally heard so by then. */
 #define JOINED_MS 1000
 
-static void answered(struct map_change *change)
+static void on_change_done(struct map_change *change)
 {
     struct reservation *reservation = change->owner;
     reservation->is_asking = false;
 }
 
-static void ask(struct control *control,
-                struct reservation *reservation,
-                const struct cluster_command *command)
+static void propose_change(struct control *control,
+                           struct reservation *reservation,
+                           const struct cluster_command *command)
 {
     reservation->is_asking = true;
     reservation->again_ms = control->ctx->now_ms + AGAIN_MS;
-    reservation->change = (struct map_change){.done = answered, .owner = reservation};
+    reservation->change = (struct map_change){.done = on_change_done, .owner = reservation};
     router_change_map(control->router, &reservation->change, command, 0);
 }
 
@@ -45,7 +45,8 @@ node_id node_reserve(struct control *control, struct reservation *reservation, c
         return NODE_NONE;
     }
     if (is_misnumbered) {
-        ask(control, reservation,
+        propose_change(
+            control, reservation,
             &(struct cluster_command){.kind = CLUSTER_COMMAND_STATE,
                                       .made_for = member->changed,
                                       .node = {.id = member->id, .state = CLUSTER_NODE_LEFT}});
@@ -56,7 +57,7 @@ node_id node_reserve(struct control *control, struct reservation *reservation, c
                                       .made_for = map->version,
                                       .node = {.nonce = reservation->nonce}};
     if (cluster_address_set(&command.node.peer, bytes_of_text(address)) == Q_OK) {
-        ask(control, reservation, &command);
+        propose_change(control, reservation, &command);
     }
     return NODE_NONE;
 }
@@ -72,7 +73,7 @@ uint64_t node_member_age_ms(const struct control *control, node_id id)
     return peer != NULL ? control->ctx->now_ms - peer->known_at_ms : 0;
 }
 
-static void invite(struct control *control, struct peer *peer)
+static void send_invitation(struct control *control, struct peer *peer)
 {
     struct cluster_address self;
     const int err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
@@ -81,7 +82,7 @@ static void invite(struct control *control, struct peer *peer)
     join_who_write(&w, &self);
     Q_CHECK(err == Q_OK && !w.failed);
     peer->control->invite_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
-    nonmembers_tell(control->links, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
+    nonmembers_send(control->links, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 /* A node that was added without a list knows nobody when it restarts with an empty directory. It
@@ -111,7 +112,7 @@ void reservation_turn(struct control *control)
         struct peer *peer = links_peer(control->links, member->id);
         if (peer != NULL && peer->connected &&
             control->ctx->now_ms >= peer->control->invite_at_ms) {
-            invite(control, peer);
+            send_invitation(control, peer);
         }
     }
 }

@@ -61,7 +61,7 @@ static json_t *label_from_one(const struct cluster_shard *shard)
 
 static json_t *label_partition(const struct cluster_shard *shard)
 {
-    return json_sprintf("%d", seating_label(shard));
+    return json_sprintf("%d", manual_placement_label(shard));
 }
 
 static json_t *label_ring_range(const struct cluster_shard *shard)

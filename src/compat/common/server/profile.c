@@ -62,11 +62,11 @@ static bool refuse_without_profile(const struct options *options, char *error, s
     return true;
 }
 
-static bool offer(struct options *options,
-                  const struct profile *profile,
-                  const struct profile_setting *settings,
-                  size_t count,
-                  struct option_error error)
+static bool offer_profile_settings(struct options *options,
+                                   const struct profile *profile,
+                                   const struct profile_setting *settings,
+                                   size_t count,
+                                   struct option_error error)
 {
     char origin[64];
     (void)snprintf(origin, sizeof origin, "profile %s", profile->name);
@@ -107,7 +107,8 @@ static bool offer_start(struct options *options,
         {"http", ""},
         {"await-invite", start->cluster[0] == '\0' && !joins ? "true" : "false"},
     };
-    return offer(options, profile, settings, sizeof settings / sizeof settings[0], error);
+    return offer_profile_settings(options, profile, settings, sizeof settings / sizeof settings[0],
+                                  error);
 }
 
 bool profile_peer_address(const char *client, char out[NODE_ADDRESS_SIZE_MAX])
@@ -155,6 +156,7 @@ bool profile_apply(struct options *options,
         return false;
     }
     *out_profile = profile;
-    return offer(options, profile, profile->settings, profile->setting_count, where) &&
+    return offer_profile_settings(options, profile, profile->settings, profile->setting_count,
+                                  where) &&
            offer_start(options, profile, out_start, where);
 }

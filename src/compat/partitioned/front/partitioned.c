@@ -48,8 +48,8 @@ bool partitioned_read(const struct front *front, struct partitioning *out_partit
     *out_partitions = (struct partitioning){.size = front->partition_size};
     struct cluster_members *members = out_partitions->members;
     while (out_partitions->count < PARTITIONS_MAX &&
-           node_seats_of(front->node->ctx, bytes_of_text(NAME), out_partitions->count,
-                         &members[out_partitions->count])) {
+           node_placement_of(front->node->ctx, bytes_of_text(NAME), out_partitions->count,
+                             &members[out_partitions->count])) {
         out_partitions->ids[out_partitions->count] = (uint8_t)out_partitions->count;
         out_partitions->count++;
     }
@@ -58,7 +58,7 @@ bool partitioned_read(const struct front *front, struct partitioning *out_partit
     for (size_t i = 0; out_partitions->count > 0 && i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         if (shard->keyspace == keyspace->id && shard->index < out_partitions->count) {
-            out_partitions->ids[shard->index] = seating_label(shard);
+            out_partitions->ids[shard->index] = manual_placement_label(shard);
         }
     }
     return out_partitions->count > 0;
@@ -71,7 +71,7 @@ uint16_t partitioned_id_of(const struct node_context *ctx, struct bytes key)
         keyspace != NULL
             ? cluster_map_shard(node_map(ctx), node_group_of_key(ctx, keyspace->id, key))
             : NULL;
-    return shard != NULL ? seating_label(shard) : 0;
+    return shard != NULL ? manual_placement_label(shard) : 0;
 }
 
 /* --- Requests and answers --------------------------------------------------------------------- */
@@ -185,7 +185,7 @@ static void count_keys(struct http_session *http, const struct partitioning *par
     http_ask_node(http, on_counted);
 }
 
-static void tell_own(struct http_session *http, const struct partitioning *partitions)
+static void answer_own_partition(struct http_session *http, const struct partitioning *partitions)
 {
     if (!has_own_keys(http, partitions)) {
         return;
@@ -196,7 +196,7 @@ static void tell_own(struct http_session *http, const struct partitioning *parti
         http, 200, json_pack("{s:s, s:i}", "msg", "success", "partition_id", partitions->ids[own]));
 }
 
-static void tell_all(struct http_session *http, const struct partitioning *partitions)
+static void answer_partition_ids(struct http_session *http, const struct partitioning *partitions)
 {
     json_t *list = json_array();
     for (int i = 0; i < partitions->count; i++) {
@@ -206,7 +206,7 @@ static void tell_all(struct http_session *http, const struct partitioning *parti
                      json_pack("{s:s, s:o}", "msg", "success", "partition_id_list", list));
 }
 
-static void tell_members(struct http_session *http, const struct partitioning *partitions)
+static void answer_members(struct http_session *http, const struct partitioning *partitions)
 {
     struct buf text = {0};
     int64_t id = -1;
@@ -240,9 +240,9 @@ static const struct {
     void (*serve)(struct http_session *http, const struct partitioning *partitions);
 } pages[] = {
     {PATH "/get_number_of_keys", HTTP_METHOD_GET, count_keys},
-    {PATH "/get_partition_id", HTTP_METHOD_GET, tell_own},
-    {PATH "/get_all_partition_ids", HTTP_METHOD_GET, tell_all},
-    {PATH "/get_partition_members", HTTP_METHOD_GET, tell_members},
+    {PATH "/get_partition_id", HTTP_METHOD_GET, answer_own_partition},
+    {PATH "/get_all_partition_ids", HTTP_METHOD_GET, answer_partition_ids},
+    {PATH "/get_partition_members", HTTP_METHOD_GET, answer_members},
     {PATH "/view_update", HTTP_METHOD_PUT, partitioned_update_view},
 };
 

@@ -81,7 +81,7 @@ static void abandon(struct http_task *task)
     free_work(http);
 }
 
-static void fail(struct http_session *http, int status, const char *text)
+static void fail_work(struct http_session *http, int status, const char *text)
 {
     free_work(http);
     partitioned_refuse(http, status, text);
@@ -108,7 +108,7 @@ static void end_answer(struct http_session *http, int status, struct buf *body)
 static void answer_value(struct http_session *http, struct bytes value)
 {
     if (!json_text_is_sound(value)) {
-        fail(http, 409, NOT_TEXT);
+        fail_work(http, 409, NOT_TEXT);
         return;
     }
     struct buf body = {0};
@@ -130,7 +130,7 @@ static void answer_written(struct http_session *http)
 static void on_reply(struct node_request *request, struct bytes reply);
 
 /* False: there is no time left. */
-static bool ask(struct http_session *http, enum level level)
+static bool submit_request(struct http_session *http, enum level level)
 {
     struct key_work *work = work_of(http);
     const bool is_bounded = work->stage == SEARCHING || work->stage == SPREADING;
@@ -155,15 +155,15 @@ static bool ask(struct http_session *http, enum level level)
     return true;
 }
 
-static void enter(struct http_session *http, enum stage stage, enum level level)
+static void enter_stage(struct http_session *http, enum stage stage, enum level level)
 {
     struct key_work *work = work_of(http);
     work->stage = stage;
-    if (!ask(http, level)) {
+    if (!submit_request(http, level)) {
         if (stage == SPREADING) {
             answer_written(http);
         } else {
-            fail(http, 503, "partition is not reachable");
+            fail_work(http, 503, "partition is not reachable");
         }
     }
 }
@@ -171,30 +171,32 @@ static void enter(struct http_session *http, enum stage stage, enum level level)
 /* --- What comes of them ----------------------------------------------------------------------- */
 
 /* It is known whether the key is there. */
-static void found(struct http_session *http, const struct reply_item *item)
+static void on_key_lookup(struct http_session *http, const struct reply_item *item)
 {
     struct key_work *work = work_of(http);
     work->existed = item->kind == REPLY_BULK || (item->kind == REPLY_INTEGER && item->integer > 0);
     if (!work->existed && work->op != OP_SET) {
-        fail(http, 404, NO_KEY);
+        fail_work(http, 404, NO_KEY);
     } else if (work->op == OP_GET) {
         answer_value(http, item->bytes);
     } else {
-        enter(http, WRITING, LEVEL_CAUSAL);
+        enter_stage(http, WRITING, LEVEL_CAUSAL);
     }
 }
 
-static void failed(struct http_session *http)
+static void on_failure(struct http_session *http)
 {
     switch (work_of(http)->stage) {
-    case FINDING: fail(http, 503, "partition is not reachable"); return;
-    case WRITING: fail(http, 503, "partition does not answer, the write may take effect"); return;
-    case SEARCHING: found(http, &(struct reply_item){.kind = REPLY_NIL}); return;
+    case FINDING: fail_work(http, 503, "partition is not reachable"); return;
+    case WRITING:
+        fail_work(http, 503, "partition does not answer, the write may take effect");
+        return;
+    case SEARCHING: on_key_lookup(http, &(struct reply_item){.kind = REPLY_NIL}); return;
     case SPREADING: answer_written(http); return;
     }
 }
 
-static void answered(struct http_session *http, const struct reply_item *item)
+static void advance_stage(struct http_session *http, const struct reply_item *item)
 {
     struct key_work *work = work_of(http);
     const bool is_missing =
@@ -205,13 +207,13 @@ static void answered(struct http_session *http, const struct reply_item *item)
     switch (work->stage) {
     case FINDING:
         if (is_missing && !work->has_payload) {
-            enter(http, SEARCHING, LEVEL_ALL);
+            enter_stage(http, SEARCHING, LEVEL_ALL);
             return;
         }
-        found(http, item);
+        on_key_lookup(http, item);
         return;
-    case SEARCHING: found(http, item); return;
-    case WRITING: enter(http, SPREADING, LEVEL_ALL); return;
+    case SEARCHING: on_key_lookup(http, item); return;
+    case WRITING: enter_stage(http, SPREADING, LEVEL_ALL); return;
     case SPREADING: answer_written(http); return;
     }
 }
@@ -223,11 +225,11 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
     if (work_of(http)->op == OP_GET && reply_is_error(reply, "WRONGTYPE")) {
-        fail(http, 409, NOT_TEXT);
+        fail_work(http, 409, NOT_TEXT);
     } else if (item.kind == REPLY_ERROR) {
-        failed(http);
+        on_failure(http);
     } else {
-        answered(http, &item);
+        advance_stage(http, &item);
     }
     session_wake(http->session);
 }
@@ -308,12 +310,12 @@ void partitioned_serve_key(struct http_session *http)
     http->task = &work->task;
     const char *wrong = read_request(http, work);
     if (wrong != NULL) {
-        fail(http, 404, wrong);
+        fail_work(http, 404, wrong);
         return;
     }
     if (op != OP_GET && node_refuses_writes(http->session->front->node->ctx)) {
-        fail(http, 503, VIEW_NO_WRITES);
+        fail_work(http, 503, VIEW_NO_WRITES);
         return;
     }
-    enter(http, FINDING, LEVEL_CAUSAL);
+    enter_stage(http, FINDING, LEVEL_CAUSAL);
 }

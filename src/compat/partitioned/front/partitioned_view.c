@@ -48,8 +48,8 @@ struct view_change {
     bool has_seated;
     bool is_in_background;
     struct node_invitation invitation;
-    struct seating seating;
-    struct going_alone going;
+    struct manual_placement seating;
+    struct force_single_node going;
 };
 
 static uint64_t now_ms(const struct front *front)
@@ -66,7 +66,7 @@ static void abandon(struct http_task *task)
 }
 
 /* Takes the session from the change, if there is one that waits. */
-static struct http_session *detach(struct view_change *change)
+static struct http_session *detach_session(struct view_change *change)
 {
     struct http_session *http = change->http;
     if (http != NULL) {
@@ -76,26 +76,26 @@ static struct http_session *detach(struct view_change *change)
     return http;
 }
 
-static void end(struct view_change *change)
+static void end_change(struct view_change *change)
 {
     Q_CHECK(change->http == NULL && change->front->view_change == change);
     change->front->view_change = NULL;
     heap_free(change);
 }
 
-static void refuse(struct view_change *change, int status, const char *text)
+static void refuse_change(struct view_change *change, int status, const char *text)
 {
-    struct http_session *http = detach(change);
+    struct http_session *http = detach_session(change);
     if (http != NULL) {
         partitioned_refuse(http, status, text);
         session_wake(http->session);
     }
 }
 
-static void answer(struct http_session *http,
-                   const struct partitioning *partitions,
-                   bool is_add,
-                   node_id node)
+static void answer_change(struct http_session *http,
+                          const struct partitioning *partitions,
+                          bool is_add,
+                          node_id node)
 {
     if (node == NODE_NONE) {
         partitioned_refuse(http, 404, "node is not in the view");
@@ -112,13 +112,15 @@ static void answer(struct http_session *http,
 
 /* --- Seats ------------------------------------------------------------------------------------ */
 
-static void on_seated(struct seating *seating);
+static void on_seated(struct manual_placement *seating);
 
-static void seat(struct view_change *change, const struct partitioning *partitions, node_id leaving)
+static void place_replicas(struct view_change *change,
+                           const struct partitioning *partitions,
+                           node_id leaving)
 {
     const uint64_t now = now_ms(change->front);
-    struct seating *seating = &change->seating;
-    *seating = (struct seating){
+    struct manual_placement *seating = &change->seating;
+    *seating = (struct manual_placement){
         .keyspace = partitioned_keyspace(change->front->node->ctx)->name,
         .shard_count = partitions->count,
         .leaving = leaving,
@@ -133,7 +135,7 @@ static void seat(struct view_change *change, const struct partitioning *partitio
     memcpy(seating->labels, partitions->ids, partitions->count);
     change->vacated = partitions->vacated;
     change->has_seated = true;
-    node_seat(change->front->node->control, seating);
+    node_place_replicas(change->front->node->control, seating);
 }
 
 /* Takes the node that is to leave out of its partition. */
@@ -146,7 +148,7 @@ static bool let_go(const struct view_change *change, struct partitioning *partit
         return partitioning_remove(partitions, self);
     }
     return partitioning_take(partitions, change->node) ||
-           (leaver_state_of(node->control, change->node, change->named_at_ms) == LEAVER_DEAD &&
+           (eviction_state_of(node->control, change->node, change->named_at_ms) == EVICTION_DEAD &&
             partitioning_stand_in(partitions, change->node, self)) ||
            partitioning_remove(partitions, change->node);
 }
@@ -176,7 +178,7 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
     follow_empty_restart(change, out_partitions);
     const bool is_in = partitioning_find(out_partitions, change->node, &number);
     if (change->is_add && !is_in && partitioning_add(out_partitions, change->node)) {
-        seat(change, out_partitions, NODE_NONE);
+        place_replicas(change, out_partitions, NODE_NONE);
         return true;
     }
     /* An interrupted removal leaves a member without a partition. */
@@ -184,67 +186,67 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
         cluster_map_node(node_map(change->front->node->ctx), change->node);
     const bool is_unfinished = member != NULL && (view_has(member) || !change->has_seated);
     if (!change->is_add && (is_in ? let_go(change, out_partitions) : is_unfinished)) {
-        seat(change, out_partitions, change->node);
+        place_replicas(change, out_partitions, change->node);
         return true;
     }
     /* With nothing to change, a request that is repeated still waits for what the first began. */
     if (partitioning_merge(out_partitions) || !change->has_seated) {
-        seat(change, out_partitions, NODE_NONE);
+        place_replicas(change, out_partitions, NODE_NONE);
         return true;
     }
     return false;
 }
 
-static void go_on(struct view_change *change)
+static void advance_change(struct view_change *change)
 {
     struct partitioning partitions;
     if (seat_next(change, &partitions)) {
         return;
     }
-    struct http_session *http = detach(change);
+    struct http_session *http = detach_session(change);
     if (http != NULL) {
-        answer(http, &partitions, change->is_add, change->node);
+        answer_change(http, &partitions, change->is_add, change->node);
         session_wake(http->session);
     }
-    end(change);
+    end_change(change);
 }
 
 /* --- Without the only other node ---------------------------------------------------------------
  */
 
-static void on_alone(struct going_alone *going, bool is_alone)
+static void on_alone(struct force_single_node *going, bool is_alone)
 {
     struct view_change *change = LIST_ITEM(going, struct view_change, going);
     if (is_alone) {
         change->has_seated = true;
-        go_on(change);
+        advance_change(change);
         return;
     }
-    refuse(change, 503, VIEW_NO_QUORUM);
-    end(change);
+    refuse_change(change, 503, VIEW_NO_QUORUM);
+    end_change(change);
 }
 
 /* It had the only vote on the cluster map. False: that is not so, or somebody votes. */
-static bool go_on_alone(struct view_change *change)
+static bool try_single_node(struct view_change *change)
 {
     struct front *front = change->front;
     if (change->is_add || change->node == NODE_NONE || change->http == NULL ||
         node_sees_majority(front->node->control) ||
-        !node_can_go_on_alone(front->node->ctx, change->node) ||
-        leaver_is_needed(front->node->control, change->node, change->named_at_ms)) {
+        !node_can_force_single(front->node->ctx, change->node) ||
+        eviction_is_needed(front->node->control, change->node, change->named_at_ms)) {
         return false;
     }
-    change->going = (struct going_alone){
-        .lost = change->node, .until_ms = now_ms(front) + GOING_ALONE_MS, .done = on_alone};
-    front->going_alone = &change->going;
+    change->going = (struct force_single_node){
+        .lost = change->node, .until_ms = now_ms(front) + FORCE_SINGLE_NODE_MS, .done = on_alone};
+    front->force_single_node = &change->going;
     return true;
 }
 
-static void on_seated(struct seating *seating)
+static void on_seated(struct manual_placement *seating)
 {
     struct view_change *change = seating->owner;
     const int result = seating->result;
-    if (result != Q_OK && go_on_alone(change)) {
+    if (result != Q_OK && try_single_node(change)) {
         return;
     }
     /* Each wish is made from a map, so a refusal also means that the map has changed. */
@@ -253,18 +255,19 @@ static void on_seated(struct seating *seating)
         change->has_seated = false; /* Even if nothing is left to change, keys may be moving. */
     }
     if (result == Q_OK || (is_outdated && ++change->tries < TRIES_MAX)) {
-        go_on(change);
+        advance_change(change);
         return;
     }
     char reason[VIEW_REASON_SIZE_MAX];
     view_name_silent(change->front->node, seating->text, reason);
-    refuse(change, 503, node_sees_majority(change->front->node->control) ? reason : VIEW_NO_QUORUM);
+    refuse_change(change, 503,
+                  node_sees_majority(change->front->node->control) ? reason : VIEW_NO_QUORUM);
     if (result == Q_EUNAVAILABLE && !change->is_in_background) {
         change->is_in_background = true;
-        go_on(change);
+        advance_change(change);
         return;
     }
-    end(change);
+    end_change(change);
 }
 
 /* --- The beginning ---------------------------------------------------------------------------- */
@@ -273,12 +276,12 @@ static void on_invited(struct node_invitation *invitation)
 {
     struct view_change *change = invitation->owner;
     if (invitation->result != Q_OK) {
-        refuse(change, 503, invitation->text);
-        end(change);
+        refuse_change(change, 503, invitation->text);
+        end_change(change);
         return;
     }
     change->node = invitation->id;
-    go_on(change);
+    advance_change(change);
 }
 
 /* What the request asks for. False: answered. */
@@ -330,7 +333,7 @@ static node_id find_half_removed(const struct node_context *ctx, const char *pee
 {
     const struct cluster_node *member =
         cluster_map_node_by_peer(node_map(ctx), bytes_of_text(peer));
-    return member != NULL && view_has(member) ? member->id : leaver_awaited_at(ctx, peer);
+    return member != NULL && view_has(member) ? member->id : eviction_awaited_at(ctx, peer);
 }
 
 /* It has its partition's keys, and is not only about to get them. */
@@ -348,7 +351,7 @@ static bool is_replica(const struct node_context *ctx, node_id id)
 }
 
 /* From here on the answer comes when all is done. */
-static void start(struct http_session *http, bool is_add, node_id node, const char *peer)
+static void start_change(struct http_session *http, bool is_add, node_id node, const char *peer)
 {
     struct front *front = http->session->front;
     struct view_change *change = heap_alloc(sizeof *change);
@@ -365,8 +368,8 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
     if (is_add && node == NODE_NONE) {
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
         node_invite(front->node->control, &change->invitation, peer);
-    } else if (!go_on_alone(change)) {
-        go_on(change);
+    } else if (!try_single_node(change)) {
+        advance_change(change);
     }
 }
 
@@ -393,22 +396,22 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     const bool is_done =
         is_add ? node != NODE_NONE && is_replica(front->node->ctx, node) : node == NODE_NONE;
     if (is_done && !needs_merge(partitions)) {
-        answer(http, partitions, is_add, node);
+        answer_change(http, partitions, is_add, node);
     } else if (!is_add && seated != NODE_NONE && !partitioning_remove(&without, node)) {
         partitioned_refuse(http, 409, "the last node cannot be removed");
     } else if (front->view_change != NULL && !front->view_change->is_in_background) {
         partitioned_refuse(http, 503, "another view change is under way");
     } else if (!node_sees_majority(front->node->control) &&
-               (is_add || is_done || !node_can_go_on_alone(front->node->ctx, node))) {
+               (is_add || is_done || !node_can_force_single(front->node->ctx, node))) {
         node_ask_silent(front->node->control);
         partitioned_refuse(http, 503, VIEW_NO_QUORUM);
     } else {
         if (front->view_change != NULL) {
             /* It may wait for the very node that is to leave now. Its client was told that it is
              * not done. */
-            node_seat_cancel(&front->view_change->seating);
-            end(front->view_change);
+            node_place_cancel(&front->view_change->seating);
+            end_change(front->view_change);
         }
-        start(http, is_add, node, peer);
+        start_change(http, is_add, node, peer);
     }
 }

@@ -14,12 +14,12 @@ static size_t node_count(const struct partitioning *partitions)
     return count;
 }
 
-static void put(struct cluster_members *members, node_id node)
+static void add_member(struct cluster_members *members, node_id node)
 {
     members->nodes[members->count++] = node;
 }
 
-static void take(struct cluster_members *members, node_id node)
+static void take_member(struct cluster_members *members, node_id node)
 {
     uint8_t kept = 0;
     for (uint8_t i = 0; i < members->count; i++) {
@@ -48,7 +48,7 @@ bool partitioning_add(struct partitioning *partitions, node_id node)
 {
     for (size_t i = 0; i < partitions->count; i++) {
         if (partitions->members[i].count < partitions->size) {
-            put(&partitions->members[i], node);
+            add_member(&partitions->members[i], node);
             return true;
         }
     }
@@ -86,7 +86,7 @@ static bool has_stand_in(const struct partitioning *partitions, uint16_t number)
 }
 
 /* One that has a stand-in, or the smallest. Of several the last one. */
-static uint16_t least(const struct partitioning *partitions)
+static uint16_t smallest_partition(const struct partitioning *partitions)
 {
     uint16_t found = 0;
     for (uint16_t i = 1; i < partitions->count; i++) {
@@ -99,7 +99,7 @@ static uint16_t least(const struct partitioning *partitions)
 }
 
 /* One partition less: the others have room for its nodes. */
-static void dissolve(struct partitioning *partitions, uint16_t number)
+static void dissolve_partition(struct partitioning *partitions, uint16_t number)
 {
     const struct cluster_members homeless = partitions->members[number];
     for (size_t i = number; i + 1 < partitions->count; i++) {
@@ -127,7 +127,7 @@ static bool release_stand_in(struct partitioning *partitions)
             struct cluster_members *earlier = &partitions->members[first];
             struct cluster_members *smaller = earlier->count < later->count ? earlier : later;
             if (first != i && smaller->count > 1) {
-                take(smaller, later->nodes[j]);
+                take_member(smaller, later->nodes[j]);
                 return true;
             }
         }
@@ -145,7 +145,7 @@ bool partitioning_merge(struct partitioning *partitions)
     if (partitions->count <= filled) {
         return has_released;
     }
-    dissolve(partitions, least(partitions));
+    dissolve_partition(partitions, smallest_partition(partitions));
     return true;
 }
 
@@ -155,7 +155,7 @@ bool partitioning_take(struct partitioning *partitions, node_id node)
     if (!partitioning_find(partitions, node, &number) || partitions->members[number].count == 1) {
         return false;
     }
-    take(&partitions->members[number], node);
+    take_member(&partitions->members[number], node);
     return true;
 }
 
@@ -176,7 +176,7 @@ bool partitioning_remove(struct partitioning *partitions, node_id node)
     if (!partitioning_find(partitions, node, &number) || node_count(partitions) == 1) {
         return false;
     }
-    take(&partitions->members[number], node);
+    take_member(&partitions->members[number], node);
     (void)partitioning_merge(partitions);
     return true;
 }

@@ -19,7 +19,7 @@
 #include "compat/common/node/manual_placement.h"
 
 #define PARTITION_SIZE_MAX CLUSTER_REPLICAS_MAX
-#define PARTITIONS_MAX     SEATING_SHARDS_MAX
+#define PARTITIONS_MAX     MANUAL_PLACEMENT_SHARDS_MAX
 
 struct partitioning {
     uint8_t size; /* K. */

@@ -150,7 +150,7 @@ static void on_written(struct node_request *request, struct bytes reply)
 /* A write that waits for its turn, in http->kept: when it came u64, op u8, flags u32, and each
  * argument as u32 size, bytes. */
 
-static void keep(struct http_session *http, const struct request *request)
+static void keep_request(struct http_session *http, const struct request *request)
 {
     const struct env *env = http->session->front->env;
     size_t size = 13;
@@ -212,7 +212,7 @@ static void write_with_quorum(struct http_session *http, const struct request *r
     const struct node *node = http->session->front->node;
     struct node_status status;
     node_status(node, &status);
-    keep(http, request);
+    keep_request(http, request);
     if (has_quorum(node->control, &status)) {
         write_kept(http);
         return;
@@ -250,7 +250,7 @@ static void replace_list(struct http_session *http,
 
 /* --- Bodies ----------------------------------------------------------------------------------- */
 
-static bool fits(const struct front *front, struct bytes value)
+static bool fits_limits(const struct front *front, struct bytes value)
 {
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, KEYSPACE_NONE);
     return value.size <= front->value_size_max &&
@@ -287,7 +287,7 @@ static void serve_list(struct http_session *http, struct bytes key, const json_t
         const json_t *element = json_array_get(value, i);
         is_valid = json_is_string(element);
         args[1 + i] = is_valid ? text_of(element) : bytes_of(NULL, 0);
-        is_small = is_small && fits(http->session->front, args[1 + i]);
+        is_small = is_small && fits_limits(http->session->front, args[1 + i]);
     }
     if (!is_valid) {
         answer_text(http, 400, VALUE_NOT_VALID);
@@ -319,7 +319,7 @@ static void serve_append(struct http_session *http, struct bytes key, struct byt
     struct buf text = {0};
     if (!json_scan_string(value, &text)) {
         answer_text(http, 400, VALUE_NOT_VALID);
-    } else if (!fits(http->session->front, buf_bytes(&text))) {
+    } else if (!fits_limits(http->session->front, buf_bytes(&text))) {
         refuse_size(http);
     } else {
         const struct bytes args[] = {key, buf_bytes(&text)};

@@ -26,7 +26,7 @@ static void tune(struct node_options *node)
     node->watch_ms = WATCH_MS;
 }
 
-static bool fail(const char *what, const char *operand, char *error, size_t error_size)
+static bool report_error(const char *what, const char *operand, char *error, size_t error_size)
 {
     (void)snprintf(error, error_size, "profile raft-keys: '%.100s' is no %s", operand, what);
     return false;
@@ -53,7 +53,7 @@ static bool read_start(const struct options *options,
     }
     int64_t port = 0;
     if (!bytes_to_int64(bytes_of_text(options->operands[0]), &port) || port < 1 || port > 65535) {
-        return fail("port", options->operands[0], error, error_size);
+        return report_error("port", options->operands[0], error, error_size);
     }
     if (options->operand_count - 1 > NODES_MAX) {
         (void)snprintf(error, error_size, "profile raft-keys: more than %d nodes", NODES_MAX);
@@ -63,7 +63,7 @@ static bool read_start(const struct options *options,
     for (size_t i = 1; i < options->operand_count; i++) {
         const char *address = options->operands[i];
         if (!is_peer_address(address)) {
-            return fail("address HOST:PORT", address, error, error_size);
+            return report_error("address HOST:PORT", address, error, error_size);
         }
         if (!profile_list_peer(out_start, address, "raft-keys", error, error_size)) {
             return false;

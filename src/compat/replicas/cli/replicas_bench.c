@@ -44,7 +44,7 @@ static double now_s(void)
 }
 
 /* One request that has to succeed; `value`: what its answer must hold, or NULL. */
-static bool demand(
+static bool call_or_fail(
     const struct bench *bench, const char *method, const char *path, json_t *body, int value)
 {
     json_t *answer = NULL;
@@ -64,7 +64,7 @@ static bool set_strategy(const struct bench *bench, const struct scenario *scena
     json_t *body = json_object();
     (void)json_object_set_new(body, "strategy", json_string(scenario->strategy));
     (void)json_object_set_new(body, "replication_factor", json_integer(scenario->factor));
-    return demand(bench, "POST", "/set_replication_strategy", body, -1);
+    return call_or_fail(bench, "POST", "/set_replication_strategy", body, -1);
 }
 
 /* Each run has keys of its own: a key can be written once. */
@@ -77,7 +77,7 @@ static bool write_keys(const struct bench *bench, const char *run, size_t keys)
         json_t *body = json_object();
         (void)json_object_set_new(body, "key", json_string(name));
         (void)json_object_set_new(body, "value", json_integer((json_int_t)i));
-        is_fine = demand(bench, "POST", "/write", body, -1);
+        is_fine = call_or_fail(bench, "POST", "/write", body, -1);
     }
     return is_fine;
 }
@@ -88,7 +88,7 @@ static bool read_keys(const struct bench *bench, const char *run, size_t keys)
     for (size_t i = 0; i < keys && is_fine; i++) {
         char path[100];
         (void)snprintf(path, sizeof path, "/read/%s_%zu_%zu", run, keys, i);
-        is_fine = demand(bench, "GET", path, NULL, (int)i);
+        is_fine = call_or_fail(bench, "GET", path, NULL, (int)i);
     }
     return is_fine;
 }
@@ -100,7 +100,7 @@ static bool ask_for_each_node(const struct bench *bench, const char *verb)
     for (size_t i = 0; i < NODE_COUNT && is_fine; i++) {
         char path[32];
         (void)snprintf(path, sizeof path, "/%s/%zu", verb, i);
-        is_fine = demand(bench, "POST", path, NULL, -1);
+        is_fine = call_or_fail(bench, "POST", path, NULL, -1);
     }
     return is_fine;
 }

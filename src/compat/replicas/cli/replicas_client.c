@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-static int append(const char *text, size_t size, void *out)
+static int append_body(const char *text, size_t size, void *out)
 {
     buf_append(out, bytes_of(text, size));
     return 0;
@@ -24,7 +24,7 @@ static void append_encoded(struct buf *out, struct bytes text)
     }
 }
 
-static int fail(const char *reason, json_t **out_answer)
+static int make_error(const char *reason, json_t **out_answer)
 {
     *out_answer = json_object();
     (void)json_object_set_new(*out_answer, "message", json_string(reason));
@@ -47,7 +47,7 @@ int replicas_call(const struct replicas_client *client,
     buf_append_format(&headers, "Authorization: Bearer %s\r\n", client->token);
     buf_append(&headers, bytes_of("", 1));
     if (body != NULL) {
-        (void)json_dump_callback(body, append, &text, JSON_COMPACT);
+        (void)json_dump_callback(body, append_body, &text, JSON_COMPACT);
         json_decref(body);
     }
     const struct http_call call = {.address = client->address,
@@ -63,13 +63,14 @@ int replicas_call(const struct replicas_client *client,
     buf_deinit(&headers);
     buf_deinit(&text);
     if (result != Q_OK) {
-        return fail(error, out_answer);
+        return make_error(error, out_answer);
     }
     const struct bytes said = buf_bytes(&answer.body);
     *out_answer = json_loadb((const char *)said.data, said.size, JSON_ALLOW_NUL, NULL);
     buf_deinit(&answer.body);
     if (*out_answer == NULL) {
-        return fail("the answer is no JSON; does the profile replicas serve there?", out_answer);
+        return make_error("the answer is no JSON; does the profile replicas serve there?",
+                          out_answer);
     }
     return answer.status;
 }

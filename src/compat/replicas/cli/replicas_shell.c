@@ -36,7 +36,7 @@ static bool read_line(struct text_reader *in, char line[LINE_SIZE])
 }
 
 /* The word, or what is said when asked for it. NULL at the end of the input. */
-static const char *get(struct shell *shell, const char *word, const char *question)
+static const char *read_argument(struct shell *shell, const char *word, const char *question)
 {
     if (word != NULL) {
         return word;
@@ -48,7 +48,7 @@ static const char *get(struct shell *shell, const char *word, const char *questi
     return read_line(&shell->in, shell->answer) ? shell->answer : NULL;
 }
 
-static int append(const char *text, size_t size, void *out)
+static int append_text(const char *text, size_t size, void *out)
 {
     buf_append(out, bytes_of(text, size));
     return 0;
@@ -61,7 +61,7 @@ static void print_value(FILE *out, const json_t *value)
     if (json_is_string(value)) {
         buf_append(&text, bytes_of(json_string_value(value), json_string_length(value)));
     } else {
-        (void)json_dump_callback(value, append, &text, JSON_ENCODE_ANY);
+        (void)json_dump_callback(value, append_text, &text, JSON_ENCODE_ANY);
     }
     terminal_write(out, buf_bytes(&text), TERMINAL_VALUE);
     (void)fputc('\n', out);
@@ -69,7 +69,7 @@ static void print_value(FILE *out, const json_t *value)
 }
 
 /* Prints what was said and lets go of it. */
-static enum cli_exit tell(const struct shell *shell, int status, json_t *answer)
+static enum cli_exit print_answer(const struct shell *shell, int status, json_t *answer)
 {
     const json_t *value = json_object_get(answer, "value");
     const json_t *nodes = json_object_get(answer, "nodes");
@@ -91,76 +91,76 @@ static enum cli_exit tell(const struct shell *shell, int status, json_t *answer)
     return status == 200 ? CLI_OK : CLI_ERROR;
 }
 
-static enum cli_exit ask(
+static enum cli_exit call_manager(
     const struct shell *shell, const char *method, const char *path, const char *rest, json_t *body)
 {
     json_t *answer = NULL;
     const int status =
         replicas_call(shell->client, method, path, bytes_of_text(rest), body, &answer);
-    return tell(shell, status, answer);
+    return print_answer(shell, status, answer);
 }
 
 static enum cli_exit set_strategy(struct shell *shell, char *const *words)
 {
-    const char *strategy = get(shell, words[0], "strategy (full or consistent)");
+    const char *strategy = read_argument(shell, words[0], "strategy (full or consistent)");
     if (strategy == NULL) {
         return CLI_USAGE;
     }
     json_t *body = json_object();
     (void)json_object_set_new(body, "strategy", json_string(strategy));
     if (strcmp(strategy, "consistent") == 0) {
-        const char *factor = get(shell, words[1], "replicas of each key");
+        const char *factor = read_argument(shell, words[1], "replicas of each key");
         int64_t number = 0; /* What is none is refused as 0 is. */
         if (factor != NULL) {
             (void)bytes_to_int64(bytes_of_text(factor), &number);
             (void)json_object_set_new(body, "replication_factor", json_integer(number));
         }
     }
-    return ask(shell, "POST", "/set_replication_strategy", "", body);
+    return call_manager(shell, "POST", "/set_replication_strategy", "", body);
 }
 
 static json_t *get_key_and_value(struct shell *shell, char *const *words)
 {
     json_t *body = json_object();
-    const char *key = get(shell, words[0], "key");
+    const char *key = read_argument(shell, words[0], "key");
     (void)json_object_set_new(body, "key", json_string(key));
-    const char *value = key != NULL ? get(shell, words[1], "value") : NULL;
+    const char *value = key != NULL ? read_argument(shell, words[1], "value") : NULL;
     (void)json_object_set_new(body, "value", json_string(value));
     return body;
 }
 
 static enum cli_exit write_key(struct shell *shell, char *const *words)
 {
-    return ask(shell, "POST", "/write", "", get_key_and_value(shell, words));
+    return call_manager(shell, "POST", "/write", "", get_key_and_value(shell, words));
 }
 
 static enum cli_exit update_key(struct shell *shell, char *const *words)
 {
-    return ask(shell, "PUT", "/update", "", get_key_and_value(shell, words));
+    return call_manager(shell, "PUT", "/update", "", get_key_and_value(shell, words));
 }
 
 static enum cli_exit read_key(struct shell *shell, char *const *words)
 {
-    const char *key = get(shell, words[0], "key");
-    return key != NULL ? ask(shell, "GET", "/read/", key, NULL) : CLI_USAGE;
+    const char *key = read_argument(shell, words[0], "key");
+    return key != NULL ? call_manager(shell, "GET", "/read/", key, NULL) : CLI_USAGE;
 }
 
 static enum cli_exit delete_key(struct shell *shell, char *const *words)
 {
-    const char *key = get(shell, words[0], "key");
-    return key != NULL ? ask(shell, "DELETE", "/delete/", key, NULL) : CLI_USAGE;
+    const char *key = read_argument(shell, words[0], "key");
+    return key != NULL ? call_manager(shell, "DELETE", "/delete/", key, NULL) : CLI_USAGE;
 }
 
 static enum cli_exit fail_node(struct shell *shell, char *const *words)
 {
-    const char *node = get(shell, words[0], "node");
-    return node != NULL ? ask(shell, "POST", "/fail/", node, NULL) : CLI_USAGE;
+    const char *node = read_argument(shell, words[0], "node");
+    return node != NULL ? call_manager(shell, "POST", "/fail/", node, NULL) : CLI_USAGE;
 }
 
 static enum cli_exit show_nodes(struct shell *shell, char *const *words)
 {
     (void)words;
-    return ask(shell, "GET", "/nodes", "", NULL);
+    return call_manager(shell, "GET", "/nodes", "", NULL);
 }
 
 static enum cli_exit recover_all(struct shell *shell, char *const *words)
@@ -171,13 +171,13 @@ static enum cli_exit recover_all(struct shell *shell, char *const *words)
         replicas_call(shell->client, "GET", "/nodes", bytes_of_text(""), NULL, &answer);
     const json_t *nodes = json_object_get(answer, "nodes");
     if (status != 200) {
-        return tell(shell, status, answer);
+        return print_answer(shell, status, answer);
     }
     enum cli_exit result = CLI_OK;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         char number[NUMBER_SIZE];
         (void)snprintf(number, sizeof number, "%zu", i);
-        if (ask(shell, "POST", "/recover/", number, NULL) != CLI_OK) {
+        if (call_manager(shell, "POST", "/recover/", number, NULL) != CLI_OK) {
             result = CLI_ERROR;
         }
     }
@@ -187,11 +187,11 @@ static enum cli_exit recover_all(struct shell *shell, char *const *words)
 
 static enum cli_exit recover_node(struct shell *shell, char *const *words)
 {
-    const char *node = get(shell, words[0], "node");
+    const char *node = read_argument(shell, words[0], "node");
     if (node != NULL && strcmp(node, "all") == 0) {
         return recover_all(shell, words);
     }
-    return node != NULL ? ask(shell, "POST", "/recover/", node, NULL) : CLI_USAGE;
+    return node != NULL ? call_manager(shell, "POST", "/recover/", node, NULL) : CLI_USAGE;
 }
 
 /* The demonstration fails a node, which must not be the last replica of anybody's keys. */
@@ -206,13 +206,13 @@ static bool can_spare_a_node(const struct shell *shell)
         const char *state = json_string_value(json_object_get(json_array_get(nodes, i), "status"));
         can_spare = can_spare && state != NULL && strcmp(state, "alive") == 0;
     }
-    if (tell(shell, status, answer) == CLI_OK && !can_spare) {
+    if (print_answer(shell, status, answer) == CLI_OK && !can_spare) {
         (void)fputs("error: the demonstration needs two or more nodes, all alive\n", shell->out);
     }
     return can_spare;
 }
 
-static void announce(const struct shell *shell, const char *step)
+static void announce_step(const struct shell *shell, const char *step)
 {
     (void)fprintf(shell->out, "\n# %s\n", step);
     (void)fflush(shell->out);
@@ -233,7 +233,7 @@ static bool read_back(const struct shell *shell,
     if (matches && out_node != NULL) {
         (void)snprintf(out_node, NUMBER_SIZE, "%s", last_word + 1);
     }
-    if (tell(shell, status, answer) == CLI_OK && !matches) {
+    if (print_answer(shell, status, answer) == CLI_OK && !matches) {
         (void)fprintf(shell->out, "error: the value should be '%s'\n", expected);
     }
     return matches;
@@ -243,18 +243,18 @@ static bool read_back(const struct shell *shell,
 static bool demonstrate_outage(struct shell *shell, char *key, char *node)
 {
     char value[] = DEMO_SECOND_VALUE;
-    announce(shell, "Fail the replica that answered. Another one serves the key.");
+    announce_step(shell, "Fail the replica that answered. Another one serves the key.");
     bool works = fail_node(shell, &node) == CLI_OK && show_nodes(shell, NULL) == CLI_OK &&
                  read_back(shell, key, DEMO_FIRST_VALUE, NULL);
     if (works) {
-        announce(shell, "Update the key while that node is down.");
+        announce_step(shell, "Update the key while that node is down.");
         works = update_key(shell, (char *[]){key, value}) == CLI_OK;
     }
-    announce(shell, "Recover the node. It receives the writes that it missed.");
+    announce_step(shell, "Recover the node. It receives the writes that it missed.");
     return recover_node(shell, &node) == CLI_OK && works && read_back(shell, key, value, NULL);
 }
 
-static enum cli_exit demonstrate(struct shell *shell, char *const *words)
+static enum cli_exit run_demo(struct shell *shell, char *const *words)
 {
     (void)words;
     char key[32];
@@ -264,12 +264,12 @@ static enum cli_exit demonstrate(struct shell *shell, char *const *words)
         return CLI_ERROR;
     }
     (void)snprintf(key, sizeof key, "demo-%llu", (unsigned long long)clock_wall_ms());
-    announce(shell, "Write a new key, and read it.");
+    announce_step(shell, "Write a new key, and read it.");
     if (write_key(shell, (char *[]){key, value}) != CLI_OK) {
         return CLI_ERROR;
     }
     const bool works = read_back(shell, key, value, node) && demonstrate_outage(shell, key, node);
-    announce(shell, "Delete the key.");
+    announce_step(shell, "Delete the key.");
     return delete_key(shell, (char *[]){key}) == CLI_OK && works ? CLI_OK : CLI_ERROR;
 }
 
@@ -289,7 +289,7 @@ static const struct {
     {"recover all", "", recover_all},
     {"exit", "", NULL},
     {"update", "KEY VALUE", update_key},
-    {"demo", "(fails a node and recovers it)", demonstrate},
+    {"demo", "(fails a node and recovers it)", run_demo},
 };
 
 #define COMMAND_COUNT (sizeof commands / sizeof commands[0])
@@ -315,7 +315,7 @@ static size_t find_command(const char *word)
 }
 
 /* The last word goes on to the end of the line, so a value may have blanks. */
-static void split(char *line, char *words[WORDS_MAX + 1])
+static void split_words(char *line, char *words[WORDS_MAX + 1])
 {
     char *at = line;
     for (size_t i = 0; i <= WORDS_MAX; i++) {
@@ -338,7 +338,7 @@ static void split(char *line, char *words[WORDS_MAX + 1])
 static bool run_line(struct shell *shell, enum cli_exit *result)
 {
     char *words[WORDS_MAX + 1];
-    split(shell->line, words);
+    split_words(shell->line, words);
     if (words[0] == NULL) {
         return true;
     }

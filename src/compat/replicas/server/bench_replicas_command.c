@@ -77,7 +77,7 @@ static bool is_ready(const struct replicas_client *client, pid_t server)
     return false;
 }
 
-static int run(const struct options *options)
+static int run_bench(const struct options *options)
 {
     char directory[500];
     char address[32];
@@ -114,7 +114,7 @@ int bench_replicas_main(int argc, char *const *argv, char *const *environment)
     struct options options;
     int code = EXIT_OK;
     if (options_begin(&options, &table, argc, argv, environment, &code)) {
-        code = run(&options);
+        code = run_bench(&options);
     }
     options_deinit(&options);
     return code;

@@ -174,7 +174,7 @@ static void clear_environment(void)
     }
 }
 
-static int serve(const struct options *options, struct replicas_config *config)
+static int serve_manager(const struct options *options, struct replicas_config *config)
 {
     char here[PATH_MAX] = "";
     char error[1024];
@@ -233,7 +233,7 @@ static int run(struct options *options)
         (void)puts("the configuration is sound");
         return EXIT_OK;
     }
-    return serve(options, &config);
+    return serve_manager(options, &config);
 }
 
 const struct profile replicas_profile = {

@@ -98,7 +98,7 @@ static void send_task(void *context,
     Q_CHECK(queued == 0);
 }
 
-static void *opened(void *context, struct connection *connection, const char *peer)
+static void *on_connection(void *context, struct connection *connection, const char *peer)
 {
     struct replicas_server *server = context;
     struct session *session =
@@ -115,7 +115,7 @@ static uint64_t monotonic_ms(void *context)
     return clock_monotonic_ms();
 }
 
-static void turn(void *context)
+static void run_turn(void *context)
 {
     (void)context; /* Everything is done when it comes. */
 }
@@ -220,7 +220,7 @@ static int listen_to_clients(struct replicas_server *server,
         .limits = clients_limits(SESSION_HTTP),
         .refusal = bytes_of_text("HTTP/1.1 503 Service Unavailable\r\n"
                                  "Content-Length: 0\r\nConnection: close\r\n\r\n"),
-        .owner = clients_owner(server, opened),
+        .owner = clients_owner(server, on_connection),
     };
     options.limits.connections_max = clients_possible(config->connections_max, 1);
     return listener_new(server->loop, &options, &server->listener, error, error_size);
@@ -270,7 +270,7 @@ static void wait_for_nodes(struct replicas *replicas, const char *directory)
     }
 }
 
-static void serve(struct replicas_server *server, const struct replicas_config *config)
+static void run_server(struct replicas_server *server, const struct replicas_config *config)
 {
     wait_for_nodes(&server->replicas, config->directory);
     open_handles(server);
@@ -301,7 +301,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1); /* Read when the pool is first used. */
     (void)signal(SIGPIPE, SIG_IGN);
     json_set_alloc_funcs(heap_alloc_raw, heap_free); /* As sessions do, but before the threads. */
-    const struct loop_owner owner = {server, turn, next_deadline};
+    const struct loop_owner owner = {server, run_turn, next_deadline};
     server->loop = loop_new(&owner);
     result = listen_to_clients(server, config, error, error_size);
     const uint32_t port = config->listen.port;
@@ -315,7 +315,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
         result = Q_EIO;
     }
     if (result == Q_OK) {
-        serve(server, config);
+        run_server(server, config);
         replicas_host_deinit(host);
     }
     listener_close(server->listener);

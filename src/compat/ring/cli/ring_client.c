@@ -104,7 +104,10 @@ void ring_client_close(struct ring_client *client)
     buf_deinit(&client->input);
 }
 
-static int fail(struct ring_client *client, const char *what, char *error, size_t error_size)
+static int fail_connection(struct ring_client *client,
+                           const char *what,
+                           char *error,
+                           size_t error_size)
 {
     (void)snprintf(error, error_size, "%s %s", client->address, what);
     ring_client_close(client);
@@ -134,7 +137,8 @@ int ring_client_send(struct ring_client *client,
     const int result =
         socket_send(&client->transport, buf_bytes(&message), &client->input, until_ms);
     buf_deinit(&message);
-    return result == Q_OK ? Q_OK : fail(client, "has closed the connection", error, error_size);
+    return result == Q_OK ? Q_OK
+                          : fail_connection(client, "has closed the connection", error, error_size);
 }
 
 int ring_client_receive(struct ring_client *client,
@@ -153,13 +157,13 @@ int ring_client_receive(struct ring_client *client,
             return Q_OK;
         }
         if (result != Q_EAGAIN) {
-            return fail(client, "does not answer in Thrift", error, error_size);
+            return fail_connection(client, "does not answer in Thrift", error, error_size);
         }
         const int received = socket_receive(&client->transport, &client->input, until_ms);
         if (received != Q_OK) {
             const char *what =
                 received == Q_EAGAIN ? "does not answer" : "has closed the connection";
-            return fail(client, what, error, error_size);
+            return fail_connection(client, what, error, error_size);
         }
     }
 }

@@ -18,7 +18,10 @@ struct server_view {
 };
 
 /* False: the server stopped answering, and `error` says how. */
-static bool look(const char *address, int timeout_ms, struct server_view *view, char error[400])
+static bool fetch_server_view(const char *address,
+                              int timeout_ms,
+                              struct server_view *view,
+                              char error[400])
 {
     struct ring_client client = {.address = address, .timeout_ms = timeout_ms};
     view->answers = true;
@@ -80,7 +83,7 @@ static bool is_same(const struct held *a, const struct held *b)
 }
 
 /* The copies of one key, if they are not all the same. */
-static void compare(const struct server_view *views, int32_t key, FILE *errors)
+static void compare_copies(const struct server_view *views, int32_t key, FILE *errors)
 {
     const struct held *first = NULL;
     bool differs = false;
@@ -116,7 +119,7 @@ enum cli_exit ring_inspect(const struct ring_servers *servers,
     enum cli_exit code = CLI_OK;
     for (unsigned i = 0; i < RING_CLIENT_SERVERS; i++) {
         char error[400] = "";
-        if (look(servers->addresses[i], timeout_ms, &views[i], error)) {
+        if (fetch_server_view(servers->addresses[i], timeout_ms, &views[i], error)) {
             print_server(i, &views[i], out);
         } else {
             (void)fprintf(errors, "warning: server %u is missing: %s\n", i, error);
@@ -124,7 +127,7 @@ enum cli_exit ring_inspect(const struct ring_servers *servers,
         }
     }
     for (int32_t key = 0; key < RING_CLIENT_KEYS; key++) {
-        compare(views, key, errors);
+        compare_copies(views, key, errors);
     }
     for (unsigned i = 0; i < RING_CLIENT_SERVERS; i++) {
         for (int32_t key = 0; key < RING_CLIENT_KEYS; key++) {

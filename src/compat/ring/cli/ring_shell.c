@@ -11,7 +11,7 @@ static const char bad_request[] = "Bad request format";
 static const char bad_key[] = "Keys are out of range [0, 255]";
 static const char bad_level[] = "ConstLevel should be either \"ONE\" or \"QUORUM\"";
 
-static size_t split(struct bytes line, struct bytes *words)
+static size_t split_words(struct bytes line, struct bytes *words)
 {
     size_t count = 0;
     size_t at = 0;
@@ -137,7 +137,7 @@ enum cli_exit ring_shell(const char *const *addresses,
         (void)fflush(out);
         const bool is_read = text_reader_line(&reader, SIZE_MAX, &line);
         struct bytes words[WORDS_MAX];
-        const size_t count = is_read ? split(buf_bytes(&line), words) : 0;
+        const size_t count = is_read ? split_words(buf_bytes(&line), words) : 0;
         goes_on = is_read && !(count == 1 && bytes_equal_word(words[0], "EXIT"));
         if (goes_on && count > 0) {
             run_line(&console, words, count, out);

@@ -88,7 +88,7 @@ void ring_own_key_write(int32_t key, unsigned server, uint8_t out[RING_OWN_KEY_S
 
 /* --- Replies ---------------------------------------------------------------------------------- */
 
-static void fail(struct ring_session *ring, const char *message)
+static void reply_failure(struct ring_session *ring, const char *message)
 {
     ring_reply(ring,
                &(struct thrift_reply){.kind = THRIFT_EXCEPTION, .text = bytes_of_text(message)});
@@ -108,10 +108,10 @@ static void fail_for_replicas(struct ring_session *ring)
     }
     char text[VIEW_REASON_SIZE_MAX];
     (void)snprintf(text, sizeof text, NOT_ENOUGH "%s%s", cause[0] != '\0' ? ": " : "", cause);
-    fail(ring, text);
+    reply_failure(ring, text);
 }
 
-static void respond(struct ring_session *ring, const char *status)
+static void reply_result(struct ring_session *ring, const char *status)
 {
     ring_reply(ring,
                &(struct thrift_reply){.kind = THRIFT_RESPONSE, .text = bytes_of_text(status)});
@@ -159,7 +159,7 @@ static void on_put(struct ring_session *ring, bool has_failed)
     if (has_failed) {
         fail_for_replicas(ring);
     } else {
-        respond(ring, "SUCCESS");
+        reply_result(ring, "SUCCESS");
     }
 }
 
@@ -167,11 +167,11 @@ static void client_put(struct ring_session *ring)
 {
     const struct thrift_kv *kv = &ring->call.kv;
     if (!kv->has_key || !kv->has_value || replicas_wanted(ring) == 0) {
-        fail(ring, BAD_REQUEST);
+        reply_failure(ring, BAD_REQUEST);
         return;
     }
     if (kv->value.size > VALUE_MAX) {
-        fail(ring, TOO_LARGE);
+        reply_failure(ring, TOO_LARGE);
         return;
     }
     const struct ring_holding holding = {
@@ -225,7 +225,7 @@ static void client_get(struct ring_session *ring)
     const struct thrift_kv *kv = &ring->call.kv;
     const size_t wanted = replicas_wanted(ring);
     if (!kv->has_key || kv->has_value || wanted == 0) {
-        fail(ring, BAD_REQUEST);
+        reply_failure(ring, BAD_REQUEST);
     } else if (wanted == 1) {
         ring_ask(ring, OP_MGET, LEVEL_ONE, LEVEL_ONE, on_nearest);
     } else {
@@ -263,7 +263,7 @@ static void on_server_get(struct ring_session *ring, bool has_failed)
     }
     const struct ring_holding holding = ring_record_held(ring->common, ring->own[own_number(ring)]);
     if (!holding.is_held) {
-        respond(ring, "FAIL");
+        reply_result(ring, "FAIL");
     } else {
         respond_with(ring, &holding);
     }
@@ -274,7 +274,7 @@ static void on_changed(struct ring_session *ring, bool has_failed)
     if (has_failed) {
         fail_for_replicas(ring);
     } else if (ring->call.method == THRIFT_SERVER_PUT) {
-        respond(ring, "SUCCESS");
+        reply_result(ring, "SUCCESS");
     } else {
         ring_reply(ring, &(struct thrift_reply){.kind = THRIFT_NOTHING});
     }
@@ -307,9 +307,9 @@ static void serve_server(struct ring_session *ring)
     const struct thrift_kv *kv = &ring->call.kv;
     const enum thrift_method method = ring->call.method;
     if (!kv->has_key || (method == THRIFT_SERVER_PUT && !kv->has_value)) {
-        fail(ring, BAD_REQUEST);
+        reply_failure(ring, BAD_REQUEST);
     } else if (kv->value.size > VALUE_MAX) {
-        fail(ring, TOO_LARGE);
+        reply_failure(ring, TOO_LARGE);
     } else if (method == THRIFT_SERVER_GET && awaits_copy(ring)) {
         fail_for_replicas(ring);
     } else if (method == THRIFT_SERVER_GET) {

@@ -22,7 +22,7 @@
 #define NOT_ENOUGH "Not enough replicas alive"
 #define TOO_MUCH   "The server holds too much for one answer"
 
-static void fail(struct ring_session *ring, const char *message)
+static void fail_listing(struct ring_session *ring, const char *message)
 {
     ring_reply(ring,
                &(struct thrift_reply){.kind = THRIFT_EXCEPTION, .text = bytes_of_text(message)});
@@ -96,9 +96,9 @@ static void pickle_item(struct buf *out, int32_t key, const struct ring_holding 
 
 /* --- The walk --------------------------------------------------------------------------------- */
 
-static void walk(struct ring_session *ring);
+static void advance_listing(struct ring_session *ring);
 
-static void finish(struct ring_session *ring)
+static void finish_listing(struct ring_session *ring)
 {
     struct buf text = {0};
     struct thrift_reply reply = {.kind = THRIFT_NOTHING};
@@ -115,20 +115,20 @@ static void finish(struct ring_session *ring)
     buf_deinit(&ring->record);
 }
 
-/* The node often answers at once: then the loop in `walk` goes on, and the stack does not grow with
- * the number of keys. */
-static void go_on(struct ring_session *ring)
+/* The node often answers at once: then the loop in `advance_listing` goes on, and the stack does
+ * not grow with the number of keys. */
+static void resume_listing(struct ring_session *ring)
 {
     ring->goes_on = true;
     if (!ring->is_walking) {
-        walk(ring);
+        advance_listing(ring);
     }
     session_wake(ring->session);
 }
 
-static void give_up(struct ring_session *ring, struct bytes reply)
+static void abort_listing(struct ring_session *ring, struct bytes reply)
 {
-    fail(ring, reply_is_error(reply, "TOOBIG") ? TOO_MUCH : NOT_ENOUGH);
+    fail_listing(ring, reply_is_error(reply, "TOOBIG") ? TOO_MUCH : NOT_ENOUGH);
     session_wake(ring->session);
 }
 
@@ -147,7 +147,7 @@ static void on_values(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
     if (item.kind == REPLY_ERROR && is_info) {
-        give_up(ring, reply);
+        abort_listing(ring, reply);
         return;
     }
     /* Hints: whoever is away is sent what it lacks when it comes back. */
@@ -164,7 +164,7 @@ static void on_values(struct node_request *request, struct bytes reply)
             pickle_item(&ring->record, key, &holding);
         }
     }
-    go_on(ring);
+    resume_listing(ring);
 }
 
 /* Of each key the common record, unless this server is no replica, and its own one. */
@@ -231,7 +231,7 @@ static void on_keys(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     if (!reply_read(&r, &item) || item.kind != REPLY_ARRAY || !reply_read(&r, &item) ||
         !bytes_to_int64(item.bytes, &ring->cursor) || !reply_read(&r, &item)) {
-        give_up(ring, reply);
+        abort_listing(ring, reply);
         return;
     }
     while (reply_read(&r, &item)) {
@@ -245,7 +245,7 @@ static void on_keys(struct node_request *request, struct bytes reply)
     if (ring->is_scanned) {
         sort_keys(&ring->keys);
     }
-    go_on(ring);
+    resume_listing(ring);
 }
 
 /* The list of a server that has replaced another would be incomplete. */
@@ -268,9 +268,9 @@ static void take_step(struct ring_session *ring)
     const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node->ctx);
     if (keyspace == NULL || (ring->call.method == THRIFT_GET_INFO &&
                              awaits_keys(ring->session->front->node, keyspace->id))) {
-        fail(ring, NOT_ENOUGH);
+        fail_listing(ring, NOT_ENOUGH);
     } else if (buf_size(&ring->record) > INFO_SIZE_MAX) {
-        fail(ring, TOO_MUCH);
+        fail_listing(ring, TOO_MUCH);
     } else if (!ring->is_scanned) {
         ring->node_request = (struct node_request){.request = {.op = OP_SCAN,
                                                                .keyspace = keyspace->id,
@@ -281,11 +281,11 @@ static void take_step(struct ring_session *ring)
     } else if (buf_size(&ring->keys) > 0) {
         read_some(ring, keyspace->id);
     } else {
-        finish(ring);
+        finish_listing(ring);
     }
 }
 
-static void walk(struct ring_session *ring)
+static void advance_listing(struct ring_session *ring)
 {
     ring->is_walking = true;
     while (ring->goes_on) {
@@ -295,7 +295,7 @@ static void walk(struct ring_session *ring)
     ring->is_walking = false;
 }
 
-static void begin(struct ring_session *ring)
+static void begin_listing(struct ring_session *ring)
 {
     buf_clear(&ring->keys);
     buf_clear(&ring->record);
@@ -305,19 +305,19 @@ static void begin(struct ring_session *ring)
     if (ring->call.method == THRIFT_GET_INFO) {
         pickle_begin(&ring->record, ring->session->front->place);
     }
-    walk(ring);
+    advance_listing(ring);
 }
 
 void ring_serve_info(struct ring_session *ring)
 {
-    begin(ring);
+    begin_listing(ring);
 }
 
 void ring_serve_hints(struct ring_session *ring)
 {
     if (ring->call.server < 0 || ring->call.server >= RING_SERVERS) {
-        fail(ring, "Bad request format");
+        fail_listing(ring, "Bad request format");
     } else {
-        begin(ring);
+        begin_listing(ring);
     }
 }

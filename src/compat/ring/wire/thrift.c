@@ -44,7 +44,7 @@ static struct input input_of(struct bytes in)
 }
 
 /* What was read after the end is zeros, and nothing is concluded from it. */
-static void refuse(struct input *in)
+static void refuse_input(struct input *in)
 {
     in->is_malformed = in->is_malformed || !in->r.failed;
     in->r.failed = true;
@@ -69,7 +69,7 @@ static struct bytes read_string(struct input *in, size_t size_max)
 {
     const int32_t size = read_i32(in);
     if (size < 0 || (size_t)size > size_max) {
-        refuse(in);
+        refuse_input(in);
         return bytes_of(NULL, 0);
     }
     return read_bytes(&in->r, (size_t)size);
@@ -85,7 +85,7 @@ static uint8_t read_field(struct input *in, uint16_t *out_id)
     }
     *out_id = (uint16_t)read_big(in, 2);
     if (in->values == 0) {
-        refuse(in); /* Fields that we know may be there again and again, too. */
+        refuse_input(in); /* Fields that we know may be there again and again, too. */
     } else {
         in->values--;
     }
@@ -128,7 +128,7 @@ static void open_container(struct input *in, uint8_t type, struct open *stack, s
         const int32_t count = read_i32(in);
         const size_t size = fixed_size(open.items[0]);
         if (count < 0) {
-            refuse(in);
+            refuse_input(in);
         } else if (type != TYPE_MAP && size > 0) {
             (void)read_bytes(&in->r, size * (size_t)count);
         } else {
@@ -136,7 +136,7 @@ static void open_container(struct input *in, uint8_t type, struct open *stack, s
         }
     }
     if (*depth == THRIFT_NESTING_MAX) {
-        refuse(in);
+        refuse_input(in);
         return;
     }
     stack[(*depth)++] = open;
@@ -145,7 +145,7 @@ static void open_container(struct input *in, uint8_t type, struct open *stack, s
 static void open_value(struct input *in, uint8_t type, struct open *stack, size_t *depth)
 {
     if (in->values == 0) {
-        refuse(in);
+        refuse_input(in);
         return;
     }
     in->values--;
@@ -156,11 +156,11 @@ static void open_value(struct input *in, uint8_t type, struct open *stack, size_
     } else if (type >= TYPE_STRUCT && type <= TYPE_LIST) {
         open_container(in, type, stack, depth);
     } else {
-        refuse(in);
+        refuse_input(in);
     }
 }
 
-static void skip(struct input *in, uint8_t type)
+static void skip_value(struct input *in, uint8_t type)
 {
     struct open stack[THRIFT_NESTING_MAX];
     size_t depth = 0;
@@ -198,7 +198,7 @@ static void read_kv(struct input *in, struct thrift_kv *out_kv)
             out_kv->time = (int64_t)read_big(in, 8);
             out_kv->has_time = true;
         } else {
-            skip(in, type);
+            skip_value(in, type);
         }
     }
 }
@@ -213,7 +213,7 @@ static void read_text_and_kv(struct input *in, struct bytes *out_text, struct th
         } else if (id == 2 && type == TYPE_STRUCT) {
             read_kv(in, out_kv);
         } else {
-            skip(in, type);
+            skip_value(in, type);
         }
     }
 }
@@ -233,7 +233,7 @@ static void read_arguments(struct input *in, struct thrift_call *call)
         } else if (id == 1 && type == TYPE_I32 && method == THRIFT_RESEND_HINTS) {
             call->server = read_i32(in);
         } else {
-            skip(in, type);
+            skip_value(in, type);
         }
     }
 }
@@ -245,7 +245,7 @@ static uint8_t read_head(struct input *in, struct bytes *out_name, int32_t *out_
     (void)read_u8(&in->r);
     const uint8_t type = read_u8(&in->r);
     if (version != VERSION) {
-        refuse(in);
+        refuse_input(in);
     }
     *out_name = read_string(in, THRIFT_NAME_MAX);
     *out_sequence = read_i32(in);
@@ -253,7 +253,7 @@ static uint8_t read_head(struct input *in, struct bytes *out_name, int32_t *out_
 }
 
 /* What a whole message, or a part of one, came to. */
-static int end(const struct input *in, struct bytes all, size_t *out_consumed)
+static int finish_parse(const struct input *in, struct bytes all, size_t *out_consumed)
 {
     if (in->is_malformed || (in->r.failed && all.size >= THRIFT_MESSAGE_MAX)) {
         return Q_EPROTO;
@@ -270,7 +270,7 @@ int thrift_read_call(struct bytes in, struct thrift_call *out_call, size_t *out_
     struct input input = input_of(in);
     struct thrift_call call = {0};
     if (read_head(&input, &call.name, &call.sequence) != MESSAGE_CALL) {
-        refuse(&input);
+        refuse_input(&input);
     }
     for (size_t i = 1; i < METHOD_COUNT; i++) {
         if (bytes_equal(call.name, bytes_of_text(METHODS[i]))) {
@@ -278,7 +278,7 @@ int thrift_read_call(struct bytes in, struct thrift_call *out_call, size_t *out_
         }
     }
     read_arguments(&input, &call);
-    const int result = end(&input, in, out_consumed);
+    const int result = finish_parse(&input, in, out_consumed);
     if (result == Q_OK) {
         *out_call = call;
     }
@@ -295,7 +295,7 @@ static void read_exception(struct input *in, struct thrift_reply *reply)
         } else if (id == 2 && type == TYPE_I32) {
             reply->number = read_i32(in);
         } else {
-            skip(in, type);
+            skip_value(in, type);
         }
     }
 }
@@ -320,7 +320,7 @@ static void read_result(struct input *in, enum thrift_method method, struct thri
             reply->kind = THRIFT_EXCEPTION;
             read_exception(in, reply);
         } else {
-            skip(in, type);
+            skip_value(in, type);
         }
     }
 }
@@ -341,9 +341,9 @@ int thrift_read_reply(struct bytes in,
         reply.kind = THRIFT_REFUSAL;
         read_exception(&input, &reply);
     } else {
-        refuse(&input);
+        refuse_input(&input);
     }
-    const int result = end(&input, in, out_consumed);
+    const int result = finish_parse(&input, in, out_consumed);
     if (result == Q_OK) {
         *out_reply = reply;
     }

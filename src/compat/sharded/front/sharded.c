@@ -56,7 +56,7 @@ const struct cluster_keyspace *sharded_keyspace(const struct http_session *http)
 void sharded_answer(struct http_session *http, int status, json_t *json)
 {
     if (http->is_older) {
-        status = sharded_older_answer(http->request.method, status, json);
+        status = sharded_legacy_answer(http->request.method, status, json);
     }
     http_answer_json(http, status, json);
 }
@@ -117,7 +117,7 @@ static json_t *make_done(struct http_session *http, const char *result, bool has
 static void answer_found(struct http_session *http, struct bytes stored)
 {
     json_t *json = make_done(http, "found", true);
-    const int status = http->is_older ? sharded_older_answer(HTTP_METHOD_GET, 200, json) : 200;
+    const int status = http->is_older ? sharded_legacy_answer(HTTP_METHOD_GET, 200, json) : 200;
     struct buf printed = {0};
     http_print_json(&printed, json);
     const struct bytes frame = buf_bytes(&printed);
@@ -255,7 +255,10 @@ static bool is_out_of_reach(const struct node *node, keyspace_id keyspace, struc
     return true;
 }
 
-static void ask(struct http_session *http, enum op op, struct bytes key, struct bytes value)
+static void submit_request(struct http_session *http,
+                           enum op op,
+                           struct bytes key,
+                           struct bytes value)
 {
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
     if (keyspace == NULL) {
@@ -286,10 +289,10 @@ static void ask(struct http_session *http, enum op op, struct bytes key, struct 
     http_ask_node(http, on_reply);
 }
 
-static void put(struct http_session *http,
-                struct bytes key,
-                struct bytes value,
-                struct bytes metadata)
+static void put_key(struct http_session *http,
+                    struct bytes key,
+                    struct bytes value,
+                    struct bytes metadata)
 {
     struct buf stored = {0};
     if (value.size == 0) {
@@ -299,7 +302,7 @@ static void put(struct http_session *http,
     } else if (!json_scan_fit(value, value_size_max(http), &stored)) {
         answer_too_large(http);
     } else if (take_metadata(http, metadata)) {
-        ask(http, OP_SET, key, buf_bytes(&stored));
+        submit_request(http, OP_SET, key, buf_bytes(&stored));
     }
     buf_deinit(&stored);
 }
@@ -316,12 +319,12 @@ static void serve_key(struct http_session *http, struct bytes key)
     }
     const struct bytes metadata = members[1].value;
     switch (http->request.method) {
-    case HTTP_METHOD_PUT: put(http, key, members[0].value, metadata); break;
+    case HTTP_METHOD_PUT: put_key(http, key, members[0].value, metadata); break;
     case HTTP_METHOD_GET:
     case HTTP_METHOD_DELETE:
         if (take_metadata(http, metadata)) {
-            ask(http, http->request.method == HTTP_METHOD_GET ? OP_GET : OP_DEL, key,
-                bytes_of(NULL, 0));
+            submit_request(http, http->request.method == HTTP_METHOD_GET ? OP_GET : OP_DEL, key,
+                           bytes_of(NULL, 0));
         }
         break;
     case HTTP_METHOD_HEAD:
@@ -344,7 +347,7 @@ static void serve_path(struct http_session *http, struct bytes path)
 static void serve(struct http_session *http)
 {
     struct buf today = {0};
-    http->is_older = sharded_older_path(http->request.path, &today);
+    http->is_older = sharded_legacy_path(http->request.path, &today);
     serve_path(http, http->is_older ? buf_bytes(&today) : http->request.path);
     buf_deinit(&today);
 }

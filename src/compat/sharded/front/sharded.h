@@ -62,19 +62,22 @@ void sharded_add_member(struct http_session *http,
                         struct bytes address);
 void sharded_reshard(struct http_session *http, int64_t shard_count);
 
-/* sharded_plan.c: each is a `plan` of struct seating. When it evicts, the change is not made yet.
+/* sharded_plan.c: each is a `plan` of struct manual_placement. When it evicts, the change is not
+ * made yet.
  */
-int sharded_plan_addition(const struct node *node, node_id id, struct seating *seating);
-int sharded_plan_removal(const struct node *node, struct seating *seating);
+int sharded_plan_addition(const struct node *node, node_id id, struct manual_placement *seating);
+int sharded_plan_removal(const struct node *node, struct manual_placement *seating);
 int sharded_plan_member(const struct node *node,
                         uint16_t index,
                         node_id id,
-                        struct seating *seating);
-int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating);
+                        struct manual_placement *seating);
+int sharded_plan_reshard(const struct node *node,
+                         int64_t shard_count,
+                         struct manual_placement *seating);
 
 /* sharded_legacy.c: the path of today for an older one, appended; false when it is none. */
-bool sharded_older_path(struct bytes path, struct buf *out_path);
+bool sharded_legacy_path(struct bytes path, struct buf *out_path);
 /* Puts an answer of today to the method into the older words. Returns its status. */
-int sharded_older_answer(enum http_method method, int status, json_t *json);
+int sharded_legacy_answer(enum http_method method, int status, json_t *json);
 
 #endif

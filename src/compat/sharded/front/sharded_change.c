@@ -37,8 +37,8 @@ struct view_change {
     uint64_t reserve_at_ms;
     struct node_invitation invitation;
     struct reservation reservation;
-    struct seating seating;
-    struct going_alone going;
+    struct manual_placement seating;
+    struct force_single_node going;
 };
 
 static struct front *front_of(const struct view_change *change)
@@ -57,15 +57,15 @@ static void abandon(struct http_task *task)
     struct front *front = front_of(change);
     node_invite_cancel(&change->invitation);
     node_reserve_cancel(front->node->control, &change->reservation);
-    node_seat_cancel(&change->seating);
-    if (front->going_alone == &change->going) {
-        front->going_alone = NULL;
+    node_place_cancel(&change->seating);
+    if (front->force_single_node == &change->going) {
+        front->force_single_node = NULL;
     }
     heap_free(change);
 }
 
 /* What cannot be done now may be done later; what was refused will be again. */
-static void finish(struct view_change *change, int result, const char *text)
+static void finish_change(struct view_change *change, int result, const char *text)
 {
     struct http_session *http = change->http;
     const struct node *node = front_of(change)->node;
@@ -86,33 +86,34 @@ static void finish(struct view_change *change, int result, const char *text)
 
 /* --- Without the only other node -------------------------------------------------------------- */
 
-static void on_alone(struct going_alone *going, bool is_alone)
+static void on_alone(struct force_single_node *going, bool is_alone)
 {
-    finish(LIST_ITEM(going, struct view_change, going), is_alone ? Q_OK : Q_EUNAVAILABLE,
-           VIEW_NO_QUORUM);
+    finish_change(LIST_ITEM(going, struct view_change, going), is_alone ? Q_OK : Q_EUNAVAILABLE,
+                  VIEW_NO_QUORUM);
 }
 
 /* The node that is to leave had the only vote on the cluster map. False: that is not so, or
  * somebody votes. */
-static bool go_on_alone(struct view_change *change)
+static bool try_single_node(struct view_change *change)
 {
     struct front *front = front_of(change);
     const node_id lost = change->seating.leaving;
-    if (front->going_alone != NULL || lost == NODE_NONE ||
-        node_sees_majority(front->node->control) || !node_can_go_on_alone(front->node->ctx, lost) ||
-        leaver_is_needed(front->node->control, lost, change->seating.named_at_ms)) {
+    if (front->force_single_node != NULL || lost == NODE_NONE ||
+        node_sees_majority(front->node->control) ||
+        !node_can_force_single(front->node->ctx, lost) ||
+        eviction_is_needed(front->node->control, lost, change->seating.named_at_ms)) {
         return false;
     }
-    change->going = (struct going_alone){
-        .lost = lost, .until_ms = now_ms(front) + GOING_ALONE_MS, .done = on_alone};
-    front->going_alone = &change->going;
+    change->going = (struct force_single_node){
+        .lost = lost, .until_ms = now_ms(front) + FORCE_SINGLE_NODE_MS, .done = on_alone};
+    front->force_single_node = &change->going;
     return true;
 }
 
 /* --- Seats ------------------------------------------------------------------------------------ */
 
 /* A node that waits at the address joins by the invitation. Otherwise its seat is reserved. */
-static int plan_addition(struct view_change *change, struct seating *seating)
+static int plan_addition(struct view_change *change, struct manual_placement *seating)
 {
     struct front *front = front_of(change);
     if (change->node == NODE_NONE && now_ms(front) >= change->reserve_at_ms) {
@@ -134,7 +135,7 @@ static int plan_addition(struct view_change *change, struct seating *seating)
     return Q_EAGAIN;
 }
 
-static int plan_seats(struct view_change *change, struct seating *seating)
+static int plan_seats(struct view_change *change, struct manual_placement *seating)
 {
     const struct node *node = front_of(change)->node;
     switch (change->kind) {
@@ -148,7 +149,7 @@ static int plan_seats(struct view_change *change, struct seating *seating)
     return Q_EINVAL;
 }
 
-static int plan(struct seating *seating)
+static int plan(struct manual_placement *seating)
 {
     struct view_change *change = seating->owner;
     int result = plan_seats(change, seating);
@@ -169,30 +170,30 @@ static int plan(struct seating *seating)
     return change->kind == REMOVE_NODE && result == Q_EINVAL ? result : Q_EUNAVAILABLE;
 }
 
-static void seat(struct view_change *change)
+static void place_replicas(struct view_change *change)
 {
     struct front *front = front_of(change);
     const uint64_t now = now_ms(front);
     change->seating.timeout_ms = now < change->until_ms ? (uint32_t)(change->until_ms - now) : 1;
-    node_seat(front->node->control, &change->seating);
+    node_place_replicas(front->node->control, &change->seating);
 }
 
-static void on_seated(struct seating *seating)
+static void on_seated(struct manual_placement *seating)
 {
     struct view_change *change = seating->owner;
     const bool has_evicted = seating->result == Q_OK && seating->evicted_count > 0;
     if (has_evicted || seating->result == Q_ESTALE) {
-        seat(change); /* It ends at once when the time is up. */
-    } else if (seating->result == Q_OK || seating->result == Q_EINVAL || !go_on_alone(change)) {
-        finish(change, seating->result, seating->text);
+        place_replicas(change); /* It ends at once when the time is up. */
+    } else if (seating->result == Q_OK || seating->result == Q_EINVAL || !try_single_node(change)) {
+        finish_change(change, seating->result, seating->text);
     }
 }
 
 /* The session waits from here on. */
-static struct view_change *begin(struct http_session *http,
-                                 enum change_kind kind,
-                                 int status,
-                                 const char *result)
+static struct view_change *begin_change(struct http_session *http,
+                                        enum change_kind kind,
+                                        int status,
+                                        const char *result)
 {
     struct view_change *change = heap_alloc(sizeof *change);
     change->task.abandon = abandon;
@@ -201,7 +202,7 @@ static struct view_change *begin(struct http_session *http,
     change->status = status;
     change->result = result;
     change->until_ms = now_ms(front_of(change)) + (kind == RESHARD ? RESHARD_MS : SEAT_MS);
-    struct seating *seating = &change->seating;
+    struct manual_placement *seating = &change->seating;
     const int err = cluster_name_set(&seating->keyspace, bytes_of_text(SHARDED_KEYSPACE));
     Q_CHECK(err == Q_OK);
     seating->plan = plan;
@@ -217,7 +218,7 @@ static bool has_quorum(struct http_session *http, node_id leaving)
 {
     const struct node *node = http->session->front->node;
     if (node_sees_majority(node->control) ||
-        (leaving != NODE_NONE && node_can_go_on_alone(node->ctx, leaving))) {
+        (leaving != NODE_NONE && node_can_force_single(node->ctx, leaving))) {
         return true;
     }
     sharded_answer_error(http, 503, VIEW_NO_QUORUM);
@@ -241,17 +242,17 @@ void sharded_add_node(struct http_session *http, struct bytes address)
     const struct cluster_node *member = view_find(node->ctx, address);
     if (member != NULL) {
         /* It may have joined by itself a moment ago, and the others may not know yet. */
-        struct view_change *change = begin(http, ADD_NODE, 200, "already present");
+        struct view_change *change = begin_change(http, ADD_NODE, 200, "already present");
         change->node = member->id;
-        seat(change);
+        place_replicas(change);
     } else if (has_quorum(http, NODE_NONE)) {
-        struct view_change *change = begin(http, ADD_NODE, 201, "added");
+        struct view_change *change = begin_change(http, ADD_NODE, 201, "added");
         const bool is_address = view_peer_address(address, change->peer);
         Q_CHECK(is_address); /* Who calls has looked at it. */
         change->reserve_at_ms = now_ms(front_of(change)) + INVITE_MS;
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
         node_invite(node->control, &change->invitation, change->peer);
-        seat(change);
+        place_replicas(change);
     }
 }
 
@@ -263,7 +264,7 @@ static node_id find_removable(const struct node_context *ctx, struct bytes addre
     if (member != NULL) {
         return member->id;
     }
-    return view_peer_address(address, peer) ? leaver_awaited_at(ctx, peer) : NODE_NONE;
+    return view_peer_address(address, peer) ? eviction_awaited_at(ctx, peer) : NODE_NONE;
 }
 
 void sharded_remove_node(struct http_session *http, struct bytes address)
@@ -272,9 +273,9 @@ void sharded_remove_node(struct http_session *http, struct bytes address)
     if (id == NODE_NONE) {
         sharded_answer_error(http, 404, "View has no such replica");
     } else if (has_quorum(http, id)) {
-        struct view_change *change = begin(http, REMOVE_NODE, 200, "deleted");
+        struct view_change *change = begin_change(http, REMOVE_NODE, 200, "deleted");
         change->seating.leaving = id;
-        seat(change);
+        place_replicas(change);
     }
 }
 
@@ -289,18 +290,18 @@ void sharded_add_member(struct http_session *http,
                cluster_members_have(&shard->replicas, member->id)) {
         sharded_answer_result(http, 200, "node added to shard");
     } else if (has_quorum(http, NODE_NONE)) {
-        struct view_change *change = begin(http, ADD_MEMBER, 200, "node added to shard");
+        struct view_change *change = begin_change(http, ADD_MEMBER, 200, "node added to shard");
         change->node = member->id;
         change->number = shard->index;
-        seat(change);
+        place_replicas(change);
     }
 }
 
 void sharded_reshard(struct http_session *http, int64_t shard_count)
 {
     if (has_quorum(http, NODE_NONE)) {
-        struct view_change *change = begin(http, RESHARD, 200, "resharded");
+        struct view_change *change = begin_change(http, RESHARD, 200, "resharded");
         change->number = shard_count;
-        seat(change);
+        place_replicas(change);
     }
 }

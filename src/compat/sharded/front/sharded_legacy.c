@@ -8,12 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
-struct older_page {
+struct legacy_page {
     const char *older; /* One that ends with '/' goes on with a key or an id. */
     const char *path;
 };
 
-static const struct older_page pages[] = {
+static const struct legacy_page pages[] = {
     {"/key-value-store/", "/kvs/"},
     {"/key-value-store-view", "/view"},
     {"/key-value-store-shard/shard-ids", "/shard/ids"},
@@ -24,7 +24,7 @@ static const struct older_page pages[] = {
     {"/key-value-store-shard/reshard", "/shard/reshard"},
 };
 
-bool sharded_older_path(struct bytes path, struct buf *out_path)
+bool sharded_legacy_path(struct bytes path, struct buf *out_path)
 {
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
         const struct bytes older = bytes_of_text(pages[i].older);
@@ -41,14 +41,14 @@ bool sharded_older_path(struct bytes path, struct buf *out_path)
 }
 
 /* What an answer of today has, and what stands there instead. */
-struct older_words {
+struct legacy_words {
     const char *member;
     const char *text;  /* NULL: it has a value, which is kept ... */
     const char *older; /* ... by this name; else NULL. */
     const char *message;
 };
 
-static const struct older_words of_keys[] = {
+static const struct legacy_words of_keys[] = {
     {"result", "created", NULL, "Added successfully"},
     {"result", "replaced", NULL, "Updated successfully"},
     {"result", "found", NULL, "Retrieved successfully"},
@@ -56,7 +56,7 @@ static const struct older_words of_keys[] = {
     {NULL, NULL, NULL, NULL},
 };
 
-static const struct older_words of_pages[] = {
+static const struct legacy_words of_pages[] = {
     {"result", "added", NULL, "Replica added successfully to the view"},
     {"result", "deleted", NULL, "Replica deleted successfully from the view"},
     {"result", "node added to shard", NULL, "Node added to shard successfully"},
@@ -108,7 +108,7 @@ static void reword_error(json_t *json, const char *method)
     set_text(json, "message", message);
 }
 
-static void reword_success(json_t *json, const struct older_words *words)
+static void reword_success(json_t *json, const struct legacy_words *words)
 {
     while (words->member != NULL &&
            (words->text != NULL ? !has_text(json, words->member, words->text)
@@ -126,7 +126,7 @@ static void reword_success(json_t *json, const struct older_words *words)
     set_text(json, "message", words->message);
 }
 
-int sharded_older_answer(enum http_method method, int status, json_t *json)
+int sharded_legacy_answer(enum http_method method, int status, json_t *json)
 {
     const char *name = sharded_method_name(method);
     if (has_text(json, "result", "already present")) {

@@ -24,19 +24,19 @@
 
 #define IS_BUSY "A reshard is under way; try again later"
 
-static int say(struct seating *seating, int result, const char *text)
+static int set_message(struct manual_placement *seating, int result, const char *text)
 {
     (void)snprintf(seating->text, sizeof seating->text, "%s", text);
     return result;
 }
 
-static bool is_silent(const struct links *links, const struct seating *seating, node_id id)
+static bool is_silent(const struct links *links, const struct manual_placement *seating, node_id id)
 {
     return links_silent_ms(links, id) >= seating->silence_ms;
 }
 
 static size_t count_live(const struct links *links,
-                         const struct seating *seating,
+                         const struct manual_placement *seating,
                          const struct cluster_members *members)
 {
     size_t count = 0;
@@ -58,7 +58,7 @@ static void leave_out(struct cluster_members *members, node_id id)
 }
 
 /* The shard that the node is in; NULL when it has none. */
-static struct cluster_members *shard_of(struct seating *seating, node_id id)
+static struct cluster_members *shard_of(struct manual_placement *seating, node_id id)
 {
     for (size_t i = 0; i < seating->shard_count; i++) {
         if (cluster_members_have(&seating->shards[i], id)) {
@@ -74,7 +74,7 @@ static const struct cluster_keyspace *keyspace_of(const struct node_context *ctx
 }
 
 /* A live node is about to take the seat of one whose disk it has lost. */
-static bool is_any_seat_changing_hands(const struct node *node, struct seating *seating)
+static bool is_any_seat_changing_hands(const struct node *node, struct manual_placement *seating)
 {
     const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; i < map->node_count; i++) {
@@ -89,23 +89,23 @@ static bool is_any_seat_changing_hands(const struct node *node, struct seating *
 }
 
 /* Fills in the shards as they are, or are about to be. */
-static int read_seats(const struct node *node, struct seating *seating)
+static int read_seats(const struct node *node, struct manual_placement *seating)
 {
     const struct cluster_keyspace *keyspace = keyspace_of(node->ctx);
     const struct cluster_map *map = node_map(node->ctx);
     seating->evicted_count = 0;
     if (keyspace == NULL) {
-        return say(seating, Q_EAGAIN, SHARDED_NOT_READY);
+        return set_message(seating, Q_EAGAIN, SHARDED_NOT_READY);
     }
     seating->shard_count = keyspace->shard_count;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        if (shard->keyspace == keyspace->id && shard->index < SEATING_SHARDS_MAX) {
+        if (shard->keyspace == keyspace->id && shard->index < MANUAL_PLACEMENT_SHARDS_MAX) {
             seating->shards[shard->index] = shard->target;
         }
     }
     return is_any_seat_changing_hands(node, seating)
-               ? say(seating, Q_EAGAIN, "A node is being replaced; try again later")
+               ? set_message(seating, Q_EAGAIN, "A node is being replaced; try again later")
                : Q_OK;
 }
 
@@ -123,14 +123,14 @@ static const struct cluster_shard *shard_at(const struct node_context *ctx, uint
 }
 
 /* Q_OK if the shard has a complete replica that answers, or nobody is silent in it. */
-static int check_survivor(const struct node *node, struct seating *seating, uint16_t index)
+static int check_survivor(const struct node *node, struct manual_placement *seating, uint16_t index)
 {
     const struct cluster_members *seats = &seating->shards[index];
     if (count_live(node->links, seating, seats) == seats->count) {
         return Q_OK;
     }
     const int result =
-        leaver_check_eviction(node->control, shard_at(node->ctx, index), seating->silence_ms);
+        eviction_check(node->control, shard_at(node->ctx, index), seating->silence_ms);
     if (result != Q_OK) {
         (void)snprintf(seating->text, sizeof seating->text,
                        "No replica of shard %d answers, so its keys cannot be moved", index + 1);
@@ -138,7 +138,9 @@ static int check_survivor(const struct node *node, struct seating *seating, uint
     return result;
 }
 
-static void evict_silent(const struct links *links, struct seating *seating, uint16_t index)
+static void evict_silent(const struct links *links,
+                         struct manual_placement *seating,
+                         uint16_t index)
 {
     const struct cluster_members before = seating->shards[index];
     for (size_t i = 0; i < before.count; i++) {
@@ -151,7 +153,9 @@ static void evict_silent(const struct links *links, struct seating *seating, uin
 
 /* Whether the shard can fill new members while it keeps its silent ones. A move that only adds
  * members needs half of the replicas; one that also drops some waits for all. */
-static bool can_grow(const struct node *node, const struct seating *seating, uint16_t index)
+static bool can_grow(const struct node *node,
+                     const struct manual_placement *seating,
+                     uint16_t index)
 {
     const struct cluster_shard *shard = shard_at(node->ctx, index);
     bool only_adds = shard->abandoned.count == 0;
@@ -165,7 +169,7 @@ static bool can_grow(const struct node *node, const struct seating *seating, uin
 
 /* A reshard that is under way may wait for a silent node that has no shard yet. Evicting any node
  * calls that reshard off. */
-static int wait_for_reshard(const struct node *node, struct seating *seating)
+static int wait_for_reshard(const struct node *node, struct manual_placement *seating)
 {
     const struct cluster_map *map = node_map(node->ctx);
     if (keyspace_of(node->ctx)->next_count == 0 || seating->evicted_count > 0) {
@@ -178,25 +182,27 @@ static int wait_for_reshard(const struct node *node, struct seating *seating)
             seating->evicted[seating->evicted_count++] = id;
         }
     }
-    return seating->evicted_count > 0 ? Q_OK : say(seating, Q_EAGAIN, IS_BUSY);
+    return seating->evicted_count > 0 ? Q_OK : set_message(seating, Q_EAGAIN, IS_BUSY);
 }
 
 /* --- The view --------------------------------------------------------------------------------- */
 
-int sharded_plan_addition(const struct node *node, node_id id, struct seating *seating)
+int sharded_plan_addition(const struct node *node, node_id id, struct manual_placement *seating)
 {
     const struct cluster_node *member = cluster_map_node(node_map(node->ctx), id);
     seating->shard_count = 0;
     if (member != NULL && member->state == CLUSTER_NODE_JOINING &&
         (node_may_answer(node->control, id) || node_member_age_ms(node->control, id) < DIAL_MS)) {
-        return say(seating, Q_EAGAIN, "The process at that address has not joined the cluster yet");
+        return set_message(seating, Q_EAGAIN,
+                           "The process at that address has not joined the cluster yet");
     }
     return Q_OK;
 }
 
 /* Takes the leaving node out of its shard, and returns that shard; NULL if it has none. After a
  * restart on an empty disk, an earlier member at its address may still hold its place. */
-static struct cluster_members *unseat_leaver(const struct cluster_map *map, struct seating *seating)
+static struct cluster_members *unseat_leaver(const struct cluster_map *map,
+                                             struct manual_placement *seating)
 {
     const struct cluster_node *leaver = cluster_map_node(map, seating->leaving);
     struct cluster_members *left = NULL;
@@ -212,7 +218,7 @@ static struct cluster_members *unseat_leaver(const struct cluster_map *map, stru
     return left;
 }
 
-int sharded_plan_removal(const struct node *node, struct seating *seating)
+int sharded_plan_removal(const struct node *node, struct manual_placement *seating)
 {
     const int result = read_seats(node, seating);
     if (result != Q_OK) {
@@ -222,16 +228,18 @@ int sharded_plan_removal(const struct node *node, struct seating *seating)
     const struct cluster_members *members = unseat_leaver(node_map(node->ctx), seating);
     if (members != NULL) {
         if (members->count == 0) {
-            return say(seating, Q_EINVAL, "This replica is the only one of its shard");
+            return set_message(seating, Q_EINVAL, "This replica is the only one of its shard");
         }
         if (is_live && count_live(node->links, seating, members) < members->count) {
-            return say(seating, Q_EUNAVAILABLE,
-                       "This replica cannot hand over its keys while another one of its shard is "
-                       "silent; delete that one first");
+            return set_message(
+                seating, Q_EUNAVAILABLE,
+                "This replica cannot hand over its keys while another one of its shard is "
+                "silent; delete that one first");
         }
     }
-    return is_live && keyspace_of(node->ctx)->next_count > 0 ? say(seating, Q_EAGAIN, IS_BUSY)
-                                                             : Q_OK;
+    return is_live && keyspace_of(node->ctx)->next_count > 0
+               ? set_message(seating, Q_EAGAIN, IS_BUSY)
+               : Q_OK;
 }
 
 /* --- One more member -------------------------------------------------------------------------- */
@@ -239,25 +247,26 @@ int sharded_plan_removal(const struct node *node, struct seating *seating)
 int sharded_plan_member(const struct node *node,
                         uint16_t index,
                         node_id id,
-                        struct seating *seating)
+                        struct manual_placement *seating)
 {
     int result = read_seats(node, seating);
     if (result != Q_OK) {
         return result;
     }
     if (index >= seating->shard_count) {
-        return say(seating, Q_EINVAL, "There is no such shard");
+        return set_message(seating, Q_EINVAL, "There is no such shard");
     }
     struct cluster_members *members = &seating->shards[index];
     const struct cluster_members *own = shard_of(seating, id);
     if (own != NULL) {
-        return own != members ? say(seating, Q_EINVAL, "This node has another shard") : Q_OK;
+        return own != members ? set_message(seating, Q_EINVAL, "This node has another shard")
+                              : Q_OK;
     }
     if (members->count == CLUSTER_REPLICAS_MAX) {
-        return say(seating, Q_EINVAL, "This shard is full");
+        return set_message(seating, Q_EINVAL, "This shard is full");
     }
     if (is_silent(node->links, seating, id)) {
-        return say(seating, Q_EAGAIN, "That node does not answer");
+        return set_message(seating, Q_EAGAIN, "That node does not answer");
     }
     result = check_survivor(node, seating, index);
     if (result != Q_OK) {
@@ -271,20 +280,20 @@ int sharded_plan_member(const struct node *node,
         return Q_OK;
     }
     members->nodes[members->count++] = id;
-    return is_resharding ? say(seating, Q_EAGAIN, IS_BUSY) : Q_OK;
+    return is_resharding ? set_message(seating, Q_EAGAIN, IS_BUSY) : Q_OK;
 }
 
 /* --- Resharding ------------------------------------------------------------------------------- */
 
 static bool may_serve(const struct node *node,
-                      const struct seating *seating,
+                      const struct manual_placement *seating,
                       const struct cluster_node *member)
 {
     return view_has(member) && !is_silent(node->links, seating, member->id) &&
            (member->state == CLUSTER_NODE_NORMAL || node_may_answer(node->control, member->id));
 }
 
-static struct cluster_members *extreme_of(struct seating *seating, bool is_largest)
+static struct cluster_members *extreme_of(struct manual_placement *seating, bool is_largest)
 {
     struct cluster_members *found = &seating->shards[0];
     for (size_t i = 1; i < seating->shard_count; i++) {
@@ -297,7 +306,7 @@ static struct cluster_members *extreme_of(struct seating *seating, bool is_large
 
 /* Live nodes without a shard go to the smallest one, oldest first. Then the sizes are evened out.
  */
-static void deal_out(const struct node *node, struct seating *seating)
+static void deal_out(const struct node *node, struct manual_placement *seating)
 {
     const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; i < map->node_count; i++) {
@@ -317,7 +326,7 @@ static void deal_out(const struct node *node, struct seating *seating)
 }
 
 /* Adds a shard's silent members to the live ones that it is to have. False: they are in the way. */
-static bool keep_silent(const struct node *node, struct seating *seating, uint16_t index)
+static bool keep_silent(const struct node *node, struct manual_placement *seating, uint16_t index)
 {
     const struct cluster_shard *shard = shard_at(node->ctx, index);
     struct cluster_members *wanted = &seating->shards[index];
@@ -341,9 +350,9 @@ static bool keep_silent(const struct node *node, struct seating *seating, uint16
 
 /* Evens out the live nodes over the present shards, or else evicts the silent replicas that
  * prevent it. `seating` has the shards without their silent replicas. */
-static void plan_same_count(const struct node *node, struct seating *seating)
+static void plan_same_count(const struct node *node, struct manual_placement *seating)
 {
-    bool is_blocked[SEATING_SHARDS_MAX] = {false};
+    bool is_blocked[MANUAL_PLACEMENT_SHARDS_MAX] = {false};
     bool is_any_blocked = false;
     seating->evicted_count = 0;
     deal_out(node, seating);
@@ -359,7 +368,9 @@ static void plan_same_count(const struct node *node, struct seating *seating)
     }
 }
 
-int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating)
+int sharded_plan_reshard(const struct node *node,
+                         int64_t shard_count,
+                         struct manual_placement *seating)
 {
     const struct cluster_map *map = node_map(node->ctx);
     int64_t live = 0;
@@ -367,7 +378,7 @@ int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct se
         live += may_serve(node, seating, &map->nodes[i]);
     }
     if (shard_count > live / SHARD_NODES_MIN) {
-        return say(seating, Q_EINVAL, SHARDED_TOO_FEW);
+        return set_message(seating, Q_EINVAL, SHARDED_TOO_FEW);
     }
     int result = read_seats(node, seating);
     for (uint16_t i = 0; result == Q_OK && i < seating->shard_count; i++) {

@@ -190,7 +190,7 @@ static void change_members(struct http_session *http, const struct cluster_shard
     buf_deinit(&address);
 }
 
-static void reshard(struct http_session *http)
+static void serve_reshard(struct http_session *http)
 {
     struct json_member member = {.name = "shard-count"};
     int64_t count = 0;
@@ -206,14 +206,14 @@ static void reshard(struct http_session *http)
 
 /* --- Pages ------------------------------------------------------------------------------------ */
 
-struct page {
+struct sharded_page {
     const char *path; /* One that ends with '/' goes on with the id of a shard. */
     enum http_method method;
     void (*serve)(struct http_session *http);
     void (*serve_shard)(struct http_session *http, const struct cluster_shard *shard);
 };
 
-static const struct page pages[] = {
+static const struct sharded_page pages[] = {
     {"/view", HTTP_METHOD_GET, serve_view, NULL},
     {"/view", HTTP_METHOD_PUT, change_view, NULL},
     {"/view", HTTP_METHOD_DELETE, change_view, NULL},
@@ -222,10 +222,10 @@ static const struct page pages[] = {
     {"/shard/members/", HTTP_METHOD_GET, NULL, serve_members},
     {"/shard/key-count/", HTTP_METHOD_GET, NULL, serve_key_count},
     {"/shard/add-member/", HTTP_METHOD_PUT, NULL, change_members},
-    {"/shard/reshard", HTTP_METHOD_PUT, reshard, NULL},
+    {"/shard/reshard", HTTP_METHOD_PUT, serve_reshard, NULL},
 };
 
-static bool is_at(struct bytes path, const struct page *page, struct bytes *out_id)
+static bool is_at(struct bytes path, const struct sharded_page *page, struct bytes *out_id)
 {
     const struct bytes own = bytes_of_text(page->path);
     if (page->serve != NULL) {
@@ -238,7 +238,7 @@ static bool is_at(struct bytes path, const struct page *page, struct bytes *out_
     return true;
 }
 
-static void serve_page(struct http_session *http, const struct page *page, struct bytes id)
+static void serve_page(struct http_session *http, const struct sharded_page *page, struct bytes id)
 {
     if (node_map(http->session->front->node->ctx) == NULL || sharded_keyspace(http) == NULL) {
         sharded_answer_error(http, 503, SHARDED_NOT_READY);

@@ -43,12 +43,12 @@ static void tune(struct node_options *node)
     node->resume_delay_ms = RESUME_DELAY_MS;
 }
 
-struct view {
+struct sharded_view {
     size_t count;
     char peers[CLUSTER_NODES_MAX][NODE_ADDRESS_SIZE_MAX];
 };
 
-static bool has(const struct view *view, const char *peer)
+static bool has_address(const struct sharded_view *view, const char *peer)
 {
     for (size_t i = 0; i < view->count; i++) {
         if (strcmp(view->peers[i], peer) == 0) {
@@ -63,10 +63,10 @@ static bool has(const struct view *view, const char *peer)
 static bool read_view(const char *text,
                       const char *self,
                       bool is_late,
-                      struct view *out_view,
+                      struct sharded_view *out_view,
                       struct option_error error)
 {
-    *out_view = (struct view){0};
+    *out_view = (struct sharded_view){0};
     if (is_late) {
         memcpy(out_view->peers[out_view->count++], self, NODE_ADDRESS_SIZE_MAX);
     }
@@ -79,9 +79,9 @@ static bool read_view(const char *text,
                            (int)(length < 100 ? length : 100), at);
             return false;
         }
-        if (!has(out_view, peer) && out_view->count < CLUSTER_NODES_MAX) {
+        if (!has_address(out_view, peer) && out_view->count < CLUSTER_NODES_MAX) {
             memcpy(out_view->peers[out_view->count++], peer, sizeof peer);
-        } else if (!has(out_view, peer) && !is_late) {
+        } else if (!has_address(out_view, peer) && !is_late) {
             (void)snprintf(error.text, error.size, "profile sharded: VIEW has more than %d nodes",
                            CLUSTER_NODES_MAX);
             return false;
@@ -135,7 +135,7 @@ static bool read_start(const struct options *options,
                        "SHARD_COUNT; it takes no arguments");
         return false;
     }
-    struct view view;
+    struct sharded_view view;
     size_t shard_count = 0;
     const struct option_error where = {error, error_size};
     if (!read_view(view_text, out_start->self, count_text == NULL, &view, where) ||

@@ -245,10 +245,10 @@ static void greet_unlisted(const struct boot *boot,
     }
 }
 
-static void tell_empty_check(struct boot *boot,
-                             uint64_t now_ms,
-                             const struct known_cluster *cluster,
-                             bool is_from_member)
+static void update_empty_check(struct boot *boot,
+                               uint64_t now_ms,
+                               const struct known_cluster *cluster,
+                               bool is_from_member)
 {
     if (boot->config.empty_check != NULL) {
         empty_check_note_cluster(boot->config.empty_check, now_ms, cluster, is_from_member);
@@ -344,13 +344,13 @@ static void hear_waiting(struct boot *boot,
         boot->has_spoken[from - 1] = true;
     }
     if (!cluster_list_equal(&boot->config.list, &hello->map.list)) {
-        boot_complain_lists_differ(boot, now_ms, hello, effects);
+        boot_error_lists_differ(boot, now_ms, hello, effects);
         return;
     }
     Q_CHECK(from != NODE_NONE);
     if (from == boot->self) {
         if (hello->nonce != boot->config.nonce) {
-            boot_complain_twin(boot, now_ms, effects);
+            boot_error_duplicate_node(boot, now_ms, effects);
         }
         return;
     }
@@ -358,13 +358,13 @@ static void hear_waiting(struct boot *boot,
         return;
     }
     if (hello->has_vote != boot->config.by_majority) {
-        boot_complain_rules_differ(boot, now_ms, hello, effects);
+        boot_error_rules_differ(boot, now_ms, hello, effects);
         return;
     }
     const size_t i = from - 1;
     const bool has_voted = boot->config.by_majority && founding_own(&boot->founding)->promised != 0;
     if (has_voted && boot->known[i] != 0 && boot->known[i] != hello->nonce) {
-        boot_complain_forgetful(boot, now_ms, hello, effects);
+        boot_error_vote_forgotten(boot, now_ms, hello, effects);
         return;
     }
     boot->rounds[i] = hello->round;
@@ -390,10 +390,10 @@ static void hear_waiting(struct boot *boot,
 }
 
 /* The sender has a map and this node has none. Adopts it, or says why not. */
-static void judge_map(struct boot *boot,
-                      uint64_t now_ms,
-                      const struct hello *hello,
-                      struct boot_effects *effects)
+static void consider_peer_map(struct boot *boot,
+                              uint64_t now_ms,
+                              const struct hello *hello,
+                              struct boot_effects *effects)
 {
     const struct cluster_genesis *map = &hello->map;
     const node_id self = cluster_list_find(&map->list, cluster_address_bytes(&boot->config.self));
@@ -402,11 +402,11 @@ static void judge_map(struct boot *boot,
         return;
     }
     if (self == NODE_NONE) {
-        boot_complain_not_listed(boot, now_ms, hello, effects);
+        boot_error_not_listed(boot, now_ms, hello, effects);
         return;
     }
     if (map->nonces[self - 1] != boot->config.nonce) {
-        boot_complain_disk_lost(boot, now_ms, hello, effects);
+        boot_error_disk_lost(boot, now_ms, hello, effects);
         effects->lost_disk = true;
         return;
     }
@@ -431,10 +431,10 @@ static void hear_map(struct boot *boot,
                      const struct hello *hello,
                      struct boot_effects *effects)
 {
-    judge_map(boot, now_ms, hello, effects);
+    consider_peer_map(boot, now_ms, hello, effects);
     if (boot->state == BOOT_WAITING) {
         const struct known_cluster cluster = {hello->map.cluster_id, hello->self};
-        tell_empty_check(boot, now_ms, &cluster, true);
+        update_empty_check(boot, now_ms, &cluster, true);
         note_existing(boot, &cluster, effects);
     }
 }
@@ -454,7 +454,7 @@ static void hear_notice(struct boot *boot,
         hold(boot, now_ms, notice->cluster.cluster_id, &notice->sender);
         return;
     }
-    tell_empty_check(boot, now_ms, &notice->cluster, !is_relayed);
+    update_empty_check(boot, now_ms, &notice->cluster, !is_relayed);
     if (boot->config.empty_check != NULL && boot->config.empty_check->has_passed) {
         /* If nodes learned of it again from each other, they might never all forget it. */
         boot->check_hold = (struct boot_hold){.cluster_id = notice->cluster.cluster_id,
@@ -470,7 +470,7 @@ static void hear_notice(struct boot *boot,
     effects->reply_to = notice->sender;
     effects->lost_disk = notice->standing == NOTICE_LISTED || boot->config.joins_formed;
     if (notice->standing == NOTICE_LISTED || !boot->config.joins_formed) {
-        boot_complain_noticed(boot, now_ms, notice, effects);
+        boot_error_cluster_exists(boot, now_ms, notice, effects);
     }
 }
 
@@ -482,17 +482,17 @@ static void hear_done(struct boot *boot,
 {
     const node_id from = cluster_list_find(&boot->map.list, cluster_address_bytes(&hello->self));
     if (hello->has_map && hello->map.cluster_id != boot->map.cluster_id) {
-        boot_complain_clusters_differ(boot, now_ms, hello, effects);
+        boot_error_clusters_differ(boot, now_ms, hello, effects);
         return;
     }
     if (from == boot->self) {
         if (hello->nonce != boot->config.nonce) {
-            boot_complain_twin(boot, now_ms, effects);
+            boot_error_duplicate_node(boot, now_ms, effects);
         }
         return;
     }
     if (from == NODE_NONE || boot->map.nonces[from - 1] != hello->nonce) {
-        boot_complain_nonmember(boot, now_ms, hello, effects);
+        boot_error_nonmember(boot, now_ms, hello, effects);
         return;
     }
     Q_MARK_IF(BOOT_HELLO_BEFORE_MAP, !hello->has_map);
@@ -518,7 +518,7 @@ void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
             now_ms + (boot->state == BOOT_DONE ? BOOT_HELLO_EVERY_DONE_MS : BOOT_HELLO_EVERY_MS);
     }
     const bool complains =
-        boot->complaint[0] != '\0' && now_ms < boot->complaint_at_ms + BOOT_COMPLAINT_KEEP_MS;
+        boot->complaint[0] != '\0' && now_ms < boot->error_at_ms + BOOT_ERROR_KEEP_MS;
     if (now_ms >= boot->log_at_ms) {
         effects->log = effects->log || boot->state == BOOT_WAITING || complains;
         boot->log_at_ms = now_ms + BOOT_LOG_EVERY_MS;
@@ -609,7 +609,7 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
 {
     struct text text = text_of(out_text, size);
     const bool is_barred = boot_knows_existing(boot);
-    if (boot->complaint[0] != '\0' && now_ms < boot->complaint_at_ms + BOOT_COMPLAINT_KEEP_MS) {
+    if (boot->complaint[0] != '\0' && now_ms < boot->error_at_ms + BOOT_ERROR_KEEP_MS) {
         const char *end = memchr(boot->complaint, '\0', sizeof boot->complaint);
         text_bytes(&text, bytes_of(boot->complaint, (size_t)(end - boot->complaint)));
         text_word(&text, is_barred ? "; " : "");

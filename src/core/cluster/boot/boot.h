@@ -67,7 +67,7 @@
 #define BOOT_HELLO_EVERY_MS      100
 #define BOOT_HELLO_EVERY_DONE_MS 1000 /* A node with a map, to those it has not heard from. */
 #define BOOT_LOG_EVERY_MS        5000
-#define BOOT_COMPLAINT_KEEP_MS   5000 /* A complaint is shown this long after its last cause. */
+#define BOOT_ERROR_KEEP_MS       5000 /* A complaint is shown this long after its last cause. */
 #define BOOT_HOLD_MS             3000
 /* The hold after a notice of a cluster that this node has found empty: several hellos. */
 #define BOOT_HOLD_FOR_CHECK_MS 500
@@ -150,7 +150,7 @@ struct boot {
 
     uint64_t hello_at_ms; /* Next hellos. */
     uint64_t log_at_ms;
-    uint64_t complaint_at_ms;           /* Last time its cause was seen. */
+    uint64_t error_at_ms;               /* Last time its cause was seen. */
     char complaint[BOOT_TEXT_SIZE_MAX]; /* Terminated; empty = none. */
 };
 

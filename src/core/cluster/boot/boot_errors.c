@@ -20,11 +20,11 @@ void text_list(struct text *text, const struct cluster_list *list)
 
 /* Returns the empty text of a new complaint. Asks for a log line only if there was no recent one:
  * two peers that complain by turns would otherwise fill the log at the pace of their hellos. */
-static struct text begin_complaint(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
+static struct text begin_error(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
     const bool complained =
-        boot->complaint[0] != '\0' && now_ms < boot->complaint_at_ms + BOOT_COMPLAINT_KEEP_MS;
-    boot->complaint_at_ms = now_ms;
+        boot->complaint[0] != '\0' && now_ms < boot->error_at_ms + BOOT_ERROR_KEEP_MS;
+    boot->error_at_ms = now_ms;
     if (!complained) {
         effects->log = true;
         boot->log_at_ms = now_ms + BOOT_LOG_EVERY_MS;
@@ -48,12 +48,12 @@ static void text_start(struct text *text, const struct cluster_list *list, bool 
     }
 }
 
-void boot_complain_lists_differ(struct boot *boot,
-                                uint64_t now_ms,
-                                const struct hello *hello,
-                                struct boot_effects *effects)
+void boot_error_lists_differ(struct boot *boot,
+                             uint64_t now_ms,
+                             const struct hello *hello,
+                             struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     const bool same_nodes = cluster_list_same_nodes(&boot->config.list, &hello->map.list);
     TEXT(&text, "this node (");
     text_address(&text, &boot->config.self);
@@ -74,12 +74,12 @@ void boot_complain_lists_differ(struct boot *boot,
     }
 }
 
-void boot_complain_clusters_differ(struct boot *boot,
-                                   uint64_t now_ms,
-                                   const struct hello *hello,
-                                   struct boot_effects *effects)
+void boot_error_clusters_differ(struct boot *boot,
+                                uint64_t now_ms,
+                                const struct hello *hello,
+                                struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     TEXT(&text, "this node (");
     text_address(&text, &boot->config.self);
     TEXT(&text, ") belongs to cluster ");
@@ -91,12 +91,12 @@ void boot_complain_clusters_differ(struct boot *boot,
     TEXT(&text, ": one of the two was started on the wrong data directory or address");
 }
 
-void boot_complain_disk_lost(struct boot *boot,
-                             uint64_t now_ms,
-                             const struct hello *hello,
-                             struct boot_effects *effects)
+void boot_error_disk_lost(struct boot *boot,
+                          uint64_t now_ms,
+                          const struct hello *hello,
+                          struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     if (boot->config.by_majority) {
         TEXT(&text, "the cluster formed without this node, or ");
     }
@@ -109,12 +109,12 @@ void boot_complain_disk_lost(struct boot *boot,
     TEXT(&text, " by another data directory; with an empty one it can only rejoin as a new member");
 }
 
-void boot_complain_not_listed(struct boot *boot,
-                              uint64_t now_ms,
-                              const struct hello *hello,
-                              struct boot_effects *effects)
+void boot_error_not_listed(struct boot *boot,
+                           uint64_t now_ms,
+                           const struct hello *hello,
+                           struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     TEXT(&text, "this node (");
     text_address(&text, &boot->config.self);
     TEXT(&text, ") is not a member of cluster ");
@@ -133,12 +133,12 @@ void boot_complain_not_listed(struct boot *boot,
     }
 }
 
-void boot_complain_noticed(struct boot *boot,
-                           uint64_t now_ms,
-                           const struct cluster_notice *notice,
-                           struct boot_effects *effects)
+void boot_error_cluster_exists(struct boot *boot,
+                               uint64_t now_ms,
+                               const struct cluster_notice *notice,
+                               struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     if (notice->standing == NOTICE_LISTED) {
         TEXT(&text, "this node's disk was lost or replaced: the cluster knows its address by "
                     "another data directory");
@@ -149,12 +149,12 @@ void boot_complain_noticed(struct boot *boot,
     }
 }
 
-void boot_complain_nonmember(struct boot *boot,
-                             uint64_t now_ms,
-                             const struct hello *hello,
-                             struct boot_effects *effects)
+void boot_error_nonmember(struct boot *boot,
+                          uint64_t now_ms,
+                          const struct hello *hello,
+                          struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     text_address(&text, &hello->self);
     if (cluster_list_find(&boot->map.list, cluster_address_bytes(&hello->self)) == NODE_NONE) {
         TEXT(&text, " wants to boot with this node (");
@@ -165,7 +165,7 @@ void boot_complain_nonmember(struct boot *boot,
         text_list(&text, &boot->map.list);
         TEXT(&text, ": start that node with --join, or empty the data directories of both");
         boot->refused = hello->self;
-        boot->refused_until_ms = now_ms + BOOT_COMPLAINT_KEEP_MS;
+        boot->refused_until_ms = now_ms + BOOT_ERROR_KEEP_MS;
     } else {
         TEXT(&text, " came back with an empty data directory, but this node (");
         text_address(&text, &boot->config.self);
@@ -176,12 +176,12 @@ void boot_complain_nonmember(struct boot *boot,
     }
 }
 
-void boot_complain_rules_differ(struct boot *boot,
-                                uint64_t now_ms,
-                                const struct hello *hello,
-                                struct boot_effects *effects)
+void boot_error_rules_differ(struct boot *boot,
+                             uint64_t now_ms,
+                             const struct hello *hello,
+                             struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     TEXT(&text, "this node (");
     text_address(&text, &boot->config.self);
     TEXT(&text, ") and ");
@@ -190,20 +190,20 @@ void boot_complain_rules_differ(struct boot *boot,
                 "same --bootstrap");
 }
 
-void boot_complain_forgetful(struct boot *boot,
-                             uint64_t now_ms,
-                             const struct hello *hello,
-                             struct boot_effects *effects)
+void boot_error_vote_forgotten(struct boot *boot,
+                               uint64_t now_ms,
+                               const struct hello *hello,
+                               struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     text_address(&text, &hello->self);
     TEXT(&text, " came back with an empty data directory while the cluster forms: the others form "
                 "it, then it is let in as a new node");
 }
 
-void boot_complain_twin(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
+void boot_error_duplicate_node(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
-    struct text text = begin_complaint(boot, now_ms, effects);
+    struct text text = begin_error(boot, now_ms, effects);
     TEXT(&text, "another node also calls itself ");
     text_address(&text, &boot->config.self);
     TEXT(&text, ": give each node its own address and data directory");

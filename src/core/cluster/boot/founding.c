@@ -67,7 +67,7 @@ const struct founding_vote *founding_own(const struct founding *founding)
 }
 
 /* Of a listed node that was not heard of: one that no directory has. */
-static uint64_t nonce_of_nobody(uint64_t ballot, uint64_t own_nonce, size_t place)
+static uint64_t placeholder_nonce(uint64_t ballot, uint64_t own_nonce, size_t place)
 {
     if (cluster_nonce_version(own_nonce) >= CLUSTER_VERSION_2) {
         return cluster_vacant_nonce((node_id)(place + 1));
@@ -102,8 +102,9 @@ static bool try_to_accept(struct founding *founding, const uint64_t *known)
     }
     uint64_t nonces[CLUSTER_NODES_MAX] = {0};
     for (size_t i = 0; i < founding->count; i++) {
-        const uint64_t mine =
-            known[i] != 0 ? known[i] : nonce_of_nobody(own->promised, known[founding->self - 1], i);
+        const uint64_t mine = known[i] != 0
+                                  ? known[i]
+                                  : placeholder_nonce(own->promised, known[founding->self - 1], i);
         nonces[i] = highest != NULL ? highest->nonces[i] : mine;
     }
     if (nonces[founding->self - 1] != known[founding->self - 1]) {

@@ -8,48 +8,49 @@ uint64_t incarnation_after(uint64_t before, uint64_t random)
     return (count < COUNT_MAX ? count + 1 : count) << 32 | (random & UINT32_MAX);
 }
 
-static bool is_larger(struct witness_promise a, struct witness_promise b)
+static bool is_larger(struct high_water_promise a, struct high_water_promise b)
 {
     return a.term != b.term ? a.term > b.term : a.index > b.index;
 }
 
-void witness_meet(struct witness *witness, uint64_t incarnation)
+void high_water_note_incarnation(struct high_water_tracker *tracker, uint64_t incarnation)
 {
-    if (incarnation <= witness->incarnation) {
+    if (incarnation <= tracker->incarnation) {
         return;
     }
-    if (witness->incarnation != 0) {
-        witness->earlier_incarnation = witness->incarnation;
+    if (tracker->incarnation != 0) {
+        tracker->earlier_incarnation = tracker->incarnation;
     }
-    if (is_larger(witness->promise, witness->earlier)) {
-        witness->earlier = witness->promise;
+    if (is_larger(tracker->promise, tracker->earlier)) {
+        tracker->earlier = tracker->promise;
     }
-    witness->incarnation = incarnation;
-    witness->promise = (struct witness_promise){0};
+    tracker->incarnation = incarnation;
+    tracker->promise = (struct high_water_promise){0};
 }
 
-void witness_hear(struct witness *witness, struct witness_promise promise)
+void high_water_note_promise(struct high_water_tracker *tracker, struct high_water_promise promise)
 {
-    if (is_larger(promise, witness->promise)) {
-        witness->promise = promise;
+    if (is_larger(promise, tracker->promise)) {
+        tracker->promise = promise;
     }
 }
 
-struct testimony witness_testify(const struct witness *witness, uint64_t asker)
+struct high_water_mark high_water_mark_for(const struct high_water_tracker *tracker, uint64_t asker)
 {
-    if (asker == witness->incarnation) {
-        return (struct testimony){.incarnation = witness->earlier_incarnation,
-                                  .promise = witness->earlier};
+    if (asker == tracker->incarnation) {
+        return (struct high_water_mark){.incarnation = tracker->earlier_incarnation,
+                                        .promise = tracker->earlier};
     }
-    return (struct testimony){.incarnation = witness->incarnation,
-                              .promise = is_larger(witness->promise, witness->earlier)
-                                             ? witness->promise
-                                             : witness->earlier};
+    return (struct high_water_mark){.incarnation = tracker->incarnation,
+                                    .promise = is_larger(tracker->promise, tracker->earlier)
+                                                   ? tracker->promise
+                                                   : tracker->earlier};
 }
 
-bool witness_promise_of(const struct raft_message *message, struct witness_promise *out_promise)
+bool high_water_promise_of(const struct raft_message *message,
+                           struct high_water_promise *out_promise)
 {
-    struct witness_promise promise = {.term = message->term};
+    struct high_water_promise promise = {.term = message->term};
     switch (message->kind) {
     case RAFT_MSG_VOTE:       /* Asked for once the candidate's own vote is durable. */
     case RAFT_MSG_VOTE_REPLY: /* Gated, rejections too. */

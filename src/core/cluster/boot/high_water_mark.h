@@ -7,7 +7,7 @@
  * So each node keeps every peer's highest promise in memory, separately for the peer's current
  * process and for its earlier ones. A starting process asks for the latter (rollback_check.h).
  *
- * Pure. One struct witness per peer, zeroed = nothing heard.
+ * Pure. One struct high_water_tracker per peer, zeroed = nothing heard.
  */
 #ifndef Q_CORE_CLUSTER_BOOT_HIGH_WATER_MARK_H
 #define Q_CORE_CLUSTER_BOOT_HIGH_WATER_MARK_H
@@ -26,32 +26,34 @@ static inline uint64_t incarnation_count(uint64_t incarnation)
 
 /* Durable at whoever made it: it is in `term` or a later one, and as long as it is in that term its
  * log reaches `index`. */
-struct witness_promise {
+struct high_water_promise {
     raft_term term;
     raft_index index;
 };
 
-struct witness {
+struct high_water_tracker {
     uint64_t incarnation; /* Newest heard from; 0 = none. */
-    struct witness_promise promise;
+    struct high_water_promise promise;
     uint64_t earlier_incarnation; /* Newest but that one; 0 = none. */
-    struct witness_promise earlier;
+    struct high_water_promise earlier;
 };
 
 /* What is remembered of processes other than the asking one. All zero: nothing. */
-struct testimony {
+struct high_water_mark {
     uint64_t incarnation; /* The newest of them. */
-    struct witness_promise promise;
+    struct high_water_promise promise;
 };
 
 /* Something came from this incarnation. Earlier ones than the newest change nothing. */
-void witness_meet(struct witness *witness, uint64_t incarnation);
+void high_water_note_incarnation(struct high_water_tracker *tracker, uint64_t incarnation);
 /* The newest incarnation made this promise. */
-void witness_hear(struct witness *witness, struct witness_promise promise);
-struct testimony witness_testify(const struct witness *witness, uint64_t asker);
+void high_water_note_promise(struct high_water_tracker *tracker, struct high_water_promise promise);
+struct high_water_mark high_water_mark_for(const struct high_water_tracker *tracker,
+                                           uint64_t asker);
 
 /* What a message promises of its sender's disk. False when it promises nothing: most replies leave
  * before the term they carry is durable. */
-bool witness_promise_of(const struct raft_message *message, struct witness_promise *out_promise);
+bool high_water_promise_of(const struct raft_message *message,
+                           struct high_water_promise *out_promise);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 
-static bool overflow(struct known_members *known)
+static bool note_overflow(struct known_members *known)
 {
     const bool is_news = !known->has_overflowed;
     known->has_overflowed = true;
@@ -19,7 +19,7 @@ bool known_members_add_map(struct known_members *known, struct known_map map)
         }
     }
     if (known->map_count == KNOWN_MAPS_MAX) {
-        return overflow(known);
+        return note_overflow(known);
     }
     known->maps[known->map_count++] = map;
     return true;
@@ -32,7 +32,7 @@ bool known_members_add_address(struct known_members *known, const struct cluster
         return false;
     }
     if (list->count == CLUSTER_NODES_MAX) {
-        return overflow(known);
+        return note_overflow(known);
     }
     size_t at = list->count++;
     for (; at > 0 && cluster_address_compare(address, &list->addresses[at - 1]) < 0; at--) {
@@ -76,7 +76,7 @@ bool known_members_merge(struct known_members *known, const struct known_members
     if (is_one_cluster && other->maps[0].version > known->maps[0].version) {
         keep_only_pinned(known);
     }
-    bool has_changed = other->has_overflowed && overflow(known);
+    bool has_changed = other->has_overflowed && note_overflow(known);
     for (size_t i = 0; i < other->map_count; i++) {
         has_changed = known_members_add_map(known, other->maps[i]) || has_changed;
     }

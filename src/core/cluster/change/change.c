@@ -39,7 +39,8 @@ int change_stale(struct change *change, const char *what, uint32_t id, uint64_t 
     return Q_ESTALE;
 }
 
-const struct cluster_keyspace *change_short_of(const struct cluster_map *map, size_t normal)
+const struct cluster_keyspace *change_find_short_keyspace(const struct cluster_map *map,
+                                                          size_t normal)
 {
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const uint8_t replication = map->keyspaces[i].replication;
@@ -188,7 +189,7 @@ int change_placed(struct change *change)
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, shard->keyspace);
     if (successor != NULL) {
         successor_note_drained(change->map, successor, &drained);
-        successor_go_on(change->map, successor->id); /* It may have waited for this. */
+        successor_advance(change->map, successor->id); /* It may have waited for this. */
     }
     return Q_OK;
 }
@@ -221,7 +222,7 @@ static int change_finalize(struct change *change)
 
 /* --- All -------------------------------------------------------------------------------------- */
 
-static int apply(struct change *change)
+static int apply_command(struct change *change)
 {
     switch (change->command->kind) {
     case CLUSTER_COMMAND_JOIN: return change_join(change);
@@ -262,7 +263,7 @@ int cluster_map_apply(struct cluster_map *map,
                             .answer = out_answer,
                             .text = text_of(out_answer->text, sizeof out_answer->text)};
     const uint64_t version = map->version;
-    const int result = apply(&change);
+    const int result = apply_command(&change);
     Q_CHECK((result == Q_OK) == (out_answer->text[0] == '\0'));
     Q_CHECK(map->version == version + (out_answer->changed ? 1 : 0));
     Q_CHECK(result == Q_OK || !out_answer->changed);

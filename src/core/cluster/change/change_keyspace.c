@@ -8,7 +8,7 @@
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
 
-void change_say_keyspace(struct change *change, const struct cluster_keyspace *keyspace)
+void change_print_keyspace(struct change *change, const struct cluster_keyspace *keyspace)
 {
     text_word(&change->text, "keyspace ");
     text_bytes(&change->text, cluster_name_bytes(&keyspace->name));
@@ -31,7 +31,7 @@ static int check_name(struct change *change, keyspace_id self)
     }
     const struct cluster_keyspace *holder = cluster_map_keyspace_by_name(change->map, name);
     if (holder != NULL && holder->id != self && !holder->is_provisional) {
-        change_say_keyspace(change, holder);
+        change_print_keyspace(change, holder);
         return change_refuse(change,
                              " exists already: choose another name, or drop that one first");
     }
@@ -54,7 +54,7 @@ static int check_number(struct change *change, keyspace_id self)
     text_word(&change->text, "number ");
     text_number(&change->text, asked->number);
     text_word(&change->text, " is that of ");
-    change_say_keyspace(change, holder);
+    change_print_keyspace(change, holder);
     return change_refuse(change, ": choose another number, or none");
 }
 
@@ -81,7 +81,7 @@ static bool seats_are_fine(const struct cluster_map *map, const struct cluster_m
 }
 
 /* For a new keyspace they come with the command; an old one has them. */
-int change_check_seats(struct change *change, keyspace_id self)
+int change_check_placement(struct change *change, keyspace_id self)
 {
     const struct cluster_keyspace *old = cluster_map_keyspace(change->map, self);
     if (old != NULL) {
@@ -111,7 +111,7 @@ static int check_replication(struct change *change, keyspace_id self)
     const uint8_t wanted = change->command->keyspace.replication;
     const size_t nodes = cluster_map_normal_count(change->map);
     if (wanted == CLUSTER_RF_GIVEN) {
-        return change_check_seats(change, self);
+        return change_check_placement(change, self);
     }
     if (wanted == CLUSTER_RF_ALL && nodes > 0) {
         return Q_OK;
@@ -370,7 +370,7 @@ void change_set_splits(struct change *change, keyspace_id id, size_t first)
 }
 
 /* In the place of what was chosen for them. */
-void change_set_seats(struct change *change, keyspace_id id)
+void change_set_placement(struct change *change, keyspace_id id)
 {
     struct reader r = reader_of(change->command->seats);
     for (size_t i = 0; i < change->map->shard_count; i++) {
@@ -454,7 +454,7 @@ int change_create(struct change *change)
     map_edit_add_shards(change->map, &wanted, 0, is_dead);
     change_set_splits(change, wanted.id, 1);
     if (wanted.replication == CLUSTER_RF_GIVEN) {
-        change_set_seats(change, wanted.id);
+        change_set_placement(change, wanted.id);
     }
     return Q_OK;
 }
@@ -484,7 +484,7 @@ static int check_unalterable(struct change *change, const struct cluster_keyspac
     if (asked->engine != keyspace->engine || asked->keeps_siblings != keyspace->keeps_siblings ||
         asked->placement != keyspace->placement ||
         asked->virtual_nodes != keyspace->virtual_nodes || !placement_is_same(asked, keyspace)) {
-        change_say_keyspace(change, keyspace);
+        change_print_keyspace(change, keyspace);
         return change_refuse(change,
                              " keeps its engine and placement: create another one and copy the "
                              "data; its number of shards is changed by quorate reshard");
@@ -493,7 +493,7 @@ static int check_unalterable(struct change *change, const struct cluster_keyspac
         return refuse_slot_rule(change);
     }
     if (keyspace->number == 0 && asked->number != 0) {
-        change_say_keyspace(change, keyspace);
+        change_print_keyspace(change, keyspace);
         return change_refuse(change, " keeps number 0, because connections begin in it");
     }
     return Q_OK;
@@ -564,11 +564,11 @@ int change_drop(struct change *change)
         return change_stale(change, "keyspace", id, keyspace->changed);
     }
     if (keyspace->number == 0) {
-        change_say_keyspace(change, keyspace);
+        change_print_keyspace(change, keyspace);
         return change_refuse(change, " cannot be dropped, because connections begin in it");
     }
     if (command->key_count > 0 && !command->is_forced) {
-        change_say_keyspace(change, keyspace);
+        change_print_keyspace(change, keyspace);
         text_word(&change->text, " is not empty: it holds ");
         text_number(&change->text, command->key_count);
         text_word(&change->text, command->key_count == 1 ? " key" : " keys");

@@ -59,7 +59,7 @@ int change_pin_leader(struct change *change)
     return Q_OK;
 }
 
-static bool differs(const struct cluster_node *cell, uint64_t process, bool evicts)
+static bool eviction_differs(const struct cluster_node *cell, uint64_t process, bool evicts)
 {
     return cluster_node_process(cell) == process && cell->evicts_leaders != evicts;
 }
@@ -78,7 +78,7 @@ int change_evict_leaders(struct change *change)
     const uint64_t process = cluster_node_process(node);
     bool is_so = true;
     for (size_t i = 0; i < map->node_count; i++) {
-        is_so = is_so && !differs(&map->nodes[i], process, asked->evicts_leaders);
+        is_so = is_so && !eviction_differs(&map->nodes[i], process, asked->evicts_leaders);
     }
     if (is_so) {
         return change_none(change, node->id);
@@ -88,7 +88,7 @@ int change_evict_leaders(struct change *change)
     }
     const uint64_t version = change_begin(change, node->id);
     for (size_t i = 0; i < map->node_count; i++) {
-        if (differs(&map->nodes[i], process, asked->evicts_leaders)) {
+        if (eviction_differs(&map->nodes[i], process, asked->evicts_leaders)) {
             map->nodes[i].evicts_leaders = asked->evicts_leaders;
             map->nodes[i].changed = version;
         }

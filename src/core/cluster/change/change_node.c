@@ -6,7 +6,7 @@
 #include "core/cluster/epoch.h"
 #include "core/cluster/processes.h"
 
-static void say_node(struct change *change, node_id id)
+static void print_node(struct change *change, node_id id)
 {
     text_word(&change->text, "node ");
     text_number(&change->text, id);
@@ -55,7 +55,7 @@ static int refuse_address(struct change *change, const struct cluster_node *hold
 {
     text_bytes(&change->text, cluster_address_bytes(&change->command->node.peer));
     text_word(&change->text, " is the address of ");
-    say_node(change, holder->id);
+    print_node(change, holder->id);
     text_word(&change->text,
               ", whose data directory is another one: if that directory is lost, replace the node: "
               "quorate member replace ");
@@ -72,7 +72,7 @@ static int check_newcomer(struct change *change, node_id old)
     const node_id left = cluster_node_left_with(change->map, asked->nonce);
     if (left != NODE_NONE) {
         text_word(&change->text, "this data directory was ");
-        say_node(change, left);
+        print_node(change, left);
         return change_refuse(change,
                              " of this cluster, which has left for good: start with an empty data "
                              "directory to join as a new node");
@@ -151,7 +151,7 @@ static struct cluster_node *find_node(struct change *change, node_id id, int *ou
         return node;
     }
     if (cluster_map_is_gone(change->map, CLUSTER_GONE_NODE, id)) {
-        say_node(change, id);
+        print_node(change, id);
         *out_result = change_refuse(change, " has left the cluster for good");
         return NULL;
     }
@@ -173,7 +173,7 @@ static int take_seat(struct change *change, struct cluster_node *node)
         cluster_address_compare(&node->peer, &asked->peer) != 0 ||
         cluster_map_node_by_nonce(change->map, asked->nonce) != NULL ||
         cluster_node_left_with(change->map, asked->nonce) != NODE_NONE) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         return change_refuse(change, " has never started, but only a new directory at its address "
                                      "can take its seat, and only until it is removed");
     }
@@ -195,7 +195,7 @@ int change_update(struct change *change)
         return take_seat(change, node);
     }
     if (node->nonce != command->node.nonce) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         return change_refuse(change, " has another data directory than the one that asks");
     }
     if (places_equal(node, &command->node)) {
@@ -237,15 +237,15 @@ static int check_enough(struct change *change, const struct cluster_node *node, 
         stays[i] = other != node && other->state == CLUSTER_NODE_NORMAL;
     }
     const size_t left = cluster_count_processes(change->map, stays);
-    const struct cluster_keyspace *lacks = change_short_of(change->map, left);
+    const struct cluster_keyspace *lacks = change_find_short_keyspace(change->map, left);
     if (left == 0) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         return change_refuse(change, " is the last node that may hold data: add another one first");
     }
     if (lacks == NULL) {
         return Q_OK;
     }
-    say_node(change, node->id);
+    print_node(change, node->id);
     text_word(&change->text, " cannot be ");
     text_word(&change->text, verb);
     text_word(&change->text, ": keyspace ");
@@ -282,7 +282,7 @@ static int check_may_stay(struct change *change, const struct cluster_node *node
     if (last == node || !has_version_3(change->map)) {
         return Q_OK;
     }
-    say_node(change, node->id);
+    print_node(change, node->id);
     text_word(&change->text, " cannot stay, because node ");
     text_number(&change->text, last->id);
     return change_refuse(change, " has its address now");
@@ -293,7 +293,7 @@ static int make_normal(struct change *change, struct cluster_node *node)
 {
     struct cluster_node *replacer = replacer_of(change->map, node->id);
     if (replacer != NULL && !has_version_3(change->map)) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         text_word(&change->text, " is being replaced by node ");
         text_number(&change->text, replacer->id);
         return change_refuse(change, ": remove that one if the old one is to stay, or run quorate "
@@ -317,11 +317,11 @@ static int make_drain(struct change *change, struct cluster_node *node)
     const enum cluster_node_state wanted = change->command->node.state;
     if (node->state == CLUSTER_NODE_JOINING &&
         (wanted == CLUSTER_NODE_DRAINING || !has_version_3(change->map))) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         return change_refuse(change, " is still joining and holds nothing: remove it");
     }
     if (wanted == CLUSTER_NODE_DRAINING && replacer_of(change->map, node->id) != NULL) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         return change_refuse(change, " is being replaced: what it holds is moved away already");
     }
     int result = wanted == CLUSTER_NODE_DRAINING ? check_may_stay(change, node) : Q_OK;
@@ -336,7 +336,7 @@ static int make_leave(struct change *change, struct cluster_node *node)
 {
     const size_t load = cluster_map_node_load(change->map, node->id);
     if (load > 0) {
-        say_node(change, node->id);
+        print_node(change, node->id);
         text_word(&change->text, " still has ");
         text_number(&change->text, load);
         text_word(&change->text, load == 1 ? " replica or vote" : " replicas and votes");
@@ -364,7 +364,7 @@ static int make_leave(struct change *change, struct cluster_node *node)
 /* A process ends with its first cell. */
 static int refuse_first_cell(struct change *change, node_id first, node_id other)
 {
-    say_node(change, first);
+    print_node(change, first);
     text_word(
         &change->text,
         " is the first cell of its process, which leaves last: begin with quorate member remove ");
@@ -405,7 +405,7 @@ int change_state(struct change *change)
     case CLUSTER_NODE_LEFT: return make_leave(change, node);
     case CLUSTER_NODE_JOINING: break;
     }
-    say_node(change, id);
+    print_node(change, id);
     return change_refuse(change, " has joined already");
 }
 
@@ -421,7 +421,7 @@ static int check_replacer(struct change *change, const struct cluster_node *node
     if (is_fit) {
         return Q_OK;
     }
-    say_node(change, node->id);
+    print_node(change, node->id);
     return change_refuse(change,
                          " is in use already: a node is replaced by one that is new or empty; to "
                          "spread data over the nodes that are there, drain the old one");
@@ -430,14 +430,14 @@ static int check_replacer(struct change *change, const struct cluster_node *node
 static int check_replaced(struct change *change, const struct cluster_node *old)
 {
     if (old->state == CLUSTER_NODE_JOINING && !has_version_3(change->map)) {
-        say_node(change, old->id);
+        print_node(change, old->id);
         return change_refuse(change, " is still joining and holds nothing: remove it");
     }
     const struct cluster_node *replacer = replacer_of(change->map, old->id);
     if (replacer == NULL) {
         return Q_OK;
     }
-    say_node(change, old->id);
+    print_node(change, old->id);
     text_word(&change->text, " is being replaced by node ");
     text_number(&change->text, replacer->id);
     text_word(&change->text, " already: if another is to do it, run quorate member replace ");
@@ -499,7 +499,7 @@ int change_replace(struct change *change)
         return change_stale(change, "node", old->id, old->changed);
     }
     if (old->first_cell == 0 && (there != NULL ? there : &command->node)->first_cell != 0) {
-        say_node(change, old->id);
+        print_node(change, old->id);
         return change_refuse(change,
                              " stands for a whole process, and a further cell of one cannot take "
                              "its place: name the --peer address of a new process");
@@ -557,7 +557,7 @@ int change_displace(struct change *change)
     if (has_cells(map) || command->node.first_cell != 0 || replacer_of(map, old->id) != NULL ||
         cluster_node_left_with(map, command->node.nonce) != NODE_NONE ||
         map->node_count == CLUSTER_NODES_MAX) {
-        say_node(change, old->id);
+        print_node(change, old->id);
         return change_refuse(change,
                              " cannot be replaced by itself: that needs an empty data directory, "
                              "one cell in each process, room for one more node, and no other "

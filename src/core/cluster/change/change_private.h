@@ -23,10 +23,11 @@ int change_refuse(struct change *change, const char *text);
 int change_stale(struct change *change, const char *what, uint32_t id, uint64_t changed);
 
 /* The keyspace that would lack nodes if only that many were normal; NULL = none. */
-const struct cluster_keyspace *change_short_of(const struct cluster_map *map, size_t normal);
+const struct cluster_keyspace *change_find_short_keyspace(const struct cluster_map *map,
+                                                          size_t normal);
 
 /* "keyspace <name>" */
-void change_say_keyspace(struct change *change, const struct cluster_keyspace *keyspace);
+void change_print_keyspace(struct change *change, const struct cluster_keyspace *keyspace);
 /* The one that the command names; NULL, with *out_result, when it is not there. */
 struct cluster_keyspace *change_find_keyspace(struct change *change, int *out_result);
 /* Q_OK when `wanted` is a possible description and the map has room for `added` more shards. */
@@ -40,8 +41,8 @@ void change_set_splits(struct change *change, keyspace_id id, size_t first);
 
 /* CLUSTER_RF_GIVEN: the command says where each replica is to be. Whether it does, for as many
  * shards as it asks for (`self` as in a description); and puts them there. */
-int change_check_seats(struct change *change, keyspace_id self);
-void change_set_seats(struct change *change, keyspace_id id);
+int change_check_placement(struct change *change, keyspace_id self);
+void change_set_placement(struct change *change, keyspace_id id);
 
 /* The map has room for one more keyspace. */
 int change_check_keyspace_count(struct change *change);
@@ -65,7 +66,7 @@ void successor_note_drained(struct cluster_map *map,
                             const struct cluster_keyspace *successor,
                             const struct cluster_members *drained);
 /* Seals or takes over, if that is what it has come to. `id` is the successor's. */
-void successor_go_on(struct cluster_map *map, keyspace_id id);
+void successor_advance(struct cluster_map *map, keyspace_id id);
 
 int change_join(struct change *change);
 int change_update(struct change *change);

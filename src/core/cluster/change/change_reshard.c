@@ -71,7 +71,7 @@ static int check_splits(struct change *change,
     if (reader_is_done(&r) && count == wanted) {
         return Q_OK;
     }
-    change_say_keyspace(change, keyspace);
+    change_print_keyspace(change, keyspace);
     text_word(&change->text, " needs ");
     text_number(&change->text, wanted);
     text_word(&change->text, " split points of 1 to ");
@@ -85,7 +85,7 @@ static int check_reshard(struct change *change, const struct cluster_keyspace *k
     const size_t added =
         wanted > keyspace->shard_count ? (size_t)(wanted - keyspace->shard_count) : 0;
     if (keyspace->placement == CLUSTER_PLACEMENT_FULL) {
-        change_say_keyspace(change, keyspace);
+        change_print_keyspace(change, keyspace);
         return change_refuse(change,
                              " is in one shard for good, as its placement (full) says: create "
                              "another one and copy the data");
@@ -99,7 +99,7 @@ static int check_reshard(struct change *change, const struct cluster_keyspace *k
         result = successor_check(change, keyspace);
     }
     if (result == Q_OK && has_successor && keyspace->replication == CLUSTER_RF_GIVEN) {
-        result = change_check_seats(change, KEYSPACE_NONE);
+        result = change_check_placement(change, KEYSPACE_NONE);
     }
     return result == Q_OK ? check_splits(change, keyspace, added) : result;
 }
@@ -130,10 +130,10 @@ static void end_reshard(struct cluster_map *map, keyspace_id id, uint16_t kept)
     keyspace->changed = map->version;
 }
 
-static int cancel(struct change *change, const struct cluster_keyspace *keyspace)
+static int cancel_reshard(struct change *change, const struct cluster_keyspace *keyspace)
 {
     if (cluster_reshard_has_begun(change->map, keyspace)) {
-        change_say_keyspace(change, keyspace);
+        change_print_keyspace(change, keyspace);
         return change_refuse(change,
                              " has moved keys to its new shards already: let it finish, and "
                              "reshard it back then");
@@ -147,7 +147,7 @@ static int cancel(struct change *change, const struct cluster_keyspace *keyspace
     return Q_OK;
 }
 
-static int begin(struct change *change, struct cluster_keyspace *keyspace)
+static int begin_reshard(struct change *change, struct cluster_keyspace *keyspace)
 {
     const int result = check_reshard(change, keyspace);
     if (result != Q_OK) {
@@ -194,12 +194,12 @@ int change_reshard(struct change *change)
         return change_stale(change, "keyspace", keyspace->id, keyspace->changed);
     }
     if (!is_under_way) {
-        return begin(change, keyspace);
+        return begin_reshard(change, keyspace);
     }
     if (placement_is_same(wanted, keyspace)) {
-        return cancel(change, keyspace);
+        return cancel_reshard(change, keyspace);
     }
-    change_say_keyspace(change, keyspace);
+    change_print_keyspace(change, keyspace);
     text_word(&change->text, " is on its way from ");
     text_number(&change->text, keyspace->shard_count);
     text_word(&change->text, " to ");

@@ -25,7 +25,7 @@ int successor_check(struct change *change, const struct cluster_keyspace *keyspa
     if (pairs <= PAIRS_MAX) {
         return change_check_keyspace_count(change);
     }
-    change_say_keyspace(change, keyspace);
+    change_print_keyspace(change, keyspace);
     text_word(&change->text, " is leaderless and has ");
     text_number(&change->text, keyspace->shard_count);
     text_word(&change->text, " shards: it can have at most ");
@@ -95,7 +95,7 @@ void successor_begin(struct change *change,
     }
     change_set_splits(change, successor.id, has_labels ? 0 : shard_count);
     if (successor.replication == CLUSTER_RF_GIVEN) {
-        change_set_seats(change, successor.id);
+        change_set_placement(change, successor.id);
     }
 }
 
@@ -174,7 +174,7 @@ static void forget_reports(struct cluster_map *map, keyspace_id id)
     }
 }
 
-static void seal(struct cluster_map *map, struct cluster_keyspace *successor, uint64_t sealed)
+static void set_sealed(struct cluster_map *map, struct cluster_keyspace *successor, uint64_t sealed)
 {
     successor->sealed = sealed;
     successor->changed = map->version;
@@ -197,7 +197,7 @@ void successor_retarget(struct cluster_map *map, struct cluster_shard *shard)
         shard->epoch++;
     }
     if (successor != NULL && successor->sealed != 0) {
-        seal(map, map_edit_keyspace(map, successor->id), 0);
+        set_sealed(map, map_edit_keyspace(map, successor->id), 0);
     }
 }
 
@@ -248,7 +248,7 @@ static void take_over(struct cluster_map *map, const struct cluster_keyspace *su
     map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, from);
 }
 
-void successor_go_on(struct cluster_map *map, keyspace_id id)
+void successor_advance(struct cluster_map *map, keyspace_id id)
 {
     struct cluster_keyspace *successor = map_edit_keyspace(map, id);
     if (!all_have_filled(map, id)) {
@@ -257,7 +257,7 @@ void successor_go_on(struct cluster_map *map, keyspace_id id)
     if (successor->sealed != 0) {
         take_over(map, successor);
     } else if (!any_is_moving(map, successor->succeeds)) {
-        seal(map, successor, map->version);
+        set_sealed(map, successor, map->version);
     }
 }
 
@@ -289,7 +289,7 @@ int change_filled(struct change *change)
         successor->since = command->time;
         successor->changed = change->map->version;
     }
-    successor_go_on(change->map, successor->id);
+    successor_advance(change->map, successor->id);
     return Q_OK;
 }
 
@@ -304,6 +304,6 @@ int change_unseal(struct change *change)
         return change_stale(change, "keyspace", id, successor->changed);
     }
     (void)change_begin(change, id);
-    seal(change->map, successor, 0);
+    set_sealed(change->map, successor, 0);
     return Q_OK;
 }

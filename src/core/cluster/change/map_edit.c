@@ -43,7 +43,7 @@ static bool item_is_at(const struct items *items, size_t at, uint32_t id)
     return at < *items->count && item_id(items, at) == id;
 }
 
-static bool put(const struct items *items, const void *item)
+static bool put_item(const struct items *items, const void *item)
 {
     uint32_t id = 0;
     memcpy(&id, item, sizeof id);
@@ -98,19 +98,19 @@ static struct items shards_of(struct cluster_map *map)
 bool map_edit_put_node(struct cluster_map *map, const struct cluster_node *node)
 {
     const struct items items = nodes_of(map);
-    return put(&items, node);
+    return put_item(&items, node);
 }
 
 bool map_edit_put_keyspace(struct cluster_map *map, const struct cluster_keyspace *keyspace)
 {
     const struct items items = keyspaces_of(map);
-    return put(&items, keyspace);
+    return put_item(&items, keyspace);
 }
 
 bool map_edit_put_shard(struct cluster_map *map, const struct cluster_shard *shard)
 {
     const struct items items = shards_of(map);
-    return put(&items, shard);
+    return put_item(&items, shard);
 }
 
 static void remove_shards_of(struct cluster_map *map, keyspace_id keyspace)

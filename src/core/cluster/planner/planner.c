@@ -106,7 +106,7 @@ static size_t count_staying(const struct cluster_map *map)
     return count > 0 ? count : 1;
 }
 
-static void begin(struct planner *planner)
+static void begin_plan(struct planner *planner)
 {
     const struct cluster_map *map = planner->map;
     const struct planner_view *view = planner->view;
@@ -196,7 +196,7 @@ void planner_plan(const struct cluster_map *map,
     planner.plan = out_plan;
     out_plan->target_count = 0;
     out_plan->leave_count = 0;
-    begin(&planner);
+    begin_plan(&planner);
     planner_label_nodes(&planner);
     planner_share_out(&planner);
     planner_vote(&planner);

@@ -31,7 +31,7 @@ static void count_processes(const struct planner *planner,
     }
 }
 
-static size_t lesser(size_t a, size_t b)
+static size_t min_count(size_t a, size_t b)
 {
     return a < b ? a : b;
 }
@@ -42,7 +42,7 @@ static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
     for (size_t limit = 1; limit < replicas; limit++) {
         size_t room = 0;
         for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
-            room += lesser(zone_processes[i], limit);
+            room += min_count(zone_processes[i], limit);
         }
         if (room >= replicas) {
             return limit;
@@ -116,11 +116,11 @@ void planner_share_out(struct planner *planner)
         for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
             uint64_t room = 0;
             for (size_t j = 1; j <= CLUSTER_REPLICAS_MAX; j++) {
-                room += shards[j] * lesser(zone_processes[i], planner->zone_max[j]);
+                room += shards[j] * min_count(zone_processes[i], planner->zone_max[j]);
             }
             if (zone_nodes[i] > 0 && room * nodes < even * zone_nodes[i]) {
                 share_in_zone(planner, i, room, zone_nodes[i]);
-                demand -= lesser(demand, room);
+                demand -= min_count(demand, room);
                 zone_nodes[i] = 0;
                 is_capped = true;
             } else if (zone_nodes[i] > 0) {
@@ -221,7 +221,7 @@ static bool is_better_move(const struct move *a, const struct move *b)
 }
 
 /* The shard's members but for that node. */
-static struct cluster_members without(const struct cluster_members *members, node_id node)
+static struct cluster_members members_without(const struct cluster_members *members, node_id node)
 {
     struct cluster_members others = {0};
     for (size_t i = 0; i < members->count; i++) {
@@ -240,7 +240,7 @@ static void try_receivers(const struct planner *planner,
                           struct move *best)
 {
     const node_id donor = planner->map->nodes[from].id;
-    const struct cluster_members others = without(&shard->replicas, donor);
+    const struct cluster_members others = members_without(&shard->replicas, donor);
     const size_t zone_max = planner->zone_max[shard->replicas.count];
     struct move move = {.shard = shard,
                         .replica = affinity_replica_of(&planner->spread, shard, from),
@@ -281,7 +281,7 @@ static struct move find_move(const struct planner *planner,
 }
 
 /* The fullest node above its share that was not tried in vain. */
-static size_t fullest(const struct planner *planner, const bool *is_tried)
+static size_t find_fullest_node(const struct planner *planner, const bool *is_tried)
 {
     size_t best = SPREAD_NOBODY;
     for (size_t i = 0; i < planner->map->node_count; i++) {
@@ -298,7 +298,7 @@ static size_t fullest(const struct planner *planner, const bool *is_tried)
 void planner_balance(struct planner *planner)
 {
     bool is_tried[CLUSTER_NODES_MAX] = {false};
-    size_t from = fullest(planner, is_tried);
+    size_t from = find_fullest_node(planner, is_tried);
     if (from == SPREAD_NOBODY) {
         return;
     }
@@ -317,7 +317,7 @@ void planner_balance(struct planner *planner)
             }
             planner_propose(planner, move.shard, &members);
         }
-        from = fullest(planner, is_tried);
+        from = find_fullest_node(planner, is_tried);
     }
 }
 
@@ -357,10 +357,10 @@ static void begin_leads(const struct planner *planner, struct leads *leads)
 
 /* One step outwards from the nodes at that distance. Returns a node that leads at least two less
  * than the first one did, or SPREAD_NOBODY. */
-static size_t reach(const struct planner *planner,
-                    struct leads *leads,
-                    size_t distance,
-                    size_t first)
+static size_t expand_search(const struct planner *planner,
+                            struct leads *leads,
+                            size_t distance,
+                            size_t first)
 {
     for (size_t i = 0; i < planner->map->shard_count; i++) {
         const struct cluster_members *members = &planner->map->shards[i].replicas;
@@ -384,14 +384,14 @@ static size_t reach(const struct planner *planner,
 }
 
 /* The nearest node, by way of shards that each could pass on the lead, that should lead more. */
-static size_t search(const struct planner *planner, struct leads *leads, size_t first)
+static size_t find_leader_path(const struct planner *planner, struct leads *leads, size_t first)
 {
     for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
         leads->distance[i] = SPREAD_NOBODY;
     }
     leads->distance[first] = 0;
     for (size_t distance = 0; distance < planner->map->node_count; distance++) {
-        const size_t found = reach(planner, leads, distance, first);
+        const size_t found = expand_search(planner, leads, distance, first);
         if (found != SPREAD_NOBODY) {
             return found;
         }
@@ -456,7 +456,7 @@ void planner_turn_leads(struct planner *planner)
     size_t turned = 0;
     size_t first = leads_most(planner, &leads);
     while (first != SPREAD_NOBODY && turned < PLANNER_TARGETS_MAX) {
-        const size_t last = search(planner, &leads, first);
+        const size_t last = find_leader_path(planner, &leads, first);
         if (last == SPREAD_NOBODY) {
             leads.is_tried[first] = true;
         } else {

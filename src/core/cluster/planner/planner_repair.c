@@ -30,10 +30,10 @@ static uint64_t surplus_of(const struct planner *planner,
 
 /* The member that the shard can do without best: a silent or leaving one, else of the most crowded
  * zone a full node, or the most loaded one. */
-static size_t superfluous(const struct planner *planner,
-                          const struct cluster_shard *shard,
-                          const struct cluster_members *members,
-                          bool drops_leavers_first)
+static size_t choose_surplus_member(const struct planner *planner,
+                                    const struct cluster_shard *shard,
+                                    const struct cluster_members *members,
+                                    bool drops_leavers_first)
 {
     size_t worst = 0;
     for (size_t i = 1; i < members->count; i++) {
@@ -46,7 +46,7 @@ static size_t superfluous(const struct planner *planner,
 }
 
 /* A member whose zone has more of the shard than it needs to; members->count when there is none. */
-static size_t crowded(const struct planner *planner, const struct repair *repair)
+static size_t find_crowded_member(const struct planner *planner, const struct repair *repair)
 {
     const struct cluster_members *members = &repair->members;
     size_t worst = members->count;
@@ -64,21 +64,21 @@ static size_t crowded(const struct planner *planner, const struct repair *repair
     return worst;
 }
 
-static size_t choose(const struct planner *planner,
-                     const struct repair *repair,
-                     const struct cluster_members *members,
-                     bool is_urgent)
+static size_t choose_node(const struct planner *planner,
+                          const struct repair *repair,
+                          const struct cluster_members *members,
+                          bool is_urgent)
 {
     return planner_is_ranked(planner, repair->shard)
                ? planner_choose_ranked(planner, repair->shard, members)
                : planner_choose(planner, members, is_urgent);
 }
 
-static bool grow(struct planner *planner, struct repair *repair)
+static bool add_replicas(struct planner *planner, struct repair *repair)
 {
     struct cluster_members members = repair->members;
     while (members.count < repair->wanted) {
-        const size_t place = choose(planner, repair, &members, true);
+        const size_t place = choose_node(planner, repair, &members, true);
         if (place == SPREAD_NOBODY) {
             break; /* As many as there are nodes for, or the others are busy. */
         }
@@ -91,19 +91,19 @@ static bool grow(struct planner *planner, struct repair *repair)
 
 /* Silent members go first. A keyspace on all nodes has nowhere to put a leaving node's replica, so
  * there that one goes first, unless the shard would be left without a live majority. */
-static bool shrink(struct planner *planner, struct repair *repair)
+static bool remove_replicas(struct planner *planner, struct repair *repair)
 {
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace(planner->map, repair->shard->keyspace);
     struct cluster_members trial = repair->members;
     while (trial.count > repair->wanted) {
-        planner_drop_member(&trial, superfluous(planner, repair->shard, &trial, true));
+        planner_drop_member(&trial, choose_surplus_member(planner, repair->shard, &trial, true));
     }
     const bool drops_leavers_first = keyspace->replication == CLUSTER_RF_ALL &&
                                      planner_has_majority(planner, &trial, planner->is_silent);
     while (repair->members.count > repair->wanted) {
         const size_t at =
-            superfluous(planner, repair->shard, &repair->members, drops_leavers_first);
+            choose_surplus_member(planner, repair->shard, &repair->members, drops_leavers_first);
         spread_remove(&planner->spread, &repair->members,
                       planner_place(planner, &repair->members, at));
     }
@@ -129,7 +129,7 @@ static size_t heir_of(const struct planner *planner,
 }
 
 /* Puts one node in the place of the member at `at`. False when that has to wait. */
-static bool swap(struct planner *planner, struct repair *repair, size_t at)
+static bool replace_member(struct planner *planner, struct repair *repair, size_t at)
 {
     const size_t old = planner_place(planner, &repair->members, at);
     if (planner_is_busy(planner, old)) {
@@ -143,7 +143,7 @@ static bool swap(struct planner *planner, struct repair *repair, size_t at)
         return false; /* The seat is kept for it. */
     }
     if (place == SPREAD_NOBODY) {
-        place = choose(planner, repair, &others, false);
+        place = choose_node(planner, repair, &others, false);
     }
     if (place == SPREAD_NOBODY || place == old) {
         return false;
@@ -159,7 +159,7 @@ static bool swap_leaver(struct planner *planner, struct repair *repair, bool is_
     for (size_t i = 0; i < repair->members.count; i++) {
         const size_t place = planner_place(planner, &repair->members, i);
         if (!planner->spread.nodes[place].may_keep && planner->is_silent[place] == is_silent &&
-            swap(planner, repair, i)) {
+            replace_member(planner, repair, i)) {
             return true;
         }
     }
@@ -179,9 +179,9 @@ static bool has_leaver(const struct planner *planner, const struct cluster_membe
 static bool next_step(struct planner *planner, struct repair *repair)
 {
     if (repair->members.count > repair->wanted) {
-        return shrink(planner, repair);
+        return remove_replicas(planner, repair);
     }
-    if (grow(planner, repair) || swap_leaver(planner, repair, true)) {
+    if (add_replicas(planner, repair) || swap_leaver(planner, repair, true)) {
         return true;
     }
     /* The list of abandoned nodes is short, and the repairs above may need its room. */
@@ -196,8 +196,8 @@ static bool next_step(struct planner *planner, struct repair *repair)
         repair->members.count < repair->wanted) {
         return false;
     }
-    const size_t at = crowded(planner, repair);
-    return at < repair->members.count && swap(planner, repair, at);
+    const size_t at = find_crowded_member(planner, repair);
+    return at < repair->members.count && replace_member(planner, repair, at);
 }
 
 /* A leaderless shard that waits for what a replica has that is gone, maybe for long, is not to be
@@ -229,9 +229,9 @@ static bool can_end(const struct planner *planner,
 }
 
 /* Counts the loads of `to` in the place of those of `from`. */
-static void recount(struct planner *planner,
-                    const struct cluster_members *from,
-                    const struct cluster_members *to)
+static void recount_loads(struct planner *planner,
+                          const struct cluster_members *from,
+                          const struct cluster_members *to)
 {
     for (size_t i = 0; i < from->count; i++) {
         planner->spread.nodes[planner_place(planner, from, i)].load--;
@@ -251,7 +251,7 @@ static bool plan_step(struct planner *planner, struct repair *repair)
     }
     while (!can_end(planner, shard, &repair->members)) {
         if (!swap_leaver(planner, repair, true)) {
-            recount(planner, &repair->members, &shard->replicas);
+            recount_loads(planner, &repair->members, &shard->replicas);
             repair->members = shard->replicas;
             return false;
         }
@@ -263,13 +263,13 @@ static bool plan_step(struct planner *planner, struct repair *repair)
  * because it may rest on an abandoned node that has become a voter. */
 static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
 {
-    recount(planner, &repair->shard->target, &repair->members);
+    recount_loads(planner, &repair->shard->target, &repair->members);
     if (repair->members.count > repair->wanted) {
-        (void)shrink(planner, repair);
+        (void)remove_replicas(planner, repair);
     }
     while (planner_has_dead_leaver(planner, &repair->members)) {
         if (!swap_leaver(planner, repair, true)) {
-            recount(planner, &repair->members, &repair->shard->target);
+            recount_loads(planner, &repair->members, &repair->shard->target);
             return false;
         }
     }
@@ -285,7 +285,7 @@ static void repair_shard(struct planner *planner, size_t at)
     struct repair repair = {
         .shard = shard, .wanted = planner_replicas(planner, shard), .members = shard->replicas};
     if (is_lost) {
-        recount(planner, &shard->target, &shard->replicas); /* Back to where it is. */
+        recount_loads(planner, &shard->target, &shard->replicas); /* Back to where it is. */
         (void)plan_step(planner, &repair);
     } else if (planner_cannot_reach(planner, shard)) {
         if (!drop_dead_leavers(planner, &repair)) {
@@ -296,7 +296,7 @@ static void repair_shard(struct planner *planner, size_t at)
     }
     const node_id led = shard->replicas.nodes[0];
     if (planner_must_go_back(planner, shard, &repair.members)) {
-        recount(planner, &repair.members, &shard->replicas);
+        recount_loads(planner, &repair.members, &shard->replicas);
     } else if (!cluster_members_have(&repair.members, led)) {
         spread_lead(&planner->spread, &repair.members);
     }

@@ -53,7 +53,7 @@ static bool add_voter(const struct planner *planner,
 }
 
 /* Two at a time: an even number of voters would be no better than one less. */
-static bool grow(const struct planner *planner, struct cluster_members *voters)
+static bool add_voters(const struct planner *planner, struct cluster_members *voters)
 {
     const size_t before = voters->count;
     struct cluster_members more = *voters;
@@ -67,7 +67,7 @@ static bool grow(const struct planner *planner, struct cluster_members *voters)
 }
 
 /* A leaving node that some keyspace cannot do without stays in the cluster, and keeps its vote. */
-static bool shrink(const struct planner *planner, struct cluster_members *voters)
+static bool remove_voters(const struct planner *planner, struct cluster_members *voters)
 {
     size_t size = planner->size;
     for (size_t i = 0; i < planner->map->keyspace_count; i++) {
@@ -120,7 +120,7 @@ static bool even_out_zones(const struct planner *planner, struct cluster_members
 /* A target without the dead leavers, in one step. */
 static bool drop_dead_leavers(const struct planner *planner, struct cluster_members *voters)
 {
-    (void)shrink(planner, voters);
+    (void)remove_voters(planner, voters);
     while (planner_has_dead_leaver(planner, voters)) {
         if (!replace_one(planner, voters)) {
             return false;
@@ -140,7 +140,8 @@ void planner_vote(struct planner *planner)
         }
         return;
     }
-    if (grow(planner, &voters) || shrink(planner, &voters) || replace_one(planner, &voters)) {
+    if (add_voters(planner, &voters) || remove_voters(planner, &voters) ||
+        replace_one(planner, &voters)) {
         planner_propose(planner, root, &voters);
     } else if (is_lost) {
         planner_propose(planner, root, &root->replicas); /* Back to where it is. */

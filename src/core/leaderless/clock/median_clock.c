@@ -42,7 +42,7 @@ struct offsets {
     int64_t ms[CLUSTER_NODES_MAX + 1]; /* Ascending. */
 };
 
-static void enter(struct median_clock *clock, enum median_phase phase)
+static void enter_phase(struct median_clock *clock, enum median_phase phase)
 {
     Q_CHECK((TRANSITIONS[clock->phase] >> phase & 1) != 0);
     clock->phase = phase;
@@ -61,7 +61,7 @@ static void add_offset(struct offsets *offsets, int64_t offset_ms)
 }
 
 /* Of an even number, the later of the middle two, so that both of two nodes choose the same. */
-static int64_t median(const struct offsets *offsets)
+static int64_t median_offset(const struct offsets *offsets)
 {
     return offsets->ms[offsets->count / 2];
 }
@@ -149,21 +149,21 @@ static void try_to_set(struct median_clock *clock,
                              ORIGIN_CLOCK_RESERVE_MS_MAX - (int64_t)view->exact_now_ms;
     const bool is_alone = all.count == 1 && !is_confirmed;
     const int64_t median_ms =
-        is_alone ? offset_alone(clock, view, least_ms) : median(set.count > 0 ? &set : &all);
+        is_alone ? offset_alone(clock, view, least_ms) : median_offset(set.count > 0 ? &set : &all);
     clock->offset_ms = median_ms > least_ms ? median_ms : least_ms;
     clock->adjusted_at_ms = view->now_ms;
-    enter(clock, MEDIAN_FOLLOWING);
+    enter_phase(clock, MEDIAN_FOLLOWING);
     /* An unfinished step outlives a restart, unless the new time is so far past the logged one
      * that it may come from a wrong wall clock. */
     if (clock->saved.is_stepping && median_ms < least_ms + RESTART_MS_MAX) {
-        enter(clock, MEDIAN_STEPPING);
+        enter_phase(clock, MEDIAN_STEPPING);
     }
     if (is_confirmed && set.count > 0) {
         clock->lead_ms = lead_of(view, median_ms); /* The peers' lead may have changed. */
     } else if (is_confirmed && lead_of(view, median_ms) > 0 && is_supported(clock, view, &all)) {
         /* Nodes that start together may hear different estimates. This one cannot go back, so
          * those that have chosen an earlier time must follow it. */
-        enter(clock, MEDIAN_STEPPING);
+        enter_phase(clock, MEDIAN_STEPPING);
         effects->announce_ms = median_clock_time(clock, view->exact_now_ms);
     }
 }
@@ -192,7 +192,7 @@ static int64_t correction_ms(const struct median_clock *clock,
 {
     const uint64_t since_ms = view->now_ms - clock->adjusted_at_ms;
     const int64_t elapsed_ms = since_ms < ELAPSED_MS_MAX ? (int64_t)since_ms : ELAPSED_MS_MAX;
-    int64_t change_ms = median(all) - clock->offset_ms;
+    int64_t change_ms = median_offset(all) - clock->offset_ms;
     /* Of an even number, those that are behind may hear other nodes, and so never come forward. */
     const int64_t lower_ms = all->ms[(all->count - 1) / 2] - clock->offset_ms;
     if (change_ms < TOLERANCE_MS && lower_ms < -ORIGIN_CLOCK_DRIFT_MS / 2) {
@@ -243,9 +243,9 @@ static void follow_cluster_time(struct median_clock *clock,
     clock->lead_ms = lead_ms;
 }
 
-static void follow(struct median_clock *clock,
-                   const struct median_view *view,
-                   struct median_effects *effects)
+static void follow_median(struct median_clock *clock,
+                          const struct median_view *view,
+                          struct median_effects *effects)
 {
     const uint64_t before_ms = median_clock_time(clock, clock->adjusted_at_ms);
     for (size_t i = 0; i < view->sample_count; i++) {
@@ -257,11 +257,11 @@ static void follow(struct median_clock *clock,
     struct offsets all = peer_offsets(clock, view, false);
     add_offset(&all, clock->offset_ms);
     if (clock->phase == MEDIAN_STEPPING && have_all_stepped(clock, view, &all)) {
-        enter(clock, MEDIAN_FOLLOWING);
+        enter_phase(clock, MEDIAN_FOLLOWING);
     }
     clock->offset_ms += correction_ms(clock, view, &all);
     clock->adjusted_at_ms = view->now_ms;
-    follow_cluster_time(clock, view, lead_of(view, median(&all)), effects);
+    follow_cluster_time(clock, view, lead_of(view, median_offset(&all)), effects);
     Q_CHECK((int64_t)(median_clock_time(clock, view->now_ms) - before_ms) >= 0);
 }
 
@@ -289,10 +289,10 @@ struct median_effects median_clock_adjust(struct median_clock *clock,
         /* Peers rely on this estimate, so it ignores later changes of the wall clock. */
         clock->offset_ms = view->wall_offset_ms - clock->saved.wall_error_ms;
         clock->started_at_ms = view->now_ms;
-        enter(clock, MEDIAN_LISTENING);
+        enter_phase(clock, MEDIAN_LISTENING);
     }
     if (median_clock_is_set(clock)) {
-        follow(clock, view, &effects);
+        follow_median(clock, view, &effects);
     } else if (view->is_cluster_settled) {
         try_to_set(clock, view, &effects);
     }
@@ -306,7 +306,7 @@ void median_clock_step(struct median_clock *clock,
 {
     Q_MARK(CLOCK_LEADERLESS_STEP);
     Q_CHECK(offset_ms > clock->offset_ms);
-    enter(clock, MEDIAN_STEPPING);
+    enter_phase(clock, MEDIAN_STEPPING);
     effects->stepped_ms += offset_ms - clock->offset_ms;
     clock->offset_ms = offset_ms;
     clock->stepped_to_ms = median_clock_time(clock, now_ms);
@@ -331,7 +331,8 @@ bool median_clock_stamp(struct median_clock *clock,
 int64_t median_clock_earliest(const struct median_clock *clock, const struct median_view *view)
 {
     const struct offsets peers = peer_offsets(clock, view, false);
-    return peers.count > 0 && median(&peers) < clock->offset_ms ? median(&peers) : clock->offset_ms;
+    return peers.count > 0 && median_offset(&peers) < clock->offset_ms ? median_offset(&peers)
+                                                                       : clock->offset_ms;
 }
 
 uint64_t median_clock_announce(const struct median_clock *clock,

@@ -16,7 +16,7 @@ static char *print_hex(char *out, uint64_t number)
     }
 }
 
-size_t cells_context_print(const struct cells_context *context, char *out)
+size_t crdt_context_print(const struct crdt_context *context, char *out)
 {
     char *at = out;
     for (size_t i = 0; i < context->count; i++) {
@@ -49,14 +49,14 @@ static bool parse_hex(struct reader *r, char end, uint64_t max, uint64_t *out_nu
     return r->at > start;
 }
 
-bool cells_context_parse(struct bytes text, struct cells_context *out_context)
+bool crdt_context_parse(struct bytes text, struct crdt_context *out_context)
 {
     struct reader r = reader_of(text);
     out_context->count = 0;
     while (reader_left(&r) > 0) {
         uint64_t origin = 0;
         struct dot dot = {0};
-        if (out_context->count == CELLS_SIBLINGS_MAX || !parse_hex(&r, '.', UINT32_MAX, &origin) ||
+        if (out_context->count == CRDT_SIBLINGS_MAX || !parse_hex(&r, '.', UINT32_MAX, &origin) ||
             read_u8(&r) != '.' || !parse_hex(&r, '_', UINT64_MAX, &dot.hlc) || dot.hlc == 0) {
             return false;
         }

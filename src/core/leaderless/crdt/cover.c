@@ -19,16 +19,18 @@ static bool next_checkpoint(struct reader *r, struct checkpoint *out_checkpoint)
 }
 
 /* The count or history of an origin; zeroed when there is none. */
-static struct cell find(const struct cells *cells, enum cell_kind kind, origin_id origin)
+static struct crdt_entry find_entry(const struct crdt *crdt,
+                                    enum crdt_entry_kind kind,
+                                    origin_id origin)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
-    while (cells_next(&r, &cell) && cell.kind <= kind) {
-        if (cell.kind == kind && cell.dot.origin == origin) {
-            return cell;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry) && entry.kind <= kind) {
+        if (entry.kind == kind && entry.dot.origin == origin) {
+            return entry;
         }
     }
-    return (struct cell){0};
+    return (struct crdt_entry){0};
 }
 
 /* ---- writing ---- */
@@ -38,7 +40,7 @@ void cover_write(const struct cover_gap *gap,
                  bool spares_siblings,
                  struct writer *w)
 {
-    struct cell covers[VECTOR_MAX];
+    struct crdt_entry covers[VECTOR_MAX];
     for (size_t i = 0; i < gap->wanted.count; i++) {
         const struct dot wanted = gap->wanted.entries[i];
         const struct dot from = {vector_time(&gap->had, wanted.origin), wanted.origin};
@@ -47,14 +49,14 @@ void cover_write(const struct cover_gap *gap,
             covers[at] = covers[at - 1];
             at--;
         }
-        covers[at] = (struct cell){.kind = CELL_COVER,
-                                   .dot = dot,
-                                   .born = from,
-                                   .replaced = wanted.hlc,
-                                   .spares_siblings = spares_siblings};
+        covers[at] = (struct crdt_entry){.kind = CRDT_ENTRY_COVER,
+                                         .dot = dot,
+                                         .born = from,
+                                         .replaced = wanted.hlc,
+                                         .spares_siblings = spares_siblings};
     }
     for (size_t i = 0; i < gap->wanted.count; i++) {
-        cells_write(w, &covers[i]);
+        crdt_write(w, &covers[i]);
     }
 }
 
@@ -75,13 +77,13 @@ static void drop_shortest(struct checkpoint *checkpoints, size_t count, hlc_time
 }
 
 /* Collects the earlier checkpoints that a cover may still need, and one for this increment. */
-static size_t collect(const struct cells *held,
-                      const struct cell *count,
-                      hlc_time stable,
-                      struct checkpoint *out_checkpoints)
+static size_t collect_checkpoints(const struct crdt *held,
+                                  const struct crdt_entry *count,
+                                  hlc_time stable,
+                                  struct checkpoint *out_checkpoints)
 {
-    const struct cell before = find(held, CELL_COUNT, count->dot.origin);
-    const struct cell history = find(held, CELL_HISTORY, count->dot.origin);
+    const struct crdt_entry before = find_entry(held, CRDT_ENTRY_COUNTER, count->dot.origin);
+    const struct crdt_entry history = find_entry(held, CRDT_ENTRY_HISTORY, count->dot.origin);
     struct reader r = reader_of(history.text);
     struct checkpoint checkpoint;
     size_t kept = 0;
@@ -98,20 +100,20 @@ static size_t collect(const struct cells *held,
     return kept + 1;
 }
 
-void cover_write_history(const struct cells *held,
+void cover_write_history(const struct crdt *held,
                          hlc_time stable,
                          size_t checkpoints_max,
                          struct writer *w)
 {
-    struct cells delta;
-    struct cell count;
-    const bool is_sound = cells_read(bytes_of(w->start, writer_size(w)), &delta);
+    struct crdt delta;
+    struct crdt_entry count;
+    const bool is_sound = crdt_read(bytes_of(w->start, writer_size(w)), &delta);
     struct reader r = reader_of(delta.bytes);
-    const bool has_count = cells_next(&r, &count);
-    Q_CHECK(is_sound && has_count && count.kind == CELL_COUNT);
+    const bool has_count = crdt_next(&r, &count);
+    Q_CHECK(is_sound && has_count && count.kind == CRDT_ENTRY_COUNTER);
     Q_CHECK(checkpoints_max > 0 && checkpoints_max <= COVER_CHECKPOINTS_MAX);
     struct checkpoint checkpoints[COVER_CHECKPOINTS_MAX + 1];
-    size_t kept = collect(held, &count, stable, checkpoints);
+    size_t kept = collect_checkpoints(held, &count, stable, checkpoints);
     for (; kept > checkpoints_max; kept--) {
         drop_shortest(checkpoints, kept, count.since > stable ? count.since : stable);
     }
@@ -121,50 +123,53 @@ void cover_write_history(const struct cells *held,
         write_u64(&list, checkpoints[i].until);
         write_u64(&list, (uint64_t)checkpoints[i].sum);
     }
-    const struct cell history = {.kind = CELL_HISTORY,
-                                 .dot = count.dot,
-                                 .replaced = count.replaced,
-                                 .text = bytes_of(bytes, writer_size(&list))};
-    cells_write(w, &history);
+    const struct crdt_entry history = {.kind = CRDT_ENTRY_HISTORY,
+                                       .dot = count.dot,
+                                       .replaced = count.replaced,
+                                       .text = bytes_of(bytes, writer_size(&list))};
+    crdt_write(w, &history);
 }
 
 /* ---- merging ---- */
 
 /* The end of the furthest cover that applies to the cell; 0 = none does. A count is covered from
  * its start: its replica had what lies before the cover, and has replaced that by name. */
-static hlc_time covered_until(struct bytes covers, const struct cell *cell)
+static hlc_time covered_until(struct bytes covers, const struct crdt_entry *entry)
 {
     struct reader r = reader_of(covers);
-    struct cell cover;
+    struct crdt_entry cover;
     hlc_time until = 0;
-    while (cells_next(&r, &cover)) {
-        const bool applies = cover.born.origin == cell->dot.origin &&
-                             (cell->kind == CELL_COUNT || cell->dot.hlc > cover.born.hlc) &&
-                             !(cell->kind == CELL_SIBLING && cover.spares_siblings);
+    while (crdt_next(&r, &cover)) {
+        const bool applies =
+            cover.born.origin == entry->dot.origin &&
+            (entry->kind == CRDT_ENTRY_COUNTER || entry->dot.hlc > cover.born.hlc) &&
+            !(entry->kind == CRDT_ENTRY_SIBLING && cover.spares_siblings);
         until = applies && cover.replaced > until ? cover.replaced : until;
     }
     return until;
 }
 
 /* The history that was written with the count; zeroed when neither side has it. */
-static struct cell history_of(const struct cells *held,
-                              const struct cells *news,
-                              const struct cell *count)
+static struct crdt_entry history_of(const struct crdt *held,
+                                    const struct crdt *news,
+                                    const struct crdt_entry *count)
 {
-    const struct cell old = find(held, CELL_HISTORY, count->dot.origin);
-    const struct cell new = find(news, CELL_HISTORY, count->dot.origin);
+    const struct crdt_entry old = find_entry(held, CRDT_ENTRY_HISTORY, count->dot.origin);
+    const struct crdt_entry new = find_entry(news, CRDT_ENTRY_HISTORY, count->dot.origin);
     return old.dot.hlc == count->dot.hlc   ? old
            : new.dot.hlc == count->dot.hlc ? new
-                                           : (struct cell){0};
+                                           : (struct crdt_entry){0};
 }
 
 /* The count began within the cover, and its origin had not applied the cover when it wrote it. */
-static bool is_open(const struct cell *count, const struct cell *history, hlc_time until)
+static bool is_open(const struct crdt_entry *count,
+                    const struct crdt_entry *history,
+                    hlc_time until)
 {
     return count->dot.hlc != 0 && count->since <= until && history->replaced < until;
 }
 
-static void void_count(struct cell *count, const struct cell *history, hlc_time until)
+static void void_count(struct crdt_entry *count, const struct crdt_entry *history, hlc_time until)
 {
     struct reader r = reader_of(history->text);
     struct checkpoint found = {count->dot.hlc + 1, count->sum};
@@ -181,38 +186,40 @@ static void void_count(struct cell *count, const struct cell *history, hlc_time 
     }
 }
 
-static bool is_needed(const struct cells *held, const struct cells *news, const struct cell *cover)
+static bool is_needed(const struct crdt *held,
+                      const struct crdt *news,
+                      const struct crdt_entry *cover)
 {
-    const struct cell old = find(held, CELL_COUNT, cover->born.origin);
-    const struct cell new = find(news, CELL_COUNT, cover->born.origin);
-    const struct cell *count = old.dot.hlc > new.dot.hlc ? &old : &new;
-    const struct cell history = history_of(held, news, count);
+    const struct crdt_entry old = find_entry(held, CRDT_ENTRY_COUNTER, cover->born.origin);
+    const struct crdt_entry new = find_entry(news, CRDT_ENTRY_COUNTER, cover->born.origin);
+    const struct crdt_entry *count = old.dot.hlc > new.dot.hlc ? &old : &new;
+    const struct crdt_entry history = history_of(held, news, count);
     return is_open(count, &history, cover->replaced);
 }
 
-bool cover_apply(const struct cells *held,
-                 const struct cells *news,
+bool cover_apply(const struct crdt *held,
+                 const struct crdt *news,
                  hlc_time stable,
-                 struct cell *cell)
+                 struct crdt_entry *entry)
 {
-    if (cell->kind == CELL_COVER) {
-        return cell->dot.hlc > stable || is_needed(held, news, cell);
+    if (entry->kind == CRDT_ENTRY_COVER) {
+        return entry->dot.hlc > stable || is_needed(held, news, entry);
     }
-    if (cell->kind == CELL_TEXT || cell->kind == CELL_HISTORY || cell->is_gone) {
+    if (entry->kind == CRDT_ENTRY_TEXT || entry->kind == CRDT_ENTRY_HISTORY || entry->is_gone) {
         return true;
     }
-    const hlc_time old = covered_until(held->covers, cell);
-    const hlc_time new = covered_until(news->covers, cell);
+    const hlc_time old = covered_until(held->covers, entry);
+    const hlc_time new = covered_until(news->covers, entry);
     const hlc_time until = old > new ? old : new;
-    if (cell->kind == CELL_COUNT) {
-        const struct cell history = history_of(held, news, cell);
-        if (is_open(cell, &history, until)) {
-            void_count(cell, &history, until);
+    if (entry->kind == CRDT_ENTRY_COUNTER) {
+        const struct crdt_entry history = history_of(held, news, entry);
+        if (is_open(entry, &history, until)) {
+            void_count(entry, &history, until);
         }
-    } else if (cell->dot.hlc <= until) {
-        cell->is_gone = true;
-        cell->text = bytes_of(NULL, 0);
-        cell->expires = 0;
+    } else if (entry->dot.hlc <= until) {
+        entry->is_gone = true;
+        entry->text = bytes_of(NULL, 0);
+        entry->expires = 0;
     }
     return true;
 }

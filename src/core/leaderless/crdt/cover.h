@@ -5,7 +5,7 @@
  * A SET or DEL of a merged value (crdt.h) names the cells that it removes. When the client has
  * seen writes that no reachable replica has, their cells cannot be named. The write then carries a
  * cover cell for each such origin: "what this origin wrote to the key in (from, until] is void".
- * cells_merge applies covers to every cell that passes, so the order of arrival does not matter.
+ * crdt_merge applies covers to every cell that passes, so the order of arrival does not matter.
  *
  * A covered member, field or sibling becomes a tombstone under its own dot, and so still hides
  * older writes of its name. A count is one running sum, of which only the part up to `until` is
@@ -43,18 +43,18 @@ void cover_write(const struct cover_gap *gap,
                  struct dot dot,
                  bool spares_siblings,
                  struct writer *w);
-/* Ends the delta that cells_add has made from `held`, the only content of `w`, with the history of
+/* Ends the delta that crdt_add has made from `held`, the only content of `w`, with the history of
  * its count: at most `checkpoints_max` checkpoints, 1 to COVER_CHECKPOINTS_MAX. */
-void cover_write_history(const struct cells *held,
+void cover_write_history(const struct crdt *held,
                          hlc_time stable,
                          size_t checkpoints_max,
                          struct writer *w);
 
-/* For cells_merge: voids what the covers of either side cover of `cell`. False when the cell is a
+/* For crdt_merge: voids what the covers of either side cover of `cell`. False when the cell is a
  * cover that is no longer needed. */
-bool cover_apply(const struct cells *held,
-                 const struct cells *news,
+bool cover_apply(const struct crdt *held,
+                 const struct crdt *news,
                  hlc_time stable,
-                 struct cell *cell);
+                 struct crdt_entry *entry);
 
 #endif

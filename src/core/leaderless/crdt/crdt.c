@@ -10,141 +10,142 @@
 
 /* ---- bytes ---- */
 
-void cells_write(struct writer *w, const struct cell *cell)
+void crdt_write(struct writer *w, const struct crdt_entry *entry)
 {
-    const bool is_stamped = cell->kind == CELL_TEXT && cell->born.hlc != 0;
-    const unsigned flags = (is_stamped ? STAMPED : 0u) | (cell->is_gone ? GONE : 0u) |
-                           (cell->follows_sibling ? FOLLOWS_SIBLING : 0u);
-    write_u8(w, (uint8_t)((unsigned)cell->kind | flags));
-    write_u32(w, cell->dot.origin);
-    write_u64(w, cell->dot.hlc);
-    switch (cell->kind) {
-    case CELL_TEXT:
-        write_u64(w, cell->expires);
-        write_sized(w, cell->text);
+    const bool is_stamped = entry->kind == CRDT_ENTRY_TEXT && entry->born.hlc != 0;
+    const unsigned flags = (is_stamped ? STAMPED : 0u) | (entry->is_gone ? GONE : 0u) |
+                           (entry->follows_sibling ? FOLLOWS_SIBLING : 0u);
+    write_u8(w, (uint8_t)((unsigned)entry->kind | flags));
+    write_u32(w, entry->dot.origin);
+    write_u64(w, entry->dot.hlc);
+    switch (entry->kind) {
+    case CRDT_ENTRY_TEXT:
+        write_u64(w, entry->expires);
+        write_sized(w, entry->text);
         if (is_stamped) {
-            write_u32(w, cell->born.origin);
-            write_u64(w, cell->born.hlc);
+            write_u32(w, entry->born.origin);
+            write_u64(w, entry->born.hlc);
         }
         return;
-    case CELL_COUNT:
-        write_u64(w, cell->since);
-        write_u64(w, (uint64_t)cell->sum);
-        write_u64(w, cell->replaced);
-        write_u64(w, (uint64_t)cell->replaced_sum);
+    case CRDT_ENTRY_COUNTER:
+        write_u64(w, entry->since);
+        write_u64(w, (uint64_t)entry->sum);
+        write_u64(w, entry->replaced);
+        write_u64(w, (uint64_t)entry->replaced_sum);
         return;
-    case CELL_MEMBER: write_sized(w, cell->name); return;
-    case CELL_FIELD:
-        write_sized(w, cell->name);
-        write_sized(w, cell->text);
+    case CRDT_ENTRY_MEMBER: write_sized(w, entry->name); return;
+    case CRDT_ENTRY_FIELD:
+        write_sized(w, entry->name);
+        write_sized(w, entry->text);
         return;
-    case CELL_SIBLING:
-        write_u32(w, cell->born.origin);
-        write_u64(w, cell->born.hlc);
-        write_u64(w, cell->expires);
-        write_sized(w, cell->text);
+    case CRDT_ENTRY_SIBLING:
+        write_u32(w, entry->born.origin);
+        write_u64(w, entry->born.hlc);
+        write_u64(w, entry->expires);
+        write_sized(w, entry->text);
         return;
-    case CELL_HISTORY:
-        write_u64(w, cell->replaced);
-        write_sized(w, cell->text);
+    case CRDT_ENTRY_HISTORY:
+        write_u64(w, entry->replaced);
+        write_sized(w, entry->text);
         return;
-    case CELL_COVER:
-        write_u32(w, cell->born.origin);
-        write_u64(w, cell->born.hlc);
-        write_u64(w, cell->replaced);
-        write_u8(w, cell->spares_siblings);
+    case CRDT_ENTRY_COVER:
+        write_u32(w, entry->born.origin);
+        write_u64(w, entry->born.hlc);
+        write_u64(w, entry->replaced);
+        write_u8(w, entry->spares_siblings);
         return;
     }
     Q_CHECK(false);
 }
 
-static void read_cover(struct reader *r, struct cell *cell)
+static void read_cover(struct reader *r, struct crdt_entry *entry)
 {
-    cell->born.origin = read_u32(r);
-    cell->born.hlc = read_u64(r);
-    cell->replaced = read_u64(r);
+    entry->born.origin = read_u32(r);
+    entry->born.hlc = read_u64(r);
+    entry->replaced = read_u64(r);
     const uint8_t spares = read_u8(r);
-    cell->spares_siblings = spares == 1;
-    r->failed = r->failed || cell->is_gone || spares > 1;
+    entry->spares_siblings = spares == 1;
+    r->failed = r->failed || entry->is_gone || spares > 1;
 }
 
-bool cells_next(struct reader *r, struct cell *out_cell)
+bool crdt_next(struct reader *r, struct crdt_entry *out_entry)
 {
     if (r->failed || reader_left(r) == 0) {
         return false;
     }
     const unsigned kind = read_u8(r);
-    *out_cell = (struct cell){.kind = kind & ~(unsigned)GONE, .is_gone = (kind & GONE) != 0};
-    if (kind == (CELL_COUNT | FOLLOWS_SIBLING)) {
-        *out_cell = (struct cell){.kind = CELL_COUNT, .follows_sibling = true};
+    *out_entry = (struct crdt_entry){.kind = kind & ~(unsigned)GONE, .is_gone = (kind & GONE) != 0};
+    if (kind == (CRDT_ENTRY_COUNTER | FOLLOWS_SIBLING)) {
+        *out_entry = (struct crdt_entry){.kind = CRDT_ENTRY_COUNTER, .follows_sibling = true};
     }
-    const bool is_stamped = (kind & ~(unsigned)GONE) == (CELL_TEXT | STAMPED);
+    const bool is_stamped = (kind & ~(unsigned)GONE) == (CRDT_ENTRY_TEXT | STAMPED);
     if (is_stamped) {
-        out_cell->kind = CELL_TEXT;
+        out_entry->kind = CRDT_ENTRY_TEXT;
     }
-    out_cell->dot.origin = read_u32(r);
-    out_cell->dot.hlc = read_u64(r);
-    switch (out_cell->kind) {
-    case CELL_TEXT:
-        out_cell->expires = read_u64(r);
-        out_cell->text = read_sized(r);
+    out_entry->dot.origin = read_u32(r);
+    out_entry->dot.hlc = read_u64(r);
+    switch (out_entry->kind) {
+    case CRDT_ENTRY_TEXT:
+        out_entry->expires = read_u64(r);
+        out_entry->text = read_sized(r);
         if (is_stamped) {
-            out_cell->born.origin = read_u32(r);
-            out_cell->born.hlc = read_u64(r);
-            r->failed = r->failed || out_cell->born.hlc == 0;
+            out_entry->born.origin = read_u32(r);
+            out_entry->born.hlc = read_u64(r);
+            r->failed = r->failed || out_entry->born.hlc == 0;
         }
         break;
-    case CELL_COUNT:
-        out_cell->since = read_u64(r);
-        out_cell->sum = (int64_t)read_u64(r);
-        out_cell->replaced = read_u64(r);
-        out_cell->replaced_sum = (int64_t)read_u64(r);
-        r->failed = r->failed || out_cell->is_gone;
+    case CRDT_ENTRY_COUNTER:
+        out_entry->since = read_u64(r);
+        out_entry->sum = (int64_t)read_u64(r);
+        out_entry->replaced = read_u64(r);
+        out_entry->replaced_sum = (int64_t)read_u64(r);
+        r->failed = r->failed || out_entry->is_gone;
         break;
-    case CELL_MEMBER: out_cell->name = read_sized(r); break;
-    case CELL_FIELD:
-        out_cell->name = read_sized(r);
-        out_cell->text = read_sized(r);
+    case CRDT_ENTRY_MEMBER: out_entry->name = read_sized(r); break;
+    case CRDT_ENTRY_FIELD:
+        out_entry->name = read_sized(r);
+        out_entry->text = read_sized(r);
         break;
-    case CELL_SIBLING:
-        out_cell->born.origin = read_u32(r);
-        out_cell->born.hlc = read_u64(r);
-        out_cell->expires = read_u64(r);
-        out_cell->text = read_sized(r);
+    case CRDT_ENTRY_SIBLING:
+        out_entry->born.origin = read_u32(r);
+        out_entry->born.hlc = read_u64(r);
+        out_entry->expires = read_u64(r);
+        out_entry->text = read_sized(r);
         break;
-    case CELL_HISTORY:
-        out_cell->replaced = read_u64(r);
-        out_cell->text = read_sized(r);
+    case CRDT_ENTRY_HISTORY:
+        out_entry->replaced = read_u64(r);
+        out_entry->text = read_sized(r);
         r->failed =
-            r->failed || out_cell->is_gone || out_cell->text.size % COVER_CHECKPOINT_SIZE != 0;
+            r->failed || out_entry->is_gone || out_entry->text.size % COVER_CHECKPOINT_SIZE != 0;
         break;
-    case CELL_COVER: read_cover(r, out_cell); break;
+    case CRDT_ENTRY_COVER: read_cover(r, out_entry); break;
     default: r->failed = true;
     }
     return !r->failed;
 }
 
-static bool is_named(const struct cell *cell)
+static bool is_named(const struct crdt_entry *entry)
 {
-    return cell->kind == CELL_MEMBER || cell->kind == CELL_FIELD;
+    return entry->kind == CRDT_ENTRY_MEMBER || entry->kind == CRDT_ENTRY_FIELD;
 }
 
 /* The order in which cells stand; 0 = of two with the same name one stays. */
-static int compare_names(const struct cell *a, const struct cell *b)
+static int compare_names(const struct crdt_entry *a, const struct crdt_entry *b)
 {
     if (a->kind != b->kind) {
         return a->kind < b->kind ? -1 : 1;
     }
-    if ((a->kind == CELL_COUNT || a->kind == CELL_HISTORY) && a->dot.origin != b->dot.origin) {
+    if ((a->kind == CRDT_ENTRY_COUNTER || a->kind == CRDT_ENTRY_HISTORY) &&
+        a->dot.origin != b->dot.origin) {
         return a->dot.origin < b->dot.origin ? -1 : 1;
     }
-    if (a->kind == CELL_COVER) {
+    if (a->kind == CRDT_ENTRY_COVER) {
         const int order = dot_compare(a->born, b->born);
         return order != 0 ? order : a->spares_siblings - b->spares_siblings;
     }
-    return is_named(a)               ? bytes_compare(a->name, b->name)
-           : a->kind == CELL_SIBLING ? dot_compare(a->born, b->born)
-                                     : 0;
+    return is_named(a)                     ? bytes_compare(a->name, b->name)
+           : a->kind == CRDT_ENTRY_SIBLING ? dot_compare(a->born, b->born)
+                                           : 0;
 }
 
 static void write_seen(struct writer *w, const struct vector *seen)
@@ -157,72 +158,74 @@ static void write_seen(struct writer *w, const struct vector *seen)
     }
 }
 
-bool cells_read(struct bytes in, struct cells *out_cells)
+bool crdt_read(struct bytes in, struct crdt *out_crdt)
 {
     struct reader r = reader_of(in);
-    *out_cells = (struct cells){0};
+    *out_crdt = (struct crdt){0};
     if (in.size == 0) {
         return true;
     }
-    out_cells->seen.floor = read_u64(&r);
+    out_crdt->seen.floor = read_u64(&r);
     const size_t count = read_u8(&r);
     for (size_t i = 0; i < count && !r.failed; i++) {
         const origin_id origin = read_u32(&r);
         const struct dot dot = {read_u64(&r), origin};
-        r.failed = r.failed || vector_place(&out_cells->seen, origin) < out_cells->seen.count ||
-                   !vector_add(&out_cells->seen, dot);
+        r.failed = r.failed || vector_place(&out_crdt->seen, origin) < out_crdt->seen.count ||
+                   !vector_add(&out_crdt->seen, dot);
     }
-    out_cells->bytes = read_bytes(&r, reader_left(&r));
-    out_cells->covers = out_cells->bytes;
-    struct reader cells = reader_of(out_cells->bytes);
-    struct cell last;
-    struct cell cell;
+    out_crdt->bytes = read_bytes(&r, reader_left(&r));
+    out_crdt->covers = out_crdt->bytes;
+    struct reader crdt = reader_of(out_crdt->bytes);
+    struct crdt_entry last;
+    struct crdt_entry entry;
     bool is_first = true;
-    while (!r.failed && cells_next(&cells, &cell)) {
-        r.failed = cell.dot.hlc == 0 || (!is_first && compare_names(&last, &cell) >= 0);
-        last = cell;
+    while (!r.failed && crdt_next(&crdt, &entry)) {
+        r.failed = entry.dot.hlc == 0 || (!is_first && compare_names(&last, &entry) >= 0);
+        last = entry;
         is_first = false;
-        if (cell.kind != CELL_COVER) {
-            out_cells->covers = bytes_of(cells.at, reader_left(&cells));
+        if (entry.kind != CRDT_ENTRY_COVER) {
+            out_crdt->covers = bytes_of(crdt.at, reader_left(&crdt));
         }
     }
-    return !r.failed && reader_is_done(&cells);
+    return !r.failed && reader_is_done(&crdt);
 }
 
 /* ---- reading ---- */
 
-static struct cell text_of(const struct cells *cells)
+static struct crdt_entry text_of(const struct crdt *crdt)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
-    return cells_next(&r, &cell) && cell.kind == CELL_TEXT ? cell : (struct cell){.is_gone = true};
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
+    return crdt_next(&r, &entry) && entry.kind == CRDT_ENTRY_TEXT
+               ? entry
+               : (struct crdt_entry){.is_gone = true};
 }
 
-struct dot cells_text_dot(const struct cells *cells)
+struct dot crdt_text_dot(const struct crdt *crdt)
 {
-    return text_of(cells).dot;
+    return text_of(crdt).dot;
 }
 
-static struct version version_of(const struct cell *cell)
+static struct version version_of(const struct crdt_entry *entry)
 {
-    return (struct version){.dot = cell->dot,
-                            .stamp = cell->kind == CELL_TEXT ? cell->born : (struct dot){0}};
+    return (struct version){
+        .dot = entry->dot, .stamp = entry->kind == CRDT_ENTRY_TEXT ? entry->born : (struct dot){0}};
 }
 
-struct version cells_text_version(const struct cells *cells)
+struct version crdt_text_version(const struct crdt *crdt)
 {
-    const struct cell text = text_of(cells);
+    const struct crdt_entry text = text_of(crdt);
     return version_of(&text);
 }
 
-static bool has_expired(const struct cell *text, hlc_time now)
+static bool has_expired(const struct crdt_entry *text, hlc_time now)
 {
     return text->expires != 0 && text->expires <= now;
 }
 
-struct dot cells_shown_dot(const struct cells *cells, hlc_time now)
+struct dot crdt_shown_dot(const struct crdt *crdt, hlc_time now)
 {
-    const struct cell text = text_of(cells);
+    const struct crdt_entry text = text_of(crdt);
     return text.is_gone || has_expired(&text, now) ? (struct dot){0} : text.dot;
 }
 
@@ -234,32 +237,32 @@ static int64_t add_up_to_limit(int64_t a, int64_t b)
 
 /* When a count expires; 0 = never. It expires with the string that it was added to: the text, or
  * the newest sibling if it follows one, that had not expired when the count began. */
-static hlc_time count_expiry(const struct cells *cells, const struct cell *count)
+static hlc_time count_expiry(const struct crdt *crdt, const struct crdt_entry *count)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
     hlc_time expires = 0;
-    while (cells_next(&r, &cell)) {
-        const bool is_string =
-            cell.kind == CELL_TEXT || (cell.kind == CELL_SIBLING && count->follows_sibling);
-        if (is_string && !cell.is_gone && (cell.expires == 0 || count->since <= cell.expires)) {
-            expires = cell.expires;
+    while (crdt_next(&r, &entry)) {
+        const bool is_string = entry.kind == CRDT_ENTRY_TEXT ||
+                               (entry.kind == CRDT_ENTRY_SIBLING && count->follows_sibling);
+        if (is_string && !entry.is_gone && (entry.expires == 0 || count->since <= entry.expires)) {
+            expires = entry.expires;
         }
     }
     return expires;
 }
 
 /* Something of the count is left at `now`. */
-static bool is_counted(const struct cells *cells, const struct cell *count, hlc_time now)
+static bool is_counted(const struct crdt *crdt, const struct crdt_entry *count, hlc_time now)
 {
     if (count->replaced >= count->dot.hlc) {
         return false;
     }
-    const hlc_time expires = count_expiry(cells, count);
+    const hlc_time expires = count_expiry(crdt, count);
     return expires == 0 || now < expires;
 }
 
-static int64_t counted(const struct cell *count)
+static int64_t effective_count(const struct crdt_entry *count)
 {
     return count->replaced < count->since
                ? count->sum
@@ -268,64 +271,64 @@ static int64_t counted(const struct cell *count)
                                                  : -count->replaced_sum);
 }
 
-static bool is_sibling(const struct cell *cell, hlc_time now)
+static bool is_sibling(const struct crdt_entry *entry, hlc_time now)
 {
-    return cell->kind == CELL_SIBLING && !cell->is_gone && !has_expired(cell, now);
+    return entry->kind == CRDT_ENTRY_SIBLING && !entry->is_gone && !has_expired(entry, now);
 }
 
 /* The newest one, or a cell that is gone. */
-static struct cell newest_sibling(const struct cells *cells, hlc_time now, size_t *out_count)
+static struct crdt_entry newest_sibling(const struct crdt *crdt, hlc_time now, size_t *out_count)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell newest = {.is_gone = true};
-    struct cell cell;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry newest = {.is_gone = true};
+    struct crdt_entry entry;
     *out_count = 0;
-    while (cells_next(&r, &cell)) {
-        if (is_sibling(&cell, now)) {
-            newest = cell;
+    while (crdt_next(&r, &entry)) {
+        if (is_sibling(&entry, now)) {
+            newest = entry;
             (*out_count)++;
         }
     }
     return newest;
 }
 
-const char *cells_kind_name(enum cells_kind kind)
+const char *crdt_kind_name(enum crdt_kind kind)
 {
     switch (kind) {
-    case CELLS_STRING: return "string";
-    case CELLS_SET: return "set";
-    case CELLS_HASH: return "hash";
-    case CELLS_NOTHING: break;
+    case CRDT_STRING: return "string";
+    case CRDT_SET: return "set";
+    case CRDT_HASH: return "hash";
+    case CRDT_NOTHING: break;
     }
     return "none";
 }
 
-void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_view)
+void crdt_view(const struct crdt *crdt, hlc_time now, struct crdt_view *out_view)
 {
     size_t siblings = 0;
-    struct cell text = newest_sibling(cells, now, &siblings);
-    text = siblings > 0 ? text : text_of(cells);
+    struct crdt_entry text = newest_sibling(crdt, now, &siblings);
+    text = siblings > 0 ? text : text_of(crdt);
     const bool has_text = !text.is_gone && !has_expired(&text, now);
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
     bool has_counts = false;
     int64_t sum = 0;
     size_t members = 0;
     size_t fields = 0;
-    while (cells_next(&r, &cell)) {
-        if (cell.kind == CELL_COUNT && is_counted(cells, &cell, now)) {
+    while (crdt_next(&r, &entry)) {
+        if (entry.kind == CRDT_ENTRY_COUNTER && is_counted(crdt, &entry, now)) {
             has_counts = true;
-            sum = add_up_to_limit(sum, counted(&cell));
+            sum = add_up_to_limit(sum, effective_count(&entry));
         }
-        members += cell.kind == CELL_MEMBER && !cell.is_gone;
-        fields += cell.kind == CELL_FIELD && !cell.is_gone;
+        members += entry.kind == CRDT_ENTRY_MEMBER && !entry.is_gone;
+        fields += entry.kind == CRDT_ENTRY_FIELD && !entry.is_gone;
     }
-    *out_view = (struct cells_view){.kind = CELLS_STRING,
-                                    .member_count = members,
-                                    .field_count = fields,
-                                    .sibling_count = siblings};
+    *out_view = (struct crdt_view){.kind = CRDT_STRING,
+                                   .member_count = members,
+                                   .field_count = fields,
+                                   .sibling_count = siblings};
     if (!has_text && !has_counts) {
-        out_view->kind = fields > 0 ? CELLS_HASH : members > 0 ? CELLS_SET : CELLS_NOTHING;
+        out_view->kind = fields > 0 ? CRDT_HASH : members > 0 ? CRDT_SET : CRDT_NOTHING;
         return;
     }
     int64_t number = 0;
@@ -335,94 +338,92 @@ void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_
     out_view->expires = has_text ? text.expires : 0;
 }
 
-struct bytes cells_text(const struct cells_view *view, char number[24])
+struct bytes crdt_text(const struct crdt_view *view, char number[24])
 {
-    if (view->kind != CELLS_STRING) {
+    if (view->kind != CRDT_STRING) {
         return bytes_of(NULL, 0);
     }
     return view->is_number ? bytes_of(number, bytes_from_int64(view->number, (uint8_t *)number))
                            : view->text;
 }
 
-bool cells_is_element(const struct cell *cell, hlc_time now)
+bool crdt_is_element(const struct crdt_entry *entry, hlc_time now)
 {
-    return is_sibling(cell, now) || (is_named(cell) && !cell->is_gone);
+    return is_sibling(entry, now) || (is_named(entry) && !entry->is_gone);
 }
 
-bool cells_have_parts(const struct cells *cells)
+bool crdt_has_parts(const struct crdt *crdt)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
-    while (cells_next(&r, &cell)) {
-        if (cell.kind == CELL_COUNT ? cell.replaced < cell.dot.hlc
-                                    : is_named(&cell) && !cell.is_gone) {
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry)) {
+        if (entry.kind == CRDT_ENTRY_COUNTER ? entry.replaced < entry.dot.hlc
+                                             : is_named(&entry) && !entry.is_gone) {
             return true;
         }
     }
     return false;
 }
 
-bool cells_are_text(const struct cells *cells)
+bool crdt_is_text(const struct crdt *crdt)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
-    return cells_next(&r, &cell) && cell.kind == CELL_TEXT && reader_left(&r) == 0;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
+    return crdt_next(&r, &entry) && entry.kind == CRDT_ENTRY_TEXT && reader_left(&r) == 0;
 }
 
-bool cells_show_only(const struct cells *cells, struct dot write, hlc_time now)
+bool crdt_show_only(const struct crdt *crdt, struct dot write, hlc_time now)
 {
     size_t siblings = 0;
-    const struct cell sibling = newest_sibling(cells, now, &siblings);
-    const struct dot shown = siblings > 0 ? sibling.dot : cells_shown_dot(cells, now);
-    return siblings <= 1 && dot_compare(shown, write) == 0 && !cells_have_parts(cells);
+    const struct crdt_entry sibling = newest_sibling(crdt, now, &siblings);
+    const struct dot shown = siblings > 0 ? sibling.dot : crdt_shown_dot(crdt, now);
+    return siblings <= 1 && dot_compare(shown, write) == 0 && !crdt_has_parts(crdt);
 }
 
-struct cells_size cells_size_of(const struct cells *cells)
+struct crdt_size crdt_size_of(const struct crdt *crdt)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cells_size size = {0};
-    struct cell cell;
-    for (size_t left = reader_left(&r); cells_next(&r, &cell); left = reader_left(&r)) {
-        if (cell.is_gone) {
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_size size = {0};
+    struct crdt_entry entry;
+    for (size_t left = reader_left(&r); crdt_next(&r, &entry); left = reader_left(&r)) {
+        if (entry.is_gone) {
             size.tombstones += left - reader_left(&r);
-        } else if (cell.kind < CELL_HISTORY) {
+        } else if (entry.kind < CRDT_ENTRY_HISTORY) {
             size.living += left - reader_left(&r);
         }
     }
     return size;
 }
 
-struct cells_parts cells_parts_of(const struct cells *cells,
-                                  const struct cells_view *view,
-                                  hlc_time now)
+struct crdt_parts crdt_parts_of(const struct crdt *crdt, const struct crdt_view *view, hlc_time now)
 {
-    struct cells_parts parts = {.count = view->sibling_count,
-                                .cells = reader_of(cells->bytes),
-                                .kind = CELL_SIBLING,
-                                .now = now};
-    if (view->kind == CELLS_SET) {
-        parts.kind = CELL_MEMBER;
+    struct crdt_parts parts = {.count = view->sibling_count,
+                               .crdt = reader_of(crdt->bytes),
+                               .kind = CRDT_ENTRY_SIBLING,
+                               .now = now};
+    if (view->kind == CRDT_SET) {
+        parts.kind = CRDT_ENTRY_MEMBER;
         parts.count = view->member_count;
-    } else if (view->kind == CELLS_HASH) {
-        parts.kind = CELL_FIELD;
+    } else if (view->kind == CRDT_HASH) {
+        parts.kind = CRDT_ENTRY_FIELD;
         parts.count = 2 * view->field_count;
     }
     return parts;
 }
 
-bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part)
+bool crdt_parts_next(struct crdt_parts *parts, struct bytes *out_part)
 {
     if (parts->is_at_value) {
         parts->is_at_value = false;
         *out_part = parts->value;
         return true;
     }
-    struct cell cell;
-    while (cells_next(&parts->cells, &cell)) {
-        if (cell.kind == parts->kind && cells_is_element(&cell, parts->now)) {
-            parts->is_at_value = cell.kind == CELL_FIELD;
-            parts->value = cell.text;
-            *out_part = is_named(&cell) ? cell.name : cell.text;
+    struct crdt_entry entry;
+    while (crdt_next(&parts->crdt, &entry)) {
+        if (entry.kind == parts->kind && crdt_is_element(&entry, parts->now)) {
+            parts->is_at_value = entry.kind == CRDT_ENTRY_FIELD;
+            parts->value = entry.text;
+            *out_part = is_named(&entry) ? entry.name : entry.text;
             return true;
         }
     }
@@ -430,25 +431,25 @@ bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part)
 }
 
 /* The latest expiry of the text and all siblings: an older sibling may outlive the newest one. */
-static hlc_time latest_expiry(const struct cells *cells)
+static hlc_time latest_expiry(const struct crdt *crdt)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
     hlc_time latest = 0;
-    while (cells_next(&r, &cell)) {
-        latest = !cell.is_gone && cell.expires > latest ? cell.expires : latest;
+    while (crdt_next(&r, &entry)) {
+        latest = !entry.is_gone && entry.expires > latest ? entry.expires : latest;
     }
     return latest;
 }
 
-void cells_describe(const struct cells *cells, struct version *version)
+void crdt_describe(const struct crdt *crdt, struct version *version)
 {
-    struct cells_view view;
-    cells_view(cells, UINT64_MAX, &view);
-    const bool lasts = view.kind != CELLS_NOTHING;
-    cells_view(cells, 0, &view);
-    version->is_tombstone = view.kind == CELLS_NOTHING;
-    version->expires = lasts ? 0 : latest_expiry(cells);
+    struct crdt_view view;
+    crdt_view(crdt, UINT64_MAX, &view);
+    const bool lasts = view.kind != CRDT_NOTHING;
+    crdt_view(crdt, 0, &view);
+    version->is_tombstone = view.kind == CRDT_NOTHING;
+    version->expires = lasts ? 0 : latest_expiry(crdt);
 }
 
 /* ---- merging ---- */
@@ -467,51 +468,51 @@ static void add_seen(struct vector *seen, struct dot dot, hlc_time stable)
     }
 }
 
-static int compare_ages(const struct cell *a, const struct cell *b)
+static int compare_ages(const struct crdt_entry *a, const struct crdt_entry *b)
 {
     const struct version of_a = version_of(a);
     const struct version of_b = version_of(b);
     return version_compare(&of_a, &of_b);
 }
 
-static struct cell newer_of(const struct cell *a, const struct cell *b)
+static struct crdt_entry newer_of(const struct crdt_entry *a, const struct crdt_entry *b)
 {
     const int order = compare_ages(a, b);
-    struct cell cell = order > 0 || (order == 0 && !b->is_gone) ? *a : *b;
-    const struct cell *replaced = a->replaced >= b->replaced ? a : b;
-    cell.replaced = replaced->replaced;
-    cell.replaced_sum = replaced->replaced_sum;
-    return cell;
+    struct crdt_entry entry = order > 0 || (order == 0 && !b->is_gone) ? *a : *b;
+    const struct crdt_entry *replaced = a->replaced >= b->replaced ? a : b;
+    entry.replaced = replaced->replaced;
+    entry.replaced_sum = replaced->replaced_sum;
+    return entry;
 }
 
-static void keep(const struct cells *held,
-                 const struct cells *news,
-                 struct cell *cell,
-                 hlc_time stable,
-                 struct writer *w)
+static void keep_entry(const struct crdt *held,
+                       const struct crdt *news,
+                       struct crdt_entry *entry,
+                       hlc_time stable,
+                       struct writer *w)
 {
     const bool has_covers = held->covers.size > 0 || news->covers.size > 0;
-    if (has_covers && !cover_apply(held, news, stable, cell)) {
+    if (has_covers && !cover_apply(held, news, stable, entry)) {
         return;
     }
-    if (!cell->is_gone || cell->dot.hlc > stable) {
-        cells_write(w, cell);
+    if (!entry->is_gone || entry->dot.hlc > stable) {
+        crdt_write(w, entry);
     }
 }
 
 /* For a cell of a name that the replica does not hold. */
-static bool was_applied(const struct cell *cell, const struct vector *applied)
+static bool was_applied(const struct crdt_entry *entry, const struct vector *applied)
 {
-    struct version version = version_of(cell);
-    version.expires = cell->expires;
+    struct version version = version_of(entry);
+    version.expires = entry->expires;
     return version_was_applied(&version, applied);
 }
 
-void cells_merge(const struct cells *held,
-                 const struct cells *news,
-                 const struct vector *had,
-                 hlc_time stable,
-                 struct writer *w)
+void crdt_merge(const struct crdt *held,
+                const struct crdt *news,
+                const struct vector *had,
+                hlc_time stable,
+                struct writer *w)
 {
     struct vector seen = held->seen;
     vector_raise_floor(&seen, news->seen.floor);
@@ -521,22 +522,22 @@ void cells_merge(const struct cells *held,
     write_seen(w, &seen);
     struct reader old = reader_of(held->bytes);
     struct reader new = reader_of(news->bytes);
-    struct cell a;
-    struct cell b;
-    bool has_a = cells_next(&old, &a);
-    bool has_b = cells_next(&new, &b);
+    struct crdt_entry a;
+    struct crdt_entry b;
+    bool has_a = crdt_next(&old, &a);
+    bool has_b = crdt_next(&new, &b);
     while (has_a || has_b) {
         const int order = !has_a ? 1 : !has_b ? -1 : compare_names(&a, &b);
         if (order == 0) {
-            struct cell newer = newer_of(&a, &b);
-            keep(held, news, &newer, stable, w);
+            struct crdt_entry newer = newer_of(&a, &b);
+            keep_entry(held, news, &newer, stable, w);
         } else if (order < 0) {
-            keep(held, news, &a, stable, w);
+            keep_entry(held, news, &a, stable, w);
         } else if (!was_applied(&b, had)) {
-            keep(held, news, &b, stable, w);
+            keep_entry(held, news, &b, stable, w);
         }
-        has_a = order <= 0 ? cells_next(&old, &a) : has_a;
-        has_b = order >= 0 ? cells_next(&new, &b) : has_b;
+        has_a = order <= 0 ? crdt_next(&old, &a) : has_a;
+        has_b = order >= 0 ? crdt_next(&new, &b) : has_b;
     }
 }
 
@@ -548,82 +549,82 @@ static void write_head(struct writer *w, struct dot dot)
     write_seen(w, &seen);
 }
 
-void cells_of_version(const struct version *version, struct bytes text, struct writer *w)
+void crdt_of_version(const struct version *version, struct bytes text, struct writer *w)
 {
-    const struct cell cell = {.kind = CELL_TEXT,
-                              .is_gone = version->is_tombstone,
-                              .dot = version->dot,
-                              .born = version->stamp,
-                              .expires = version->expires,
-                              .text = text};
+    const struct crdt_entry entry = {.kind = CRDT_ENTRY_TEXT,
+                                     .is_gone = version->is_tombstone,
+                                     .dot = version->dot,
+                                     .born = version->stamp,
+                                     .expires = version->expires,
+                                     .text = text};
     write_head(w, version->dot);
-    cells_write(w, &cell);
+    crdt_write(w, &entry);
 }
 
-static void write_gone(struct writer *w, struct cell cell, struct dot dot)
+static void write_gone(struct writer *w, struct crdt_entry entry, struct dot dot)
 {
-    cell.is_gone = true;
-    cell.text = bytes_of(NULL, 0);
-    cell.expires = 0;
-    cell.dot = dot;
-    cells_write(w, &cell);
+    entry.is_gone = true;
+    entry.text = bytes_of(NULL, 0);
+    entry.expires = 0;
+    entry.dot = dot;
+    crdt_write(w, &entry);
 }
 
 /* The counts, members, siblings or fields that the key held. */
-static void replace_all(const struct cells *held,
-                        enum cell_kind kind,
+static void replace_all(const struct crdt *held,
+                        enum crdt_entry_kind kind,
                         const struct version *version,
                         struct writer *w)
 {
     struct reader r = reader_of(held->bytes);
-    struct cell cell;
-    while (cells_next(&r, &cell)) {
-        if (cell.kind != kind) {
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry)) {
+        if (entry.kind != kind) {
             continue;
         }
-        if (kind == CELL_COUNT) {
-            cell.replaced = cell.dot.hlc;
-            cell.replaced_sum = cell.sum;
-            cells_write(w, &cell);
-        } else if (!cell.is_gone) {
-            write_gone(w, cell, version->dot);
+        if (kind == CRDT_ENTRY_COUNTER) {
+            entry.replaced = entry.dot.hlc;
+            entry.replaced_sum = entry.sum;
+            crdt_write(w, &entry);
+        } else if (!entry.is_gone) {
+            write_gone(w, entry, version->dot);
         }
     }
 }
 
-void cells_replace(const struct cells *held,
-                   const struct version *version,
-                   struct bytes text,
-                   struct writer *w)
+void crdt_replace(const struct crdt *held,
+                  const struct version *version,
+                  struct bytes text,
+                  struct writer *w)
 {
-    cells_of_version(version, text, w);
-    replace_all(held, CELL_COUNT, version, w);
-    replace_all(held, CELL_MEMBER, version, w);
-    replace_all(held, CELL_FIELD, version, w);
+    crdt_of_version(version, text, w);
+    replace_all(held, CRDT_ENTRY_COUNTER, version, w);
+    replace_all(held, CRDT_ENTRY_MEMBER, version, w);
+    replace_all(held, CRDT_ENTRY_FIELD, version, w);
 }
 
 /* The sibling that reads show, and those that have expired. */
-static void replace_newest(const struct cells *held, struct dot dot, struct writer *w)
+static void replace_newest(const struct crdt *held, struct dot dot, struct writer *w)
 {
     size_t count = 0;
-    const struct cell newest = newest_sibling(held, dot.hlc, &count);
+    const struct crdt_entry newest = newest_sibling(held, dot.hlc, &count);
     struct reader r = reader_of(held->bytes);
-    struct cell cell;
-    while (cells_next(&r, &cell)) {
-        if (is_sibling(&cell, 0) &&
-            (has_expired(&cell, dot.hlc) || dot_compare(cell.born, newest.born) == 0)) {
-            write_gone(w, cell, dot);
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry)) {
+        if (is_sibling(&entry, 0) &&
+            (has_expired(&entry, dot.hlc) || dot_compare(entry.born, newest.born) == 0)) {
+            write_gone(w, entry, dot);
         }
     }
 }
 
-static void replace_some(const struct cells *held,
+static void replace_some(const struct crdt *held,
                          const struct version *version,
-                         const struct cells_context *context,
+                         const struct crdt_context *context,
                          struct writer *w)
 {
     if (context == NULL && version->is_tombstone) {
-        replace_all(held, CELL_SIBLING, version, w);
+        replace_all(held, CRDT_ENTRY_SIBLING, version, w);
         return;
     }
     if (context == NULL) {
@@ -631,125 +632,126 @@ static void replace_some(const struct cells *held,
         return;
     }
     for (size_t i = 0; i < context->count; i++) {
-        write_gone(w, (struct cell){.kind = CELL_SIBLING, .born = context->dots[i]}, version->dot);
+        write_gone(w, (struct crdt_entry){.kind = CRDT_ENTRY_SIBLING, .born = context->dots[i]},
+                   version->dot);
     }
 }
 
-void cells_replace_siblings(const struct cells *held,
-                            const struct version *version,
-                            struct bytes text,
-                            const struct cells_context *context,
-                            struct writer *w)
+void crdt_replace_siblings(const struct crdt *held,
+                           const struct version *version,
+                           struct bytes text,
+                           const struct crdt_context *context,
+                           struct writer *w)
 {
     write_head(w, version->dot);
-    replace_all(held, CELL_COUNT, version, w);
-    replace_all(held, CELL_MEMBER, version, w);
+    replace_all(held, CRDT_ENTRY_COUNTER, version, w);
+    replace_all(held, CRDT_ENTRY_MEMBER, version, w);
     replace_some(held, version, context, w);
     if (!version->is_tombstone) {
-        const struct cell cell = {.kind = CELL_SIBLING,
-                                  .dot = version->dot,
-                                  .born = version->dot,
-                                  .expires = version->expires,
-                                  .text = text};
-        cells_write(w, &cell);
+        const struct crdt_entry entry = {.kind = CRDT_ENTRY_SIBLING,
+                                         .dot = version->dot,
+                                         .born = version->dot,
+                                         .expires = version->expires,
+                                         .text = text};
+        crdt_write(w, &entry);
     }
-    replace_all(held, CELL_FIELD, version, w);
+    replace_all(held, CRDT_ENTRY_FIELD, version, w);
 }
 
 /* ---- contexts ---- */
 
-void cells_context_of(const struct cells *cells, hlc_time now, struct cells_context *out_context)
+void crdt_context_of(const struct crdt *crdt, hlc_time now, struct crdt_context *out_context)
 {
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
     size_t left = 0;
-    (void)newest_sibling(cells, now, &left);
+    (void)newest_sibling(crdt, now, &left);
     out_context->count = 0;
-    while (cells_next(&r, &cell)) {
-        if (is_sibling(&cell, now) && left-- <= CELLS_SIBLINGS_MAX) {
-            out_context->dots[out_context->count++] = cell.born;
+    while (crdt_next(&r, &entry)) {
+        if (is_sibling(&entry, now) && left-- <= CRDT_SIBLINGS_MAX) {
+            out_context->dots[out_context->count++] = entry.born;
         }
     }
 }
 
 /* ---- additions ---- */
 
-static struct cell own_count(const struct cells *held, origin_id origin)
+static struct crdt_entry own_count(const struct crdt *held, origin_id origin)
 {
     struct reader r = reader_of(held->bytes);
-    struct cell cell;
-    while (cells_next(&r, &cell)) {
-        if (cell.kind == CELL_COUNT && cell.dot.origin == origin) {
-            return cell;
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry)) {
+        if (entry.kind == CRDT_ENTRY_COUNTER && entry.dot.origin == origin) {
+            return entry;
         }
     }
-    return (struct cell){.kind = CELL_COUNT};
+    return (struct crdt_entry){.kind = CRDT_ENTRY_COUNTER};
 }
 
-bool cells_add(
-    const struct cells *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w)
+bool crdt_add(
+    const struct crdt *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w)
 {
-    struct cell cell = own_count(held, dot.origin);
-    if (!is_counted(held, &cell, dot.hlc)) {
-        cell.since = dot.hlc;
-        cell.sum = 0;
+    struct crdt_entry entry = own_count(held, dot.origin);
+    if (!is_counted(held, &entry, dot.hlc)) {
+        entry.since = dot.hlc;
+        entry.sum = 0;
     }
-    cell.dot = dot;
-    if (follows_sibling && !cell.follows_sibling) {
+    entry.dot = dot;
+    if (follows_sibling && !entry.follows_sibling) {
         /* Unless it has outlived its sibling under the old rule: then it keeps its value. */
-        struct cell following = cell;
+        struct crdt_entry following = entry;
         following.follows_sibling = true;
-        cell.follows_sibling = is_counted(held, &following, dot.hlc);
+        entry.follows_sibling = is_counted(held, &following, dot.hlc);
     }
-    if (__builtin_add_overflow(cell.sum, by, &cell.sum)) {
+    if (__builtin_add_overflow(entry.sum, by, &entry.sum)) {
         return false;
     }
     write_head(w, dot);
-    cells_write(w, &cell);
+    crdt_write(w, &entry);
     return true;
 }
 
-static size_t write_change(const struct cells *held,
+static size_t write_change(const struct crdt *held,
                            struct dot dot,
-                           const struct cells_change *change,
+                           const struct crdt_change *change,
                            bool removes_absent,
                            struct writer *w)
 {
     struct reader r = reader_of(held->bytes);
-    struct cell at = {0};
-    bool has_at = cells_next(&r, &at);
+    struct crdt_entry at = {0};
+    bool has_at = crdt_next(&r, &at);
     size_t changed = 0;
     write_head(w, dot);
     for (size_t i = 0; i < change->count; i++) {
-        const struct cell cell = {.kind = change->kind,
-                                  .is_gone = change->is_removal,
-                                  .dot = dot,
-                                  .name = change->elements[i].name,
-                                  .text = change->elements[i].value};
-        while (has_at && compare_names(&at, &cell) < 0) {
-            has_at = cells_next(&r, &at);
+        const struct crdt_entry entry = {.kind = change->kind,
+                                         .is_gone = change->is_removal,
+                                         .dot = dot,
+                                         .name = change->elements[i].name,
+                                         .text = change->elements[i].value};
+        while (has_at && compare_names(&at, &entry) < 0) {
+            has_at = crdt_next(&r, &at);
         }
-        const bool is_there = has_at && compare_names(&at, &cell) == 0 && !at.is_gone;
-        changed += is_there == cell.is_gone;
-        if (is_there || !cell.is_gone || removes_absent) {
-            cells_write(w, &cell);
+        const bool is_there = has_at && compare_names(&at, &entry) == 0 && !at.is_gone;
+        changed += is_there == entry.is_gone;
+        if (is_there || !entry.is_gone || removes_absent) {
+            crdt_write(w, &entry);
         }
     }
     return changed;
 }
 
-size_t cells_change(const struct cells *held,
-                    struct dot dot,
-                    const struct cells_change *change,
-                    struct writer *w)
+size_t crdt_change(const struct crdt *held,
+                   struct dot dot,
+                   const struct crdt_change *change,
+                   struct writer *w)
 {
-    return write_change(held, dot, change, change->kind == CELL_FIELD, w);
+    return write_change(held, dot, change, change->kind == CRDT_ENTRY_FIELD, w);
 }
 
-size_t cells_change_unseen(const struct cells *held,
-                           struct dot dot,
-                           const struct cells_change *change,
-                           struct writer *w)
+size_t crdt_change_unseen(const struct crdt *held,
+                          struct dot dot,
+                          const struct crdt_change *change,
+                          struct writer *w)
 {
     return write_change(held, dot, change, true, w);
 }

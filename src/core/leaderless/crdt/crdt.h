@@ -58,30 +58,30 @@
 #include "core/leaderless/version.h"
 
 /* The bytes that a merge adds to both its inputs, or a delta to its contents and its base. */
-#define CELLS_HEAD_MAX (9 + 12 * VECTOR_MAX + 64 + 37 * CELLS_SIBLINGS_MAX)
+#define CRDT_HEAD_MAX (9 + 12 * VECTOR_MAX + 64 + 37 * CRDT_SIBLINGS_MAX)
 
 /* The siblings of one key, or in one context. A write that would make more is refused, but a merge
  * of concurrent writes may exceed it. */
-#define CELLS_SIBLINGS_MAX ((size_t)64)
+#define CRDT_SIBLINGS_MAX ((size_t)64)
 
 /* Bytes of the siblings of one key: one reply can show them all. */
-#define CELLS_SIBLINGS_SIZE_MAX ((size_t)63 * 1024 * 1024)
+#define CRDT_SIBLINGS_SIZE_MAX ((size_t)63 * 1024 * 1024)
 /* Bytes of the tombstones in one value: each write of the key rewrites them until they are stable.
  */
-#define CELLS_TOMBSTONES_SIZE_MAX ((size_t)16 * 1024 * 1024)
+#define CRDT_TOMBSTONES_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
-enum cell_kind {
-    CELL_TEXT = 1,
-    CELL_COUNT = 2,
-    CELL_MEMBER = 3,
-    CELL_SIBLING = 4,
-    CELL_FIELD = 5,
-    CELL_HISTORY = 6, /* Bookkeeping that reads do not see: cover.h. */
-    CELL_COVER = 7
+enum crdt_entry_kind {
+    CRDT_ENTRY_TEXT = 1,
+    CRDT_ENTRY_COUNTER = 2,
+    CRDT_ENTRY_MEMBER = 3,
+    CRDT_ENTRY_SIBLING = 4,
+    CRDT_ENTRY_FIELD = 5,
+    CRDT_ENTRY_HISTORY = 6, /* Bookkeeping that reads do not see: cover.h. */
+    CRDT_ENTRY_COVER = 7
 };
 
-struct cell {
-    enum cell_kind kind;
+struct crdt_entry {
+    enum crdt_entry_kind kind;
     bool is_gone;         /* Text, member, sibling, field. */
     bool follows_sibling; /* Count: it expires with a sibling. Cluster version 2. */
     bool spares_siblings; /* Cover. */
@@ -101,25 +101,25 @@ struct cell {
 };
 
 /* A merged value. Empty bytes are one without any cell. */
-struct cells {
+struct crdt {
     struct vector seen;
     struct bytes bytes;  /* Of the cells, borrowed. */
     struct bytes covers; /* The end of `bytes`. */
 };
 
 /* False when malformed. */
-bool cells_read(struct bytes in, struct cells *out_cells);
+bool crdt_read(struct bytes in, struct crdt *out_crdt);
 /* The next cell; false at the end. */
-bool cells_next(struct reader *r, struct cell *out_cell);
-void cells_write(struct writer *w, const struct cell *cell);
+bool crdt_next(struct reader *r, struct crdt_entry *out_entry);
+void crdt_write(struct writer *w, const struct crdt_entry *entry);
 
-enum cells_kind { CELLS_NOTHING, CELLS_STRING, CELLS_SET, CELLS_HASH };
+enum crdt_kind { CRDT_NOTHING, CRDT_STRING, CRDT_SET, CRDT_HASH };
 /* As TYPE says it. */
-const char *cells_kind_name(enum cells_kind kind);
+const char *crdt_kind_name(enum crdt_kind kind);
 
 /* What a reader finds at `now`. */
-struct cells_view {
-    enum cells_kind kind;
+struct crdt_view {
+    enum crdt_kind kind;
     /* Of a string: its text, or the number that it is. */
     bool is_number;
     int64_t number;
@@ -129,120 +129,120 @@ struct cells_view {
     size_t field_count;
     size_t sibling_count; /* The text is the newest of them. */
 };
-void cells_view(const struct cells *cells, hlc_time now, struct cells_view *out_view);
+void crdt_view(const struct crdt *crdt, hlc_time now, struct crdt_view *out_view);
 /* A string as clients have it, a number written into `number`; empty when it is none. */
-struct bytes cells_text(const struct cells_view *view, char number[24]);
+struct bytes crdt_text(const struct crdt_view *view, char number[24]);
 /* A member, field or sibling that is there at `now`. */
-bool cells_is_element(const struct cell *cell, hlc_time now);
+bool crdt_is_element(const struct crdt_entry *entry, hlc_time now);
 
 /* It holds a count, member or field: something that a newer text does not replace by itself. */
-bool cells_have_parts(const struct cells *cells);
+bool crdt_has_parts(const struct crdt *crdt);
 
 /* It consists of a text, or its deletion, and nothing else. */
-bool cells_are_text(const struct cells *cells);
+bool crdt_is_text(const struct crdt *crdt);
 
 /* All that reads find at `now` is the string that this write has set. */
-bool cells_show_only(const struct cells *cells, struct dot write, hlc_time now);
+bool crdt_show_only(const struct crdt *crdt, struct dot write, hlc_time now);
 
 /* Bytes of cells. */
-struct cells_size {
+struct crdt_size {
     size_t living;
     size_t tombstones; /* Removed members, fields and siblings, kept until they are stable. */
 };
-struct cells_size cells_size_of(const struct cells *cells);
+struct crdt_size crdt_size_of(const struct crdt *crdt);
 
 /* Goes through what a view consists of: members, siblings, or names and values of fields in turn.
  */
-struct cells_parts {
+struct crdt_parts {
     size_t count; /* Of all. */
-    struct reader cells;
-    enum cell_kind kind;
+    struct reader crdt;
+    enum crdt_entry_kind kind;
     hlc_time now;
     bool is_at_value; /* The next part is ... */
     struct bytes value;
 };
-struct cells_parts cells_parts_of(const struct cells *cells,
-                                  const struct cells_view *view,
-                                  hlc_time now);
+struct crdt_parts crdt_parts_of(const struct crdt *crdt,
+                                const struct crdt_view *view,
+                                hlc_time now);
 /* False at the end. The part borrows from the cells. */
-bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part);
+bool crdt_parts_next(struct crdt_parts *parts, struct bytes *out_part);
 
 /* Fills in whether the value is gone, or will be. */
-void cells_describe(const struct cells *cells, struct version *version);
+void crdt_describe(const struct crdt *crdt, struct version *version);
 /* The dot of the last SET or DEL, whichever is later; zeroed if there was neither. */
-struct dot cells_text_dot(const struct cells *cells);
+struct dot crdt_text_dot(const struct crdt *crdt);
 /* The dot and stamp of the last SET or DEL; zeroed if there is none. */
-struct version cells_text_version(const struct cells *cells);
+struct version crdt_text_version(const struct crdt *crdt);
 /* The same, when that is what reads find at `now`. */
-struct dot cells_shown_dot(const struct cells *cells, hlc_time now);
+struct dot crdt_shown_dot(const struct crdt *crdt, hlc_time now);
 
 /* ---- writing; each appends a merged value to `w` ---- */
 
 /* A version that is no merged value, as one. */
-void cells_of_version(const struct version *version, struct bytes text, struct writer *w);
+void crdt_of_version(const struct version *version, struct bytes text, struct writer *w);
 /* Takes `news` into `held`. `had` is V of the replica that holds it: a cell that it covers and that
  * is not there has been taken away. What is gone and stable is left out. */
-void cells_merge(const struct cells *held,
-                 const struct cells *news,
-                 const struct vector *had,
-                 hlc_time stable,
-                 struct writer *w);
+void crdt_merge(const struct crdt *held,
+                const struct crdt *news,
+                const struct vector *had,
+                hlc_time stable,
+                struct writer *w);
 
 /* Deltas, made from the value as the replica has it. The version's dot is the write. */
 
 /* Siblings that a client has read, ascending. */
-struct cells_context {
+struct crdt_context {
     size_t count;
-    struct dot dots[CELLS_SIBLINGS_MAX];
+    struct dot dots[CRDT_SIBLINGS_MAX];
 };
 
 /* As text, in [0-9a-f._]: none is the empty one. */
-#define CELLS_CONTEXT_TEXT_MAX (CELLS_SIBLINGS_MAX * 26)
-size_t cells_context_print(const struct cells_context *context, char *out);
-bool cells_context_parse(struct bytes text, struct cells_context *out_context);
+#define CRDT_CONTEXT_TEXT_MAX (CRDT_SIBLINGS_MAX * 26)
+size_t crdt_context_print(const struct crdt_context *context, char *out);
+bool crdt_context_parse(struct bytes text, struct crdt_context *out_context);
 /* The context that names the siblings alive at `now`, or the newest that fit. */
-void cells_context_of(const struct cells *cells, hlc_time now, struct cells_context *out_context);
+void crdt_context_of(const struct crdt *crdt, hlc_time now, struct crdt_context *out_context);
 
 /* SET, or DEL when it is a tombstone, where siblings are kept. Without a context (NULL) a SET
  * replaces the newest sibling and a DEL all of them. */
-void cells_replace_siblings(const struct cells *held,
-                            const struct version *version,
-                            struct bytes text,
-                            const struct cells_context *context,
-                            struct writer *w);
+void crdt_replace_siblings(const struct crdt *held,
+                           const struct version *version,
+                           struct bytes text,
+                           const struct crdt_context *context,
+                           struct writer *w);
 /* SET, or DEL when it is a tombstone. */
-void cells_replace(const struct cells *held,
-                   const struct version *version,
-                   struct bytes text,
-                   struct writer *w);
+void crdt_replace(const struct crdt *held,
+                  const struct version *version,
+                  struct bytes text,
+                  struct writer *w);
 /* False when the origin's sum would overflow. `follows_sibling` needs cluster version 2. */
-bool cells_add(
-    const struct cells *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w);
+bool crdt_add(
+    const struct crdt *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w);
 
 /* A member, or a field with its value. */
-struct cells_element {
+struct crdt_element {
     struct bytes name;
     struct bytes value;
 };
 
 /* SADD, SREM, HSET or HDEL. */
-struct cells_change {
-    enum cell_kind kind; /* Member or field. */
+struct crdt_change {
+    enum crdt_entry_kind kind; /* Member or field. */
     bool is_removal;
-    const struct cells_element *elements; /* Ascending by name, each once. */
+    const struct crdt_element *elements; /* Ascending by name, each once. */
     size_t count;
 };
 
 /* Returns how many elements were not there; of a removal: how many were. A member is removed only
  * if it is there. A field is deleted anyway: an older value of it may be on its way. */
-size_t cells_change(const struct cells *held,
-                    struct dot dot,
-                    const struct cells_change *change,
-                    struct writer *w);
+size_t crdt_change(const struct crdt *held,
+                   struct dot dot,
+                   const struct crdt_change *change,
+                   struct writer *w);
 /* The same at a replica that lacks writes which the client has seen: members are removed anyway. */
-size_t cells_change_unseen(const struct cells *held,
-                           struct dot dot,
-                           const struct cells_change *change,
-                           struct writer *w);
+size_t crdt_change_unseen(const struct crdt *held,
+                          struct dot dot,
+                          const struct crdt_change *change,
+                          struct writer *w);
 
 #endif

@@ -6,7 +6,9 @@
 _Static_assert(2 * CLUSTER_REPLICAS_MAX <= REPLICAS_MAX, "a target and its leavers are holders");
 
 /* Whether `b` matches each departed origin of `a`, or has freed its entry. */
-static bool matches(const struct vector *a, const struct vector *b, const struct holders *holders)
+static bool departed_origins_match(const struct vector *a,
+                                   const struct vector *b,
+                                   const struct holders *holders)
 {
     for (size_t i = 0; i < a->count; i++) {
         const struct dot entry = a->entries[i];
@@ -33,8 +35,9 @@ void departed_reported(struct departed *departed,
     while (at < departed->count && departed->nodes[at] != from) {
         at++;
     }
-    const bool agrees = matches(&view->core->applied, &report->applied, &view->holders) &&
-                        matches(&report->applied, &view->core->applied, &view->holders);
+    const bool agrees =
+        departed_origins_match(&view->core->applied, &report->applied, &view->holders) &&
+        departed_origins_match(&report->applied, &view->core->applied, &view->holders);
     if (agrees && at == departed->count && at < REPLICAS_MAX) {
         departed->nodes[departed->count++] = from;
     } else if (!agrees && at < departed->count) {

@@ -14,7 +14,7 @@ static const enum life_phase TRANSITIONS[][TRIGGER_COUNT] = {
 };
 
 /* Returns whether the phase has changed. */
-static bool advance(struct replica_life *life, enum trigger trigger)
+static bool advance_phase(struct replica_life *life, enum trigger trigger)
 {
     const enum life_phase next = TRANSITIONS[life->phase][trigger];
     life->phase = next != 0 ? next : life->phase;
@@ -135,7 +135,7 @@ static uint32_t resync_sources(const struct replica_life *life, const struct lif
 }
 
 /* The holders that may have no state yet. A resync scans them when the move has filled them. */
-static uint32_t joiners(const struct holders *holders)
+static uint32_t joining_holders(const struct holders *holders)
 {
     uint32_t set = 0;
     for (size_t i = 0; i < holders->count; i++) {
@@ -151,7 +151,7 @@ static void continue_resync(struct replica_life *life,
                             struct life_effects *effects)
 {
     const uint32_t sources = resync_sources(life, view);
-    const uint32_t live = sources & holders_live(&view->holders) & ~joiners(&view->holders);
+    const uint32_t live = sources & holders_live(&view->holders) & ~joining_holders(&view->holders);
     /* Peers purge tombstones once the resync ends, so the fetched ones must be durable by then. */
     if (sources == 0 && !view->is_vector_pending) {
         life->needs_resync = false;
@@ -177,7 +177,7 @@ static void choose_fetch(struct replica_life *life,
     } else if (needs == LIFE_FETCH_ANY && source != NODE_NONE) {
         effects->fetch_from = source;
     } else if (needs == LIFE_FETCH_ANY && move_step_starts_empty(view)) {
-        effects->logs_floor = advance(life, ON_ACTIVATE);
+        effects->logs_floor = advance_phase(life, ON_ACTIVATE);
         effects->is_data_lost = effects->logs_floor;
     }
 }
@@ -321,9 +321,9 @@ static void tick_in_target(struct replica_life *life,
     }
 }
 
-static void tick(struct replica_life *life,
-                 const struct life_view *view,
-                 struct life_effects *effects)
+static void handle_tick(struct replica_life *life,
+                        const struct life_view *view,
+                        struct life_effects *effects)
 {
     Q_CHECK(move_step_version(view) == (life->move != NULL ? life->move->version : 0));
     if (life->move == NULL) {
@@ -334,7 +334,7 @@ static void tick(struct replica_life *life,
         tick_in_target(life, view, effects);
     } else {
         move_step_find_goal(life->move, view);
-        effects->saves = replica_life_may_leave(life, view) && advance(life, ON_LEAVE);
+        effects->saves = replica_life_may_leave(life, view) && advance_phase(life, ON_LEAVE);
     }
 }
 
@@ -359,7 +359,7 @@ struct life_effects replica_life_step(struct replica_life *life,
 {
     struct life_effects effects = {.fetch_from = NODE_NONE};
     switch (event->kind) {
-    case LIFE_TICK: tick(life, view, &effects); break;
+    case LIFE_TICK: handle_tick(life, view, &effects); break;
     case LIFE_REPORTED: take_report(life, view, event, &effects); break;
     case LIFE_CAN_FETCH: choose_fetch(life, view, event->peer, &effects); break;
     case LIFE_STREAM_TRIMMED:
@@ -368,7 +368,7 @@ struct life_effects replica_life_step(struct replica_life *life,
         break;
     case LIFE_FETCHED: note_fetched(life, event->peer); break;
     case LIFE_VECTOR_ADOPTED:
-        (void)advance(life, ON_VECTOR); /* Needs no save: a replay adopts the vector again. */
+        (void)advance_phase(life, ON_VECTOR); /* Needs no save: a replay adopts the vector again. */
         break;
     case LIFE_PEER_LOST: begin_resync(life, &effects); break;
     case LIFE_PEER_REMOVED:
@@ -382,7 +382,7 @@ struct life_effects replica_life_step(struct replica_life *life,
         effects.saves = true;
         break;
     case LIFE_RESHARDED:
-        effects.logs_floor = advance(life, ON_ACTIVATE);
+        effects.logs_floor = advance_phase(life, ON_ACTIVATE);
         effects.floor = event->time;
         Q_MARK_IF(SUCCESSOR_TAKES_OVER, effects.logs_floor);
         break;

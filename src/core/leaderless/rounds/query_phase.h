@@ -26,9 +26,9 @@
 #include "core/leaderless/holders.h"
 
 /* A question without an answer is asked again. */
-#define PAST_ROUND_RETRY_MS 50
+#define QUERY_PHASE_RETRY_MS 50
 
-struct past_round {
+struct query_phase {
     enum leaderless_level level;
     uint64_t patience_until_ms; /* Live replicas that the level does not need are waited for. */
     uint64_t deadline_ms;
@@ -41,9 +41,9 @@ struct past_round {
     node_id answered[REPLICAS_MAX];
 };
 
-enum past_outcome { PAST_WAITS, PAST_DONE, PAST_UNAVAILABLE };
+enum query_phase_outcome { QUERY_PHASE_WAITS, QUERY_PHASE_DONE, QUERY_PHASE_UNAVAILABLE };
 
-struct past_answer {
+struct query_answer {
     node_id node;
     uint64_t map_version;
     const struct vector *applied; /* V, as of when the version was read. */
@@ -51,21 +51,21 @@ struct past_answer {
 };
 
 /* The coordinator's own replica has to answer like the others. */
-void past_round_begin(struct past_round *round,
-                      enum leaderless_level level,
-                      uint64_t patience_until_ms,
-                      uint64_t deadline_ms);
+void query_phase_begin(struct query_phase *round,
+                       enum leaderless_level level,
+                       uint64_t patience_until_ms,
+                       uint64_t deadline_ms);
 /* True when every live replica that has not answered is to be asked now. */
-bool past_round_is_due(struct past_round *round, uint64_t now_ms);
+bool query_phase_is_due(struct query_phase *round, uint64_t now_ms);
 /* An answer had an unknown version: the remaining replicas are asked for the value too. */
-void past_round_want_values(struct past_round *round);
-bool past_round_has(const struct past_round *round, node_id node);
+void query_phase_want_values(struct query_phase *round);
+bool query_phase_has(const struct query_phase *round, node_id node);
 /* The coordinator has merged what that replica held, as far as the write does not replace it. */
-void past_round_answered(struct past_round *round, const struct past_answer *answer);
+void query_phase_answered(struct query_phase *round, const struct query_answer *answer);
 /* `is_covered`: the coordinator's V and `seen` together cover the client's token. */
-enum past_outcome past_round_judge(const struct past_round *round,
-                                   const struct holders *holders,
-                                   bool is_covered,
-                                   uint64_t now_ms);
+enum query_phase_outcome query_phase_decide(const struct query_phase *round,
+                                            const struct holders *holders,
+                                            bool is_covered,
+                                            uint64_t now_ms);
 
 #endif

@@ -190,7 +190,7 @@ static bool has_had(const struct read_round *round, const struct read_answer *an
 }
 
 /* More than the replica has answered with so far, or the value of that. */
-static bool is_news(const struct read_place *place, const struct read_answer *answer)
+static bool answer_is_newer(const struct read_place *place, const struct read_answer *answer)
 {
     const int order = version_compare(&answer->version, &place->version);
     if (answer->state != NULL && version_exists(&place->version)) {
@@ -214,7 +214,7 @@ bool read_round_answered(struct read_round *round, const struct read_answer *ans
     if (answer->number > place->answered) {
         place->answered = answer->number;
     }
-    const bool is_new = is_news(place, answer);
+    const bool is_new = answer_is_newer(place, answer);
     if (is_new) {
         place->version = answer->version;
         place->has_value = answer->has_value;
@@ -293,7 +293,7 @@ static bool is_live(const struct holders *holders, node_id node)
 }
 
 /* Takes the newest version there is. False when its value has to be fetched first. */
-static bool choose(struct read_round *round, const struct holders *holders)
+static bool choose_newest(struct read_round *round, const struct holders *holders)
 {
     struct version newest = {0};
     if (!round->is_merged) {
@@ -379,9 +379,9 @@ static void restart_if_source_is_lost(struct read_round *round, const struct hol
     round->is_wide = true;
 }
 
-enum read_outcome read_round_judge(struct read_round *round,
-                                   const struct holders *holders,
-                                   uint64_t now_ms)
+enum read_outcome read_round_decide(struct read_round *round,
+                                    const struct holders *holders,
+                                    uint64_t now_ms)
 {
     const bool is_over = now_ms >= round->deadline_ms;
     if (round->map_version > holders->map_version) {
@@ -397,7 +397,7 @@ enum read_outcome read_round_judge(struct read_round *round,
             round->is_short = true;
             return is_over ? READ_UNSATISFIED : READ_WAITS;
         }
-        if (!choose(round, holders)) {
+        if (!choose_newest(round, holders)) {
             restart_if_source_is_lost(round, holders);
             return is_over ? READ_UNAVAILABLE : READ_WAITS;
         }

@@ -107,8 +107,8 @@ bool read_round_next(struct read_round *round,
 /* False: nothing new, or less than that replica has answered before. */
 bool read_round_answered(struct read_round *round, const struct read_answer *answer);
 /* After each event, a new map and at the deadline. DONE: `chosen`, from `source`. */
-enum read_outcome read_round_judge(struct read_round *round,
-                                   const struct holders *holders,
-                                   uint64_t now_ms);
+enum read_outcome read_round_decide(struct read_round *round,
+                                    const struct holders *holders,
+                                    uint64_t now_ms);
 
 #endif

@@ -62,9 +62,9 @@ void write_round_confirmed(struct write_round *round, const struct write_confirm
     }
 }
 
-enum write_outcome write_round_judge(const struct write_round *round,
-                                     const struct holders *holders,
-                                     uint64_t now_ms)
+enum write_outcome write_round_decide(const struct write_round *round,
+                                      const struct holders *holders,
+                                      uint64_t now_ms)
 {
     uint32_t places = 0;
     for (size_t i = 0; i < holders->count; i++) {

@@ -62,9 +62,9 @@ bool write_round_has(const struct write_round *round, node_id node);
 /* A replica, this one as well, has it durably. */
 void write_round_confirmed(struct write_round *round, const struct write_confirm *confirm);
 /* After each event, a new map and at the deadline. */
-enum write_outcome write_round_judge(const struct write_round *round,
-                                     const struct holders *holders,
-                                     uint64_t now_ms);
+enum write_outcome write_round_decide(const struct write_round *round,
+                                      const struct holders *holders,
+                                      uint64_t now_ms);
 
 /* What a replica that covers the write says of its key; only coordinators of releases before 0.3.0
  * use it. One that holds nothing has had a newer deletion, and purged it below its stable time. */

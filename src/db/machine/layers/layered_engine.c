@@ -52,7 +52,7 @@ struct layered_iterator {
 };
 
 /* The first row at or after `key`; `before`, unless NULL, gets its predecessor at each height. */
-static struct row *seek(const struct layered *layered, struct bytes key, struct row **before)
+static struct row *seek_row(const struct layered *layered, struct bytes key, struct row **before)
 {
     struct row *at = layered->head;
     for (size_t height = HEIGHT_MAX; height-- > 0;) {
@@ -78,13 +78,13 @@ static struct row *begin_walk(struct layered *layered, struct bytes key)
         struct row *row = layered->unsorted;
         layered->unsorted = row->next[0];
         struct row *before[HEIGHT_MAX];
-        (void)seek(layered, row->key, before);
+        (void)seek_row(layered, row->key, before);
         for (size_t i = 0; i < height_of(row->hash); i++) {
             row->next[i] = before[i]->next[i];
             before[i]->next[i] = row;
         }
     }
-    return seek(layered, key, NULL);
+    return seek_row(layered, key, NULL);
 }
 
 /* By the high bits of the hash: the low ones choose a row's height. */
@@ -93,7 +93,7 @@ static struct row **bucket_of(const struct layered *layered, uint64_t hash)
     return &layered->buckets[hash >> 32 & (layered->bucket_count - 1)];
 }
 
-static struct row *find(const struct layered *layered, struct bytes key)
+static struct row *find_row(const struct layered *layered, struct bytes key)
 {
     const uint64_t hash = hash_bytes(key);
     struct row *row = *bucket_of(layered, hash);
@@ -142,7 +142,7 @@ static struct bytes copy_to(uint8_t *room, struct bytes bytes)
 
 static struct row *find_or_add(struct layered *layered, struct bytes key)
 {
-    struct row *row = find(layered, key);
+    struct row *row = find_row(layered, key);
     if (row != NULL) {
         return row;
     }
@@ -162,7 +162,7 @@ static struct row *find_or_add(struct layered *layered, struct bytes key)
     return row;
 }
 
-static void erase(struct layered *layered, struct row *row)
+static void erase_value(struct layered *layered, struct row *row)
 {
     layered->size -= row->value_size;
     heap_free(row->value);
@@ -174,7 +174,7 @@ static void delete_range(struct layered *layered, struct bytes from, struct byte
 {
     for (struct row *row = begin_walk(layered, from);
          row != NULL && bytes_compare(row->key, to) < 0; row = row->next[0]) {
-        erase(layered, row);
+        erase_value(layered, row);
     }
     const size_t size = sizeof(struct range) + from.size + to.size;
     struct range *range = heap_alloc_raw(size);
@@ -203,7 +203,7 @@ static int write_rows(struct engine *engine,
             (void)copy_to(row->value, operation->value);
             continue;
         }
-        erase(layered, row);
+        erase_value(layered, row);
         if (operation->kind == ENGINE_PUT) {
             row->value = heap_alloc_raw(operation->value.size + 1);
             row->value_size = copy_to(row->value, operation->value).size;
@@ -222,7 +222,7 @@ struct pin {
 static int get(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
     const struct layered *layered = (struct layered *)engine;
-    const struct row *row = find(layered, key);
+    const struct row *row = find_row(layered, key);
     if (row != NULL ? row->value == NULL : range_over(layered, key) != NULL) {
         return Q_ENOTFOUND;
     }
@@ -413,6 +413,6 @@ void layered_set_label(struct engine *engine, uint64_t label)
 
 uint64_t layered_label_of(const struct engine *engine, struct bytes key)
 {
-    const struct row *row = find((const struct layered *)engine, key);
+    const struct row *row = find_row((const struct layered *)engine, key);
     return row != NULL ? row->label : 0;
 }

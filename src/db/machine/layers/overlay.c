@@ -55,7 +55,7 @@ Q_NOINLINE static uint8_t *allocate_in_new_block(struct overlay *overlay, size_t
     return block->data;
 }
 
-static uint8_t *allocate(struct overlay *overlay, size_t wanted)
+static uint8_t *allocate_bytes(struct overlay *overlay, size_t wanted)
 {
     if (overlay->blocks == NULL || overlay->blocks->size - overlay->blocks->used < wanted) {
         return allocate_in_new_block(overlay, wanted);
@@ -78,7 +78,7 @@ uint8_t *overlay_reserve(struct overlay *overlay, size_t size)
     uint8_t *spare = units > 0 ? overlay->spares[units - 1] : NULL;
     overlay->bytes += size;
     if (spare == NULL) {
-        return allocate(overlay, units > 0 ? units * OVERLAY_UNIT : size);
+        return allocate_bytes(overlay, units > 0 ? units * OVERLAY_UNIT : size);
     }
     memcpy((void *)&overlay->spares[units - 1], spare, sizeof(void *));
     return spare;
@@ -103,7 +103,7 @@ static uint32_t *slot_of(const struct overlay *overlay, uint32_t hash, struct by
 }
 
 /* The index + 1 of the newest operation on the key; 0 = none. */
-static uint32_t find(const struct overlay *overlay, struct bytes key)
+static uint32_t find_operation(const struct overlay *overlay, struct bytes key)
 {
     return *slot_of(overlay, (uint32_t)hash_bytes(key), key) & mask_of(overlay);
 }
@@ -190,7 +190,7 @@ static void forget_families(struct overlay *overlay)
     }
 }
 
-static void resize(struct overlay *overlay, size_t table_size)
+static void resize_table(struct overlay *overlay, size_t table_size)
 {
     overlay->table_size = table_size;
     heap_free(overlay->table);
@@ -212,7 +212,7 @@ Q_NOINLINE static void grow(struct overlay *overlay)
         overlay->operation_capacity = capacity;
     }
     if ((overlay->operation_count + 1) * 2 > overlay->table_size) {
-        resize(overlay, overlay->table_size > 0 ? overlay->table_size * 2 : TABLE_FIRST);
+        resize_table(overlay, overlay->table_size > 0 ? overlay->table_size * 2 : TABLE_FIRST);
     }
 }
 
@@ -277,7 +277,7 @@ Q_NOINLINE uint8_t *overlay_edit(struct overlay *overlay, struct bytes part)
     const size_t last = overlay->operation_count - 1;
     const uint32_t replaced = overlay->notes[last].replaces;
     if (replaced > 0 && overlay->operations[replaced - 1].value.data == value.data) {
-        struct overlay_undo *undo = (void *)allocate(overlay, sizeof *undo + part.size);
+        struct overlay_undo *undo = (void *)allocate_bytes(overlay, sizeof *undo + part.size);
         *undo = (struct overlay_undo){overlay->undo, at, (uint32_t)part.size, (uint32_t)last};
         memcpy(undo->data, at, part.size);
         overlay->undo = undo;
@@ -359,7 +359,7 @@ void overlay_compact(struct overlay *overlay)
     /* A batch may clear the whole table, so it must not keep the size that a large one gave it. */
     if (overlay->table_size > TABLE_FIRST &&
         overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
-        resize(overlay, overlay->table_size / 2);
+        resize_table(overlay, overlay->table_size / 2);
     }
     size_t kept = 0;
     for (size_t i = 0; i < overlay->operation_count; i++) {
@@ -432,9 +432,9 @@ void overlay_delete_family(struct overlay *overlay, struct bytes from, struct by
 }
 
 /* What an operation, by its place + 1, says of its key. */
-static enum overlay_found say(const struct overlay *overlay,
-                              uint32_t found,
-                              struct bytes *out_value)
+static enum overlay_found read_operation(const struct overlay *overlay,
+                                         uint32_t found,
+                                         struct bytes *out_value)
 {
     if (found == 0) {
         return OVERLAY_UNKNOWN;
@@ -485,7 +485,7 @@ enum overlay_found overlay_get_marked(const struct overlay *overlay,
     if (overlay->hidden[0] > 0 && is_hidden(overlay, key, found)) {
         return OVERLAY_DELETED;
     }
-    return say(overlay, found, out_value);
+    return read_operation(overlay, found, out_value);
 }
 
 struct overlay_mark overlay_mark_last(const struct overlay *overlay)
@@ -539,9 +539,9 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
     if (overlay->family_count == 0) {
         return OVERLAY_UNKNOWN;
     }
-    const uint32_t found = find(overlay, key);
+    const uint32_t found = find_operation(overlay, key);
     const uint32_t deleted = find_family(overlay, key)->deleted;
-    return deleted > found ? OVERLAY_DELETED : say(overlay, found, out_value);
+    return deleted > found ? OVERLAY_DELETED : read_operation(overlay, found, out_value);
 }
 
 void overlay_prefetch(const struct overlay *overlay, const struct bytes *keys, size_t count)

@@ -25,7 +25,7 @@ struct long_entry {
     struct notifications *notifications;
     struct bytes *args;
     struct machine *machine; /* NULL = no entry is under way. */
-    struct machine aside;    /* Only the fields that `exchange` names. */
+    struct machine aside;    /* Only the fields that `swap_machine_state` names. */
     struct raft_entry entry;
     struct buf payload; /* Of `entry`: the log may drop its own copy. */
     struct buf reply;
@@ -42,7 +42,7 @@ struct long_entry {
     } while (0)
 
 /* Exchanges all that an entry changes before its command has ended, or that a read overwrites. */
-static void exchange(struct long_entry *run)
+static void swap_machine_state(struct long_entry *run)
 {
     EXCHANGE(struct shard_meta, meta);
     EXCHANGE(struct overlay, overlay);
@@ -55,14 +55,14 @@ static void exchange(struct long_entry *run)
     EXCHANGE(int, failure);
     EXCHANGE(bool, overlay_has_ids);
     EXCHANGE(bool, overlay_has_expiry);
-    EXCHANGE(bool, past_has_grown);
+    EXCHANGE(bool, has_new_dependencies);
     EXCHANGE(bool, is_applying);
     EXCHANGE(bool, follows_version_3);
     EXCHANGE(bool, follows_version_4);
 }
 
 /* The fiber outlives its entries, most of which are too small to pay for a new stack. */
-static void serve(void *context)
+static void run_fiber(void *context)
 {
     struct long_entry *run = context;
     while (run->machine != NULL) {
@@ -76,7 +76,7 @@ static void serve(void *context)
 struct long_entry *long_entry_new(bool (*is_stalled)(void *context), void *context)
 {
     struct long_entry *run = heap_alloc(sizeof *run);
-    run->fiber = fiber_new(serve, run);
+    run->fiber = fiber_new(run_fiber, run);
     run->is_stalled = is_stalled;
     run->context = context;
     run->notifications = notifications_new();
@@ -96,7 +96,9 @@ void long_entry_free(struct long_entry *run)
     }
 }
 
-static void begin(struct long_entry *run, struct machine *machine, const struct raft_entry *entry)
+static void begin_entry(struct long_entry *run,
+                        struct machine *machine,
+                        const struct raft_entry *entry)
 {
     run->machine = machine;
     machine->meter.long_entry = run;
@@ -112,7 +114,7 @@ static void begin(struct long_entry *run, struct machine *machine, const struct 
     machine->args = run->args;
 }
 
-static void end(struct long_entry *run, struct machine *machine)
+static void end_entry(struct long_entry *run, struct machine *machine)
 {
     machine->meter.long_entry = NULL;
     machine->args = run->aside.args;
@@ -129,7 +131,7 @@ int long_entry_apply(struct long_entry *run,
 {
     Q_CHECK(machine->overlay.operation_count == 0);
     if (run->machine == NULL) {
-        begin(run, machine, entry);
+        begin_entry(run, machine, entry);
     }
     Q_CHECK(run->machine == machine && run->entry.hlc == entry->hlc);
     run->slice_bytes = 0;
@@ -138,7 +140,7 @@ int long_entry_apply(struct long_entry *run,
         return Q_EAGAIN;
     }
     buf_append(reply, buf_bytes(&run->reply));
-    end(run, machine);
+    end_entry(run, machine);
     return run->result;
 }
 
@@ -163,12 +165,12 @@ struct page_range long_entry_pages(const struct machine *machine,
                                storage_key_page(rooms[1], machine->group, id, UINT64_MAX)};
 }
 
-static void suspend(struct long_entry *run)
+static void suspend_entry(struct long_entry *run)
 {
     Q_MARK(ENTRY_SUSPENDED);
-    exchange(run);
+    swap_machine_state(run);
     fiber_yield(run->fiber);
-    exchange(run);
+    swap_machine_state(run);
 }
 
 int long_entry_pause(struct long_entry *run, size_t size)
@@ -177,7 +179,7 @@ int long_entry_pause(struct long_entry *run, size_t size)
     run->slice_bytes += size;
     if (run->slice_bytes > min_nonzero(SLICE_BYTES, limit / SLICE_PART) ||
         run->is_stalled(run->context)) {
-        suspend(run);
+        suspend_entry(run);
     }
     return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
 }
@@ -194,7 +196,7 @@ int long_entry_yield_grant(struct long_entry *run)
         const uint64_t granted = ledger_room(ledger, claim);
         const bool has_yielded = ledger_yield(ledger, claim);
         while (has_yielded && !run->is_cancelled && !ledger_reserve(ledger, claim, granted, 0)) {
-            suspend(run);
+            suspend_entry(run);
         }
     }
     return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
@@ -207,7 +209,7 @@ void long_entry_cancel(struct long_entry *run)
     (void)fiber_resume(run->fiber); /* It only returns in long_entry_free. */
     Q_CHECK(run->machine == NULL);
     (void)notifications_take(machine); /* They are discarded. */
-    end(run, machine);
+    end_entry(run, machine);
 }
 
 int machine_recover(struct machine *machine,

@@ -109,7 +109,7 @@ bool meter_affords(const struct command_memory *node, uint64_t bytes, uint64_t a
 }
 
 /* False after stopping the running command, which has to wait. */
-static bool reserve(struct machine *machine, uint64_t bytes)
+static bool reserve_memory(struct machine *machine, uint64_t bytes)
 {
     struct meter *meter = &machine->meter;
     meter->check_above = bytes;
@@ -129,7 +129,7 @@ static bool reply_fits_unused(struct machine *machine, uint64_t used)
         return false;
     }
     if (meter->reply_limit == 0) {
-        if (!reserve(machine, 2 * meter->limit)) {
+        if (!reserve_memory(machine, 2 * meter->limit)) {
             return false;
         }
         /* One copy of the reply exists already. The caches may still grow while it is read. */
@@ -146,7 +146,8 @@ Q_NOINLINE bool meter_check(struct machine *machine, uint64_t extra)
     meter->is_exceeded |= used > meter->limit && !reply_fits_unused(machine, used);
     if (used > meter->check_above && !meter->is_exceeded) {
         /* Doubling bounds the work that is repeated after waits. */
-        meter->is_exceeded = !reserve(machine, max_u64(used, min_u64(2 * used, meter->limit)));
+        meter->is_exceeded =
+            !reserve_memory(machine, max_u64(used, min_u64(2 * used, meter->limit)));
     }
     return !meter->is_exceeded;
 }
@@ -230,7 +231,9 @@ static int operate_inside(struct machine *machine,
 }
 
 /* Sets the meter up. Returns the limit past which the request is refused; 0 = there is none. */
-static uint64_t begin(struct machine *machine, const struct request *request, struct buf *reply)
+static uint64_t begin_metering(struct machine *machine,
+                               const struct request *request,
+                               struct buf *reply)
 {
     static const struct command_memory NO_BUDGET = {0};
     struct meter *meter = &machine->meter;
@@ -274,7 +277,7 @@ static int operate_outermost(struct machine *machine,
                              struct buf *reply)
 {
     struct meter *meter = &machine->meter;
-    const uint64_t refusing = begin(machine, request, reply);
+    const uint64_t refusing = begin_metering(machine, request, reply);
     const struct shard_meta meta = machine->meta;
     const size_t operations = machine->overlay.operation_count;
     const int failure = machine->failure;

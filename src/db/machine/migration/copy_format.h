@@ -1,6 +1,6 @@
 /* What a STAGE entry carries of a slot copy (slot_copy.h). docs/formats/storage.md has the bytes.
  *
- * The entry's arguments are the reshard's plan, a struct handover_head, a struct copy_head and
+ * The entry's arguments are the reshard's plan, a struct migration_head, a struct copy_head and
  * records; the last part adds the giver's position (db/pubsub/logged_messages.h). `a` and `b` are
  * those of OP_TAKE. The reply is an integer: how many parts of this copy the target has applied, or
  * minus the end of the slots that it owns already, if that is above `from`.
@@ -55,7 +55,7 @@ static inline unsigned clean_halvings_of(int64_t b)
 }
 
 /* Cluster version 5, a bit of `b` in OP_HAND_OVER: frozen keys are not purged (staging.h). */
-#define HANDOVER_KEEPS_FROZEN (INT64_C(1) << 36)
+#define MIGRATION_KEEPS_FROZEN (INT64_C(1) << 36)
 /* Cluster version 5, `a` of Q.RESUMEEXPIRY: the running reshard has added this shard. */
 #define RESUME_AT_NEW_SHARD 1
 

@@ -18,21 +18,21 @@
 
 /* ---- stored ---- */
 
-int handover_load(struct machine *machine)
+int slot_ownership_load(struct machine *machine)
 {
     struct storage_key key;
-    storage_key_handover(&key, machine->group);
+    storage_key_ownership(&key, machine->group);
     struct engine_value value;
     const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
     if (err != Q_OK) {
         return err == Q_ENOTFOUND ? Q_OK : err;
     }
     struct reader r = reader_of(value.bytes);
-    struct handover loaded = {.index = read_u16(&r), .passed = read_u16(&r)};
+    struct slot_ownership loaded = {.index = read_u16(&r), .passed = read_u16(&r)};
     loaded.frozen = read_u16(&r);
     loaded.cleaned = read_u64(&r);
     const struct bytes plan = read_sized(&r);
-    loaded.tables = r.failed ? NULL : handover_tables_take(machine->tables, plan);
+    loaded.tables = r.failed ? NULL : migration_tables_take(machine->tables, plan);
     const size_t shards = loaded.tables != NULL ? loaded.tables->before.shard_count : 0;
     loaded.received = heap_alloc((shards + 1) * sizeof *loaded.received);
     const size_t count = read_u16(&r);
@@ -47,38 +47,38 @@ int handover_load(struct machine *machine)
     const bool is_sound = reader_is_done(&r) && loaded.tables != NULL;
     engine_value_release(machine->engine, &value);
     if (!is_sound) {
-        handover_deinit(&loaded);
+        slot_ownership_deinit(&loaded);
         return Q_ECORRUPT;
     }
-    machine->handover = loaded;
+    machine->ownership = loaded;
     return Q_OK;
 }
 
-static void store(struct machine *machine)
+static void store_ownership(struct machine *machine)
 {
-    const struct handover *handover = &machine->handover;
+    const struct slot_ownership *ownership = &machine->ownership;
     struct buf *row = &machine->value;
     buf_clear(row);
-    buf_append_uint(row, handover->index, 2);
-    buf_append_uint(row, handover->passed, 2);
-    buf_append_uint(row, handover->frozen, 2);
-    buf_append_uint(row, handover->cleaned, 8);
-    const struct bytes plan = buf_bytes(&handover->tables->plan);
+    buf_append_uint(row, ownership->index, 2);
+    buf_append_uint(row, ownership->passed, 2);
+    buf_append_uint(row, ownership->frozen, 2);
+    buf_append_uint(row, ownership->cleaned, 8);
+    const struct bytes plan = buf_bytes(&ownership->tables->plan);
     buf_append_sized(row, plan);
-    const size_t shards = handover->tables->before.shard_count;
+    const size_t shards = ownership->tables->before.shard_count;
     size_t count = 0;
     for (size_t i = 0; i < shards; i++) {
-        count += handover->received[i] > 0;
+        count += ownership->received[i] > 0;
     }
     buf_append_uint(row, count, 2);
     for (size_t i = 0; i < shards; i++) {
-        if (handover->received[i] > 0) {
+        if (ownership->received[i] > 0) {
             buf_append_uint(row, i, 2);
-            buf_append_uint(row, handover->received[i], 2);
+            buf_append_uint(row, ownership->received[i], 2);
         }
     }
     struct storage_key key;
-    storage_key_handover(&key, machine->group);
+    storage_key_ownership(&key, machine->group);
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
 }
 
@@ -87,50 +87,50 @@ static void store(struct machine *machine)
 /* It is this shard's, and not on its way to another one. */
 static bool key_is_usable(void *context, struct bytes key)
 {
-    const struct handover *handover = context;
-    const struct handover_tables *tables = handover->tables;
-    const bool is_on_its_way = slot_of_key(key) < handover->frozen &&
-                               placement_index_of_key(&tables->before, key) == handover->index &&
-                               placement_index_of_key(&tables->after, key) != handover->index;
-    return handover_has(handover, key) && !is_on_its_way;
+    const struct slot_ownership *ownership = context;
+    const struct migration_tables *tables = ownership->tables;
+    const bool is_on_its_way = slot_of_key(key) < ownership->frozen &&
+                               placement_index_of_key(&tables->before, key) == ownership->index &&
+                               placement_index_of_key(&tables->after, key) != ownership->index;
+    return slot_ownership_has(ownership, key) && !is_on_its_way;
 }
 
-bool handover_may_change(const struct machine *machine, struct bytes key)
+bool slot_ownership_may_change(const struct machine *machine, struct bytes key)
 {
-    struct handover handover = machine->handover;
-    return handover.tables == NULL || key_is_usable(&handover, key);
+    struct slot_ownership ownership = machine->ownership;
+    return ownership.tables == NULL || key_is_usable(&ownership, key);
 }
 
 /* Only where slots are what places keys a shard has all of a slot, or nothing. */
-static bool slot_is_usable(const struct handover *handover, uint64_t slot)
+static bool slot_is_usable(const struct slot_ownership *ownership, uint64_t slot)
 {
-    return !handover->tables->has_whole_slots || slot >= SLOT_COUNT ||
-           handover_run_end(handover, (uint16_t)slot) > slot;
+    return !ownership->tables->has_whole_slots || slot >= SLOT_COUNT ||
+           slot_ownership_run_end(ownership, (uint16_t)slot) > slot;
 }
 
 static bool is_usable(const struct machine *machine, const struct request *request)
 {
-    struct handover handover = machine->handover;
+    struct slot_ownership ownership = machine->ownership;
     if (request->op == OP_SCAN) {
-        return slot_is_usable(&handover, (uint64_t)request->a >> KEY_PLACE_HASH_BITS);
+        return slot_is_usable(&ownership, (uint64_t)request->a >> KEY_PLACE_HASH_BITS);
     }
     if (request->op == OP_SLOT_COUNT || request->op == OP_SLOT_KEYS) {
-        return slot_is_usable(&handover, (uint64_t)request->a);
+        return slot_is_usable(&ownership, (uint64_t)request->a);
     }
     return request_all_keys(request, machine->args + request->arg_count,
-                            REQUEST_ARGS_MAX - request->arg_count, key_is_usable, &handover);
+                            REQUEST_ARGS_MAX - request->arg_count, key_is_usable, &ownership);
 }
 
 bool machine_has_keys(const struct machine *machine,
                       const struct request *request,
                       struct buf *reply)
 {
-    if (machine->handover.tables == NULL || is_usable(machine, request)) {
+    if (machine->ownership.tables == NULL || is_usable(machine, request)) {
         return true;
     }
     Q_MARK(HANDOVER_ELSEWHERE);
-    reply_elsewhere(reply, (struct reply_elsewhere){.job = handover_job(&machine->handover),
-                                                    .passed = machine->handover.passed});
+    reply_redirect(reply, (struct reply_redirect){.job = migration_job(&machine->ownership),
+                                                  .passed = machine->ownership.passed});
     return false;
 }
 
@@ -140,25 +140,25 @@ bool machine_has_keys(const struct machine *machine,
  * the one before is not over here, or the plan is older than what is known. */
 static bool take_part(struct machine *machine, struct bytes plan, uint16_t index, struct buf *reply)
 {
-    struct handover *handover = &machine->handover;
+    struct slot_ownership *ownership = &machine->ownership;
     struct reader r = reader_of(plan);
     const uint64_t job = read_u64(&r);
-    if (job != 0 && job == handover_job(handover)) {
+    if (job != 0 && job == migration_job(ownership)) {
         return true;
     }
-    struct handover_tables *tables =
-        job > handover_job(handover) ? handover_tables_take(machine->tables, plan) : NULL;
-    if (tables == NULL || (!handover_is_done(handover) && !handover_is_untouched(handover)) ||
+    struct migration_tables *tables =
+        job > migration_job(ownership) ? migration_tables_take(machine->tables, plan) : NULL;
+    if (tables == NULL || (!migration_is_done(ownership) && !migration_is_untouched(ownership)) ||
         (index >= tables->before.shard_count && index >= tables->after.shard_count)) {
-        handover_tables_release(tables);
+        migration_tables_release(tables);
         reply_error(reply, "STALE", "this is no part of the reshard that is known here");
         return false;
     }
-    handover_deinit(handover);
-    handover->tables = tables;
-    handover->index = index;
-    handover->received = heap_alloc(tables->before.shard_count * sizeof *handover->received);
-    store(machine);
+    slot_ownership_deinit(ownership);
+    ownership->tables = tables;
+    ownership->index = index;
+    ownership->received = heap_alloc(tables->before.shard_count * sizeof *ownership->received);
+    store_ownership(machine);
     return true;
 }
 
@@ -188,26 +188,26 @@ static int read_walked(struct machine *machine,
 
 /* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
  * (machine_apply). Entries before cluster version 4 are not bounded, and must stay so. */
-static int clean(struct machine *machine, int64_t flags)
+static int delete_moved_keys(struct machine *machine, int64_t flags)
 {
-    const bool is_bounded = (flags & HANDOVER_BOUNDED) != 0;
+    const bool is_bounded = (flags & MIGRATION_BOUNDED) != 0;
     const unsigned halvings = clean_halvings_of(flags);
-    struct handover *handover = &machine->handover;
-    const uint64_t end = (uint64_t)handover->passed << KEY_PLACE_HASH_BITS;
-    if (is_bounded && handover->cleaned < end) {
-        const uint16_t slot = (uint16_t)(handover->cleaned >> KEY_PLACE_HASH_BITS);
-        const uint64_t next = (uint64_t)handover_next_leaving(handover, slot)
+    struct slot_ownership *ownership = &machine->ownership;
+    const uint64_t end = (uint64_t)ownership->passed << KEY_PLACE_HASH_BITS;
+    if (is_bounded && ownership->cleaned < end) {
+        const uint16_t slot = (uint16_t)(ownership->cleaned >> KEY_PLACE_HASH_BITS);
+        const uint64_t next = (uint64_t)slot_ownership_next_leaving(ownership, slot)
                               << KEY_PLACE_HASH_BITS;
-        if (next > handover->cleaned) {
-            handover->cleaned = next < end ? next : end;
+        if (next > ownership->cleaned) {
+            ownership->cleaned = next < end ? next : end;
         }
     }
-    if (handover->cleaned >= end) {
+    if (ownership->cleaned >= end) {
         return Q_OK;
     }
     struct storage_key from;
     struct storage_key to;
-    storage_key_at_place(&from, machine->group, handover->cleaned);
+    storage_key_at_place(&from, machine->group, ownership->cleaned);
     storage_key_space(&to, machine->group, SPACE_ELEMENT);
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
@@ -219,7 +219,7 @@ static int clean(struct machine *machine, int64_t flags)
     uint64_t place = 0;
     uint64_t last_place = KEY_PLACE_END;
     int err = Q_OK;
-    handover->cleaned = end;
+    ownership->cleaned = end;
     while (err == Q_OK && ops->iterator_next(iterator)) {
         struct bytes key;
         const bool is_key = storage_key_split(ops->iterator_key(iterator), &place, &key);
@@ -231,13 +231,13 @@ static int clean(struct machine *machine, int64_t flags)
              size >= CLEAN_SIZE_MAX >> halvings) &&
             place != last_place) {
             Q_MARK(HANDOVER_CLEANS_LATER);
-            handover->cleaned = place;
+            ownership->cleaned = place;
             break;
         }
         visited++;
         size += is_bounded ? ops->iterator_value(iterator).size : 0;
         last_place = place;
-        if (!handover_has_gone(handover, key)) {
+        if (!slot_ownership_has_gone(ownership, key)) {
             continue;
         }
         struct value value;
@@ -253,23 +253,23 @@ static int clean(struct machine *machine, int64_t flags)
     return err;
 }
 
-int handover_clean(struct machine *machine, const struct request *request, struct buf *reply)
+int migration_clean(struct machine *machine, const struct request *request, struct buf *reply)
 {
     reply_status(reply, "OK");
-    if (machine->handover.tables == NULL) {
+    if (machine->ownership.tables == NULL) {
         return Q_OK;
     }
-    const int err = clean(machine, request->b | HANDOVER_BOUNDED);
-    store(machine);
+    const int err = delete_moved_keys(machine, request->b | MIGRATION_BOUNDED);
+    store_ownership(machine);
     return err;
 }
 
-int handover_pass(struct machine *machine, const struct request *request, struct buf *reply)
+int migration_advance(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct handover *handover = &machine->handover;
+    struct slot_ownership *ownership = &machine->ownership;
     const uint64_t passed = (uint64_t)request->b & 0xffff;
     const uint64_t frozen = (uint64_t)request->b >> 16 & 0xffff;
-    const bool settles = (request->b & HANDOVER_SETTLE) != 0;
+    const bool settles = (request->b & MIGRATION_SETTLE) != 0;
     if (request->arg_count != 1 || passed > frozen || frozen > SLOT_COUNT || request->a < 0 ||
         request->a >= CLUSTER_SHARDS_MAX) {
         reply_error(reply, "ERR", "malformed slot migration request");
@@ -278,7 +278,7 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     if (!take_part(machine, request->args[0], (uint16_t)request->a, reply)) {
         return Q_OK;
     }
-    if (handover->frozen == 0 && frozen > 0 && !settles) {
+    if (ownership->frozen == 0 && frozen > 0 && !settles) {
         /* Nothing is frozen until all request ids can be found by slot: the leader asks again. */
         bool is_unpacked = false;
         const int err = id_store_unpack(machine, &is_unpacked);
@@ -292,16 +292,16 @@ int handover_pass(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     /* Who led before may have gone further already. */
-    handover->passed = passed > handover->passed ? (uint16_t)passed : handover->passed;
-    handover->frozen = frozen > handover->frozen ? (uint16_t)frozen : handover->frozen;
-    if ((request->b & HANDOVER_KEEPS_FROZEN) != 0 && handover->frozen > handover->passed) {
+    ownership->passed = passed > ownership->passed ? (uint16_t)passed : ownership->passed;
+    ownership->frozen = frozen > ownership->frozen ? (uint16_t)frozen : ownership->frozen;
+    if ((request->b & MIGRATION_KEEPS_FROZEN) != 0 && ownership->frozen > ownership->passed) {
         staging_keep_frozen(machine);
     }
-    for (size_t i = 0; settles && i < handover->tables->before.shard_count; i++) {
-        handover->received[i] = SLOT_COUNT;
+    for (size_t i = 0; settles && i < ownership->tables->before.shard_count; i++) {
+        ownership->received[i] = SLOT_COUNT;
     }
-    const int err = clean(machine, request->b);
-    store(machine);
+    const int err = delete_moved_keys(machine, request->b);
+    store_ownership(machine);
     reply_status(reply, "OK");
     return err;
 }
@@ -391,7 +391,7 @@ static int take_element(struct machine *machine, struct bytes storage_key, struc
     return Q_OK;
 }
 
-int handover_take_row(struct machine *machine, struct bytes rest, struct bytes value)
+int migration_take_row(struct machine *machine, struct bytes rest, struct bytes value)
 {
     struct storage_key key;
     storage_key_space(&key, machine->group, SPACE_META);
@@ -417,18 +417,18 @@ static int take_rows(struct machine *machine, struct bytes rows)
     while (err == Q_OK && reader_left(&r) > 0) {
         const struct bytes key = read_sized(&r);
         const struct bytes value = read_sized(&r);
-        err = r.failed ? Q_EPROTO : handover_take_row(machine, key, value);
+        err = r.failed ? Q_EPROTO : migration_take_row(machine, key, value);
     }
     return err;
 }
 
-uint64_t handover_giver_ms(const struct request *take)
+uint64_t migration_giver_ms(const struct request *take)
 {
     const uint64_t stamp_ms = hlc_to_ms((hlc_time)take->a);
     return stamp_ms > (uint64_t)take->b ? stamp_ms - (uint64_t)take->b : 0;
 }
 
-void handover_take_evicted(struct machine *machine, const struct handover_head *head)
+void migration_take_evicted(struct machine *machine, const struct migration_head *head)
 {
     machine->oldest_ids.is_stale |= head->id_evicted_ms > machine->meta.id_evicted_ms;
     if (head->evicted.count == 0) {
@@ -441,22 +441,22 @@ void handover_take_evicted(struct machine *machine, const struct handover_head *
     }
 }
 
-void handover_take_slots(struct machine *machine, const struct handover_head *head)
+void migration_take_slots(struct machine *machine, const struct migration_head *head)
 {
-    machine->handover.received[head->giver] = head->end;
-    store(machine);
+    machine->ownership.received[head->giver] = head->end;
+    store_ownership(machine);
 }
 
-bool handover_admits_part(struct machine *machine,
-                          const struct request *request,
-                          struct handover_head *out_head,
-                          struct buf *reply)
+bool migration_admits_part(struct machine *machine,
+                           const struct request *request,
+                           struct migration_head *out_head,
+                           struct buf *reply)
 {
-    if (request->arg_count < 3 || !handover_head_read(request->args[1], out_head)) {
+    if (request->arg_count < 3 || !migration_head_read(request->args[1], out_head)) {
         reply_error(reply, "ERR", "malformed slot migration request");
         return false;
     }
-    if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {
+    if (machine->time.offset_ms > 0 && machine_ms(machine) < migration_giver_ms(request)) {
         /* Keys that have expired there would come back here. */
         reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
         return false;
@@ -468,50 +468,50 @@ bool handover_admits_part(struct machine *machine,
     if (!take_part(machine, request->args[0], out_head->index, reply)) {
         return false;
     }
-    if (out_head->giver >= machine->handover.tables->before.shard_count) {
+    if (out_head->giver >= machine->ownership.tables->before.shard_count) {
         reply_error(reply, "ERR", "this shard is not known to hand over anything");
         return false;
     }
     return true;
 }
 
-int handover_take(struct machine *machine, const struct request *request, struct buf *reply)
+int migration_take(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct handover *handover = &machine->handover;
-    struct handover_head head;
-    if (!handover_admits_part(machine, request, &head, reply)) {
+    struct slot_ownership *ownership = &machine->ownership;
+    struct migration_head head;
+    if (!migration_admits_part(machine, request, &head, reply)) {
         return Q_OK;
     }
-    if (head.end > handover->received[head.giver] && staging_is_open(machine, head.giver)) {
+    if (head.end > ownership->received[head.giver] && staging_is_open(machine, head.giver)) {
         /* The sender has yet to learn of cluster version 4. */
         reply_error(reply, "TRYAGAIN", "a copy of these slots is being staged");
         return Q_OK;
     }
     reply_status(reply, "OK");
-    if (head.end <= handover->received[head.giver]) {
+    if (head.end <= ownership->received[head.giver]) {
         Q_MARK(HANDOVER_TAKEN_ALREADY);
         return Q_OK;
     }
-    handover_take_evicted(machine, &head);
+    migration_take_evicted(machine, &head);
     const int err = take_rows(machine, request->args[2]);
     if (machine_has_trees(machine) && request->args[2].size > 0) {
-        machine->meta.layout.taken_job = handover_job(handover);
+        machine->meta.layout.taken_job = migration_job(ownership);
     }
     if (err == Q_EPROTO) {
         return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
     }
     if (head.is_last) {
-        handover_take_slots(machine, &head);
+        migration_take_slots(machine, &head);
     }
     return err;
 }
 
 /* ---- copying ---- */
 
-static bool goes_to(const struct handover *handover, struct bytes key, uint16_t taker)
+static bool goes_to(const struct slot_ownership *ownership, struct bytes key, uint16_t taker)
 {
-    return placement_index_of_key(&handover->tables->before, key) == handover->index &&
-           placement_index_of_key(&handover->tables->after, key) == taker;
+    return placement_index_of_key(&ownership->tables->before, key) == ownership->index &&
+           placement_index_of_key(&ownership->tables->after, key) == taker;
 }
 
 /* The key that a row of KEY or ELEMENT is of. */
@@ -542,7 +542,7 @@ static int copy_pages(struct machine *machine,
                       struct page_copy *copy,
                       struct bytes value,
                       size_t size_max,
-                      struct handover_cursor *cursor)
+                      struct migration_cursor *cursor)
 {
     struct reader r = reader_of(value);
     struct value_header header;
@@ -573,7 +573,7 @@ static int copy_row(struct machine *machine,
                     struct engine_iterator *iterator,
                     uint16_t taker,
                     size_t size_max,
-                    struct handover_cursor *cursor,
+                    struct migration_cursor *cursor,
                     struct buf *out)
 {
     const struct bytes row = machine->engine->ops->iterator_key(iterator);
@@ -582,7 +582,7 @@ static int copy_row(struct machine *machine,
     /* The key that it was in may have expired. */
     cursor->is_in_key = cursor->is_in_key && bytes_equal(row, storage_key_bytes(&cursor->next));
     if (cursor->space != SPACE_ID &&
-        (!key_of_row(row, &copy.key) || !goes_to(&machine->handover, copy.key, taker))) {
+        (!key_of_row(row, &copy.key) || !goes_to(&machine->ownership, copy.key, taker))) {
         return Q_OK;
     }
     if (!cursor->is_in_key) {
@@ -593,21 +593,21 @@ static int copy_row(struct machine *machine,
     return cursor->space == SPACE_KEY ? copy_pages(machine, &copy, value, size_max, cursor) : Q_OK;
 }
 
-int handover_copy_rows(struct machine *machine,
-                       uint16_t taker,
-                       size_t size_max,
-                       size_t visits_max,
-                       struct handover_cursor *cursor,
-                       struct buf *out)
+int migration_copy_rows(struct machine *machine,
+                        uint16_t taker,
+                        size_t size_max,
+                        size_t visits_max,
+                        struct migration_cursor *cursor,
+                        struct buf *out)
 {
-    const struct handover *handover = &machine->handover;
+    const struct slot_ownership *ownership = &machine->ownership;
     const struct engine_ops *ops = machine->engine->ops;
     struct storage_key to;
     if (cursor->space == SPACE_META) {
         cursor->space = SPACE_KEY;
-        storage_key_slot(&cursor->next, machine->group, SPACE_KEY, handover->passed);
+        storage_key_slot(&cursor->next, machine->group, SPACE_KEY, ownership->passed);
     }
-    storage_key_slot(&to, machine->group, cursor->space, handover->frozen);
+    storage_key_slot(&to, machine->group, cursor->space, ownership->frozen);
     struct engine_iterator *iterator = ops->iterator_new(
         machine->engine, NULL, storage_key_bytes(&cursor->next), storage_key_bytes(&to));
     bool is_full = false;
@@ -630,7 +630,7 @@ int handover_copy_rows(struct machine *machine,
         cursor->is_at_end = cursor->space == SPACE_ID;
         cursor->is_in_key = false;
         cursor->space++;
-        storage_key_slot(&cursor->next, machine->group, cursor->space, handover->passed);
+        storage_key_slot(&cursor->next, machine->group, cursor->space, ownership->passed);
     }
     return err;
 }
@@ -655,13 +655,16 @@ static size_t weight_of(struct machine *machine, struct bytes key, struct bytes 
     return key.size + value.size + (size_t)elements * 64;
 }
 
-int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, uint16_t *out_end)
+int migration_next_batch_end(struct machine *machine,
+                             size_t size_max,
+                             size_t visits_max,
+                             uint16_t *out_end)
 {
-    const struct handover *handover = &machine->handover;
+    const struct slot_ownership *ownership = &machine->ownership;
     const struct engine_ops *ops = machine->engine->ops;
     struct storage_key from;
     struct storage_key to;
-    storage_key_slot(&from, machine->group, SPACE_KEY, handover->frozen);
+    storage_key_slot(&from, machine->group, SPACE_KEY, ownership->frozen);
     storage_key_space(&to, machine->group, SPACE_ELEMENT);
     struct engine_iterator *iterator =
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
@@ -675,12 +678,12 @@ int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, 
         const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
         if ((size >= size_max || visited >= visits_max) && is_key) {
             /* Slots are wholes: the first one goes whatever it holds. */
-            *out_end = slot > handover->frozen ? slot : (uint16_t)(slot + 1);
+            *out_end = slot > ownership->frozen ? slot : (uint16_t)(slot + 1);
             break;
         }
         visited++;
-        if (is_key && placement_index_of_key(&handover->tables->after, key) != handover->index &&
-            placement_index_of_key(&handover->tables->before, key) == handover->index) {
+        if (is_key && placement_index_of_key(&ownership->tables->after, key) != ownership->index &&
+            placement_index_of_key(&ownership->tables->before, key) == ownership->index) {
             size += weight_of(machine, key, ops->iterator_value(iterator));
         }
     }

@@ -54,7 +54,7 @@ struct tracked_tree {
 struct slot_copy {
     struct machine *machine; /* Borrowed. A scan uses the next three instead. */
     struct engine *engine;
-    struct handover handover; /* Owned; only its tables and index are up to date. */
+    struct slot_ownership ownership; /* Owned; only its tables and index are up to date. */
     group_id group;
     bool is_scanning;
     struct slot_copy_status status_before; /* As of the start of that scan. */
@@ -156,7 +156,7 @@ static void free_table(struct hash_table *table)
 
 /* ---- records ---- */
 
-static void fail(struct slot_copy *copy, int err)
+static void note_error(struct slot_copy *copy, int err)
 {
     copy->err = copy->err == Q_OK ? err : copy->err;
 }
@@ -179,10 +179,10 @@ static struct bytes key_of_row(struct bytes name)
 
 static uint16_t target_of(const struct slot_copy *copy, struct bytes key)
 {
-    const struct handover *handover = &copy->handover;
-    const uint32_t after = placement_index_of_key(&handover->tables->after, key);
-    const bool moves = after != handover->index &&
-                       placement_index_of_key(&handover->tables->before, key) == handover->index;
+    const struct slot_ownership *ownership = &copy->ownership;
+    const uint32_t after = placement_index_of_key(&ownership->tables->after, key);
+    const bool moves = after != ownership->index &&
+                       placement_index_of_key(&ownership->tables->before, key) == ownership->index;
     return moves ? (uint16_t)after : NO_TARGET;
 }
 
@@ -217,8 +217,8 @@ static void emit_row(struct slot_copy *copy, uint16_t target, struct bytes name,
 /* A request id names only its slot, so it goes to every shard that may get keys of that slot. */
 static void emit_id(struct slot_copy *copy, struct bytes name, struct bytes value)
 {
-    const struct placement *after = &copy->handover.tables->after;
-    const uint32_t only = copy->handover.tables->has_whole_slots
+    const struct placement *after = &copy->ownership.tables->after;
+    const uint32_t only = copy->ownership.tables->has_whole_slots
                               ? after->points[placement_place_of(after, slot_of_row(name))].index
                               : NO_TARGET;
     for (uint16_t target = 0; target < copy->target_count; target++) {
@@ -230,7 +230,7 @@ static void emit_id(struct slot_copy *copy, struct bytes name, struct bytes valu
 
 /* ---- collections ---- */
 
-static void disown(struct slot_copy *copy, struct tracked_tree *tree)
+static void disown_tree(struct slot_copy *copy, struct tracked_tree *tree)
 {
     if (tree != NULL && tree->owner != NULL) {
         tree->owner->tree = NULL;
@@ -257,15 +257,15 @@ static void drop_orphan(struct slot_copy *copy, struct tracked_tree *tree)
 }
 
 /* Gives the key the collection with these contents, which a RENAME may have taken from another. */
-static void adopt(struct slot_copy *copy,
-                  struct tracked_row *row,
-                  uint16_t target,
-                  struct bytes contents)
+static void adopt_tree(struct slot_copy *copy,
+                       struct tracked_row *row,
+                       uint16_t target,
+                       struct bytes contents)
 {
     struct reader r = reader_of(contents);
     const uint64_t id = varint_read(&r);
     struct tracked_tree *tree = find_tree(copy, id);
-    disown(copy, tree);
+    disown_tree(copy, tree);
     if (tree != NULL && tree->target != target) {
         drop_orphan(copy, tree);
         tree = NULL;
@@ -304,7 +304,7 @@ static void scan_page_range(struct slot_copy *copy, struct tracked_tree *tree)
         }
         tree->scan_from = number + 1;
     }
-    fail(copy, ops->iterator_error(iterator));
+    note_error(copy, ops->iterator_error(iterator));
     ops->iterator_free(iterator);
 }
 
@@ -323,7 +323,7 @@ static void scan_pages(struct slot_copy *copy, struct tracked_tree *tree)
             emit_page(copy, tree, tree->scan_from, page.bytes);
             engine_value_release(copy->engine, &page);
         }
-        fail(copy, err == Q_ENOTFOUND ? Q_OK : err);
+        note_error(copy, err == Q_ENOTFOUND ? Q_OK : err);
     }
     tree->scanned_size += copy->status.produced - before;
     if (tree->scan_from == tree->scan_end) {
@@ -342,13 +342,13 @@ static void copy_key(struct slot_copy *copy, struct tracked_row *row, struct byt
         value_header_read(&r, &header);
     }
     if (r.failed) {
-        fail(copy, Q_ECORRUPT);
+        note_error(copy, Q_ECORRUPT);
         return;
     }
     const struct bytes contents = bytes_of(r.at, reader_left(&r));
-    disown(copy, row->tree);
+    disown_tree(copy, row->tree);
     if (value_is_tree(header.type) && collection_id(contents) != 0) {
-        adopt(copy, row, target, contents);
+        adopt_tree(copy, row, target, contents);
     }
     const bool has_elements = value_has_elements(header.type);
     if (copy->phase < PHASE_DEFERRED &&
@@ -363,7 +363,7 @@ static void copy_key(struct slot_copy *copy, struct tracked_row *row, struct byt
 }
 
 /* Sends the newest value of a dirty or deferred row. */
-static void resend(struct slot_copy *copy, struct tracked_row *row)
+static void resend_row(struct slot_copy *copy, struct tracked_row *row)
 {
     const uint64_t before = copy->status.produced;
     list_remove(&row->link);
@@ -372,7 +372,7 @@ static void resend(struct slot_copy *copy, struct tracked_row *row)
     row->dirty_size = 0;
     copy->work += VISIT_SIZE;
     struct value value;
-    fail(copy, row_read(copy->machine, name_of(row), &value));
+    note_error(copy, row_read(copy->machine, name_of(row), &value));
     const struct bytes contents = value.exists ? value.contents : bytes_of_text("");
     uint64_t id = 0;
     uint64_t number = 0;
@@ -398,7 +398,7 @@ static void set_end(struct slot_copy *copy, uint16_t end)
 {
     copy->status.end = end;
     copy->status.is_end_final = true;
-    handover_takers(&copy->handover, copy->status.from, end, copy->is_target);
+    migration_takers(&copy->ownership, copy->status.from, end, copy->is_target);
 }
 
 /* False: the range ends before that slot. */
@@ -442,7 +442,7 @@ static void skip_staying_slots(struct slot_copy *copy)
 {
     const uint16_t slot = slot_of_row(storage_key_bytes(&copy->cursor));
     const uint16_t end = copy->status.is_end_final ? copy->status.end : SLOT_COUNT;
-    const uint16_t next = handover_next_leaving(&copy->handover, slot);
+    const uint16_t next = slot_ownership_next_leaving(&copy->ownership, slot);
     if (next > slot && slot + 1 < end) {
         storage_key_slot(&copy->cursor, copy->group, SPACE_KEY,
                          next < end ? next : (uint16_t)(end - 1));
@@ -450,7 +450,7 @@ static void skip_staying_slots(struct slot_copy *copy)
 }
 
 /* Goes on from the cursor. True at the end of the range. */
-static bool scan(struct slot_copy *copy, enum space space)
+static bool scan_space(struct slot_copy *copy, enum space space)
 {
     struct storage_key to;
     storage_key_slot(&to, copy->group, space,
@@ -468,7 +468,7 @@ static bool scan(struct slot_copy *copy, enum space space)
         visit(copy, space, name, ops->iterator_value(iterator));
         copy->work += VISIT_SIZE;
     }
-    fail(copy, ops->iterator_error(iterator));
+    note_error(copy, ops->iterator_error(iterator));
     ops->iterator_free(iterator);
     if (has_budget(copy) && !copy->status.is_end_final) {
         set_end(copy, SLOT_COUNT);
@@ -491,7 +491,7 @@ static void collect_garbage(struct slot_copy *copy)
         struct storage_key key;
         storage_key_garbage(&key, machine->group, i);
         struct value row;
-        fail(copy, row_read(machine, storage_key_bytes(&key), &row));
+        note_error(copy, row_read(machine, storage_key_bytes(&key), &row));
         struct reader r = reader_of(row.contents);
         if (tree_of_garbage(copy, &r) != NULL) {
             buf_append_sized(&copy->garbage, row.contents);
@@ -519,7 +519,7 @@ static void emit_garbage(struct slot_copy *copy)
 
 /* ---- steps ---- */
 
-static void enter(struct slot_copy *copy, enum phase phase, enum space space)
+static void enter_phase(struct slot_copy *copy, enum phase phase, enum space space)
 {
     copy->phase = phase;
     storage_key_slot(&copy->cursor, copy->group, space, copy->status.from);
@@ -529,11 +529,11 @@ static void enter(struct slot_copy *copy, enum phase phase, enum space space)
 static bool send_change(struct slot_copy *copy)
 {
     if (!list_is_empty(&copy->dirty_keys)) {
-        resend(copy, row_at(copy->dirty_keys.next));
+        resend_row(copy, row_at(copy->dirty_keys.next));
     } else if (!list_is_empty(&copy->orphans)) {
         drop_orphan(copy, tree_of(copy->orphans.next));
     } else if (!list_is_empty(&copy->dirty_rows)) {
-        resend(copy, row_at(copy->dirty_rows.next));
+        resend_row(copy, row_at(copy->dirty_rows.next));
     } else {
         return false;
     }
@@ -541,7 +541,7 @@ static bool send_change(struct slot_copy *copy)
 }
 
 /* False: there is nothing to do now. */
-static bool step(struct slot_copy *copy, bool is_frozen)
+static bool advance_copy(struct slot_copy *copy, bool is_frozen)
 {
     if (copy->status.dirty_count >
         (copy->machine->purge_max > 0 ? TINY_DIRTY_ROWS_MAX : SLOT_COPY_DIRTY_ROWS_MAX)) {
@@ -568,13 +568,13 @@ static bool step(struct slot_copy *copy, bool is_frozen)
         return is_frozen;
     case PHASE_DEFERRED:
         if (list_is_empty(&copy->deferred)) {
-            enter(copy, PHASE_ELEMENTS, SPACE_ELEMENT);
+            enter_phase(copy, PHASE_ELEMENTS, SPACE_ELEMENT);
         } else {
-            resend(copy, row_at(copy->deferred.next));
+            resend_row(copy, row_at(copy->deferred.next));
         }
         break;
     case PHASE_ELEMENTS:
-        if (copy->machine->meta.list_count == 0 || scan(copy, SPACE_ELEMENT)) {
+        if (copy->machine->meta.list_count == 0 || scan_space(copy, SPACE_ELEMENT)) {
             copy->phase = PHASE_GARBAGE;
         }
         break;
@@ -585,16 +585,16 @@ static bool step(struct slot_copy *copy, bool is_frozen)
 
 struct slot_copy *slot_copy_new(struct machine *machine, uint16_t end, size_t size_max)
 {
-    const struct handover *handover = &machine->handover;
-    Q_CHECK(machine->slot_copy == NULL && size_max > 0 && (end == 0 || end > handover->passed));
+    const struct slot_ownership *ownership = &machine->ownership;
+    Q_CHECK(machine->slot_copy == NULL && size_max > 0 && (end == 0 || end > ownership->passed));
     struct slot_copy *copy = heap_alloc(sizeof *copy);
     copy->machine = machine;
     copy->group = machine->group;
-    handover_copy(&copy->handover, handover);
-    copy->status.from = handover->passed;
-    copy->status.end = (uint16_t)(handover->passed + 1);
+    slot_ownership_copy(&copy->ownership, ownership);
+    copy->status.from = ownership->passed;
+    copy->status.end = (uint16_t)(ownership->passed + 1);
     copy->size_max = size_max;
-    copy->target_count = (uint16_t)handover->tables->after.shard_count;
+    copy->target_count = (uint16_t)ownership->tables->after.shard_count;
     copy->records = heap_alloc(copy->target_count * sizeof *copy->records);
     copy->is_target = heap_alloc(copy->target_count * sizeof *copy->is_target);
     copy->rows.buckets_min = 64;
@@ -603,7 +603,7 @@ struct slot_copy *slot_copy_new(struct machine *machine, uint16_t end, size_t si
     list_init(&copy->deferred);
     list_init(&copy->unscanned);
     list_init(&copy->orphans);
-    enter(copy, PHASE_KEYS, SPACE_KEY);
+    enter_phase(copy, PHASE_KEYS, SPACE_KEY);
     if (end != 0) {
         set_end(copy, end);
     }
@@ -624,7 +624,7 @@ void slot_copy_free(struct slot_copy *copy)
     }
     buf_deinit(&copy->garbage);
     buf_deinit(&copy->writes);
-    handover_deinit(&copy->handover);
+    slot_ownership_deinit(&copy->ownership);
     heap_free(copy->records);
     heap_free(copy->is_target);
     heap_free(copy);
@@ -657,7 +657,7 @@ int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen)
             !copy->is_scanning);
     copy->engine = copy->machine->engine;
     copy->work_end = copy->work + size;
-    while (has_budget(copy) && step(copy, is_frozen)) {
+    while (has_budget(copy) && advance_copy(copy, is_frozen)) {
     }
     return end_work(copy);
 }
@@ -686,11 +686,11 @@ int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size, siz
             scan_pages(copy, tree_of(copy->unscanned.next));
         } else if (copy->phase == PHASE_KEYS) {
             skip_staying_slots(copy);
-            if (scan(copy, SPACE_KEY)) {
-                enter(copy, PHASE_IDS, SPACE_ID);
+            if (scan_space(copy, SPACE_KEY)) {
+                enter_phase(copy, PHASE_IDS, SPACE_ID);
             }
-        } else if (scan(copy, SPACE_ID)) {
-            enter(copy, PHASE_CHANGES, SPACE_END);
+        } else if (scan_space(copy, SPACE_ID)) {
+            enter_phase(copy, PHASE_CHANGES, SPACE_END);
         }
     }
     return end_work(copy);
@@ -735,7 +735,7 @@ static void mark_dirty(struct slot_copy *copy, struct bytes name, uint32_t size)
     }
 }
 
-static void track(struct slot_copy *copy, uint8_t kind, struct bytes name, uint32_t value_size)
+static void track_row(struct slot_copy *copy, uint8_t kind, struct bytes name, uint32_t value_size)
 {
     if (copy->phase > PHASE_CHANGES) {
         return;
@@ -754,7 +754,7 @@ void slot_copy_end_scan(struct slot_copy *copy)
     for (struct reader r = reader_of(buf_bytes(&copy->writes)); reader_left(&r) > 0;) {
         const uint8_t kind = read_u8(&r);
         const struct bytes name = read_sized(&r);
-        track(copy, kind, name, read_u32(&r));
+        track_row(copy, kind, name, read_u32(&r));
     }
     buf_deinit(&copy->writes);
 }
@@ -765,7 +765,7 @@ Q_NOINLINE void slot_copy_track(struct slot_copy *copy,
 {
     for (const struct engine_operation *at = operations; count > 0; count--, at++) {
         if (!copy->is_scanning) {
-            track(copy, (uint8_t)at->kind, at->key, (uint32_t)at->value.size);
+            track_row(copy, (uint8_t)at->kind, at->key, (uint32_t)at->value.size);
         } else if (buf_size(&copy->writes) < WRITES_SIZE_MAX) {
             buf_append_uint(&copy->writes, at->kind, 1);
             buf_append_sized(&copy->writes, at->key);

@@ -7,9 +7,9 @@
 
 /* ---- tables ---- */
 
-void handover_plan(struct buf *out,
-                   const struct cluster_map *map,
-                   const struct cluster_keyspace *keyspace)
+void migration_plan(struct buf *out,
+                    const struct cluster_map *map,
+                    const struct cluster_keyspace *keyspace)
 {
     Q_CHECK(keyspace->next_count > 0);
     buf_append_uint(out, keyspace->reshard, 8);
@@ -55,7 +55,7 @@ static struct cluster_split *read_splits(struct reader *r, size_t count)
     return splits;
 }
 
-static struct handover_tables *compile(struct bytes plan)
+static struct migration_tables *compile_plan(struct bytes plan)
 {
     struct reader r = reader_of(plan);
     const uint64_t job = read_u64(&r);
@@ -76,7 +76,7 @@ static struct handover_tables *compile(struct bytes plan)
         before.shard_count > after.shard_count ? before.shard_count : after.shard_count;
     const bool has_ranges = before.placement == CLUSTER_PLACEMENT_RANGES;
     struct cluster_split *splits = has_ranges ? read_splits(&r, most) : NULL;
-    struct handover_tables *tables = NULL;
+    struct migration_tables *tables = NULL;
     if (reader_is_done(&r)) {
         const size_t first_size = (placement_size(&before) + 15) / 16 * 16;
         tables = heap_alloc(sizeof *tables);
@@ -94,16 +94,16 @@ static struct handover_tables *compile(struct bytes plan)
     return tables;
 }
 
-struct handover_tables *handover_tables_take(struct list *known, struct bytes plan)
+struct migration_tables *migration_tables_take(struct list *known, struct bytes plan)
 {
     for (struct list *link = known != NULL ? known->next : NULL; link != known; link = link->next) {
-        struct handover_tables *tables = LIST_ITEM(link, struct handover_tables, link);
+        struct migration_tables *tables = LIST_ITEM(link, struct migration_tables, link);
         if (bytes_equal(buf_bytes(&tables->plan), plan)) {
             tables->uses++;
             return tables;
         }
     }
-    struct handover_tables *tables = compile(plan);
+    struct migration_tables *tables = compile_plan(plan);
     if (tables != NULL) {
         tables->uses = 1;
         if (known != NULL) {
@@ -113,7 +113,7 @@ struct handover_tables *handover_tables_take(struct list *known, struct bytes pl
     return tables;
 }
 
-void handover_tables_release(struct handover_tables *tables)
+void migration_tables_release(struct migration_tables *tables)
 {
     if (tables == NULL || --tables->uses > 0) {
         return;
@@ -124,8 +124,8 @@ void handover_tables_release(struct handover_tables *tables)
     heap_free(tables);
 }
 
-bool handover_tables_lead_to(const struct handover_tables *tables,
-                             const struct cluster_keyspace *keyspace)
+bool migration_tables_lead_to(const struct migration_tables *tables,
+                              const struct cluster_keyspace *keyspace)
 {
     const struct prefix_rules *rules = tables->after.prefixes;
     return tables->after.shard_count == keyspace->shard_count &&
@@ -135,40 +135,40 @@ bool handover_tables_lead_to(const struct handover_tables *tables,
 
 /* ---- the value ---- */
 
-uint64_t handover_job(const struct handover *handover)
+uint64_t migration_job(const struct slot_ownership *ownership)
 {
-    return handover->tables != NULL ? handover->tables->job : 0;
+    return ownership->tables != NULL ? ownership->tables->job : 0;
 }
 
-bool handover_is_done(const struct handover *handover)
+bool migration_is_done(const struct slot_ownership *ownership)
 {
-    return handover->tables == NULL || handover->index >= handover->tables->before.shard_count ||
-           (handover->passed == SLOT_COUNT && handover->cleaned == KEY_PLACE_END);
+    return ownership->tables == NULL || ownership->index >= ownership->tables->before.shard_count ||
+           (ownership->passed == SLOT_COUNT && ownership->cleaned == KEY_PLACE_END);
 }
 
-bool handover_is_settled(const struct handover *handover)
+bool migration_is_settled(const struct slot_ownership *ownership)
 {
-    const size_t givers = handover->tables != NULL ? handover->tables->before.shard_count : 0;
+    const size_t givers = ownership->tables != NULL ? ownership->tables->before.shard_count : 0;
     for (size_t i = 0; i < givers; i++) {
-        if (handover->received[i] < SLOT_COUNT) {
+        if (ownership->received[i] < SLOT_COUNT) {
             return false;
         }
     }
-    return handover->tables == NULL ||
-           (handover->passed == SLOT_COUNT && handover->cleaned == KEY_PLACE_END);
+    return ownership->tables == NULL ||
+           (ownership->passed == SLOT_COUNT && ownership->cleaned == KEY_PLACE_END);
 }
 
-bool handover_is_untouched(const struct handover *handover)
+bool migration_is_untouched(const struct slot_ownership *ownership)
 {
-    const size_t givers = handover->tables != NULL ? handover->tables->before.shard_count : 0;
+    const size_t givers = ownership->tables != NULL ? ownership->tables->before.shard_count : 0;
     bool has_come = false;
     for (size_t i = 0; i < givers; i++) {
-        has_come = has_come || handover->received[i] > 0;
+        has_come = has_come || ownership->received[i] > 0;
     }
-    return handover->frozen == 0 && !has_come;
+    return ownership->frozen == 0 && !has_come;
 }
 
-void handover_copy(struct handover *to, const struct handover *from)
+void slot_ownership_copy(struct slot_ownership *to, const struct slot_ownership *from)
 {
     *to = *from;
     if (from->tables != NULL) {
@@ -179,43 +179,47 @@ void handover_copy(struct handover *to, const struct handover *from)
     }
 }
 
-void handover_deinit(struct handover *handover)
+void slot_ownership_deinit(struct slot_ownership *ownership)
 {
-    handover_tables_release(handover->tables);
-    heap_free(handover->received);
-    *handover = (struct handover){0};
+    migration_tables_release(ownership->tables);
+    heap_free(ownership->received);
+    *ownership = (struct slot_ownership){0};
 }
 
 /* Of a slot, whose keys went from shard `before` to `after`, or are to. */
-static bool has(const struct handover *handover, uint32_t before, uint32_t after, uint16_t slot)
+static bool owns_slot(const struct slot_ownership *ownership,
+                      uint32_t before,
+                      uint32_t after,
+                      uint16_t slot)
 {
     if (before == after) {
-        return before == handover->index;
+        return before == ownership->index;
     }
-    return (before == handover->index && slot >= handover->passed) ||
-           (after == handover->index && slot < handover->received[before]);
+    return (before == ownership->index && slot >= ownership->passed) ||
+           (after == ownership->index && slot < ownership->received[before]);
 }
 
-bool handover_has(const struct handover *handover, struct bytes key)
+bool slot_ownership_has(const struct slot_ownership *ownership, struct bytes key)
 {
-    const struct handover_tables *tables = handover->tables;
-    return tables == NULL || has(handover, placement_index_of_key(&tables->before, key),
-                                 placement_index_of_key(&tables->after, key), slot_of_key(key));
+    const struct migration_tables *tables = ownership->tables;
+    return tables == NULL ||
+           owns_slot(ownership, placement_index_of_key(&tables->before, key),
+                     placement_index_of_key(&tables->after, key), slot_of_key(key));
 }
 
-uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot)
+uint16_t slot_ownership_next_leaving(const struct slot_ownership *ownership, uint16_t slot)
 {
-    const struct placement *before = &handover->tables->before;
-    const struct placement *after = &handover->tables->after;
-    if (handover->index >= before->shard_count) {
+    const struct placement *before = &ownership->tables->before;
+    const struct placement *after = &ownership->tables->after;
+    if (ownership->index >= before->shard_count) {
         return SLOT_COUNT;
     }
-    while (handover->tables->has_whole_slots && slot < SLOT_COUNT) {
+    while (ownership->tables->has_whole_slots && slot < SLOT_COUNT) {
         const size_t from = placement_place_of(before, slot);
         const size_t to = placement_place_of(after, slot);
-        if (before->points[from].index != handover->index) {
+        if (before->points[from].index != ownership->index) {
             slot = (uint16_t)(placement_range(before, from).last + 1);
-        } else if (after->points[to].index == handover->index) {
+        } else if (after->points[to].index == ownership->index) {
             slot = (uint16_t)(placement_range(after, to).last + 1);
         } else {
             break;
@@ -224,27 +228,27 @@ uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot)
     return slot;
 }
 
-bool handover_has_gone(const struct handover *handover, struct bytes key)
+bool slot_ownership_has_gone(const struct slot_ownership *ownership, struct bytes key)
 {
-    const struct handover_tables *tables = handover->tables;
-    return tables != NULL && placement_index_of_key(&tables->before, key) == handover->index &&
-           placement_index_of_key(&tables->after, key) != handover->index &&
-           slot_of_key(key) < handover->passed;
+    const struct migration_tables *tables = ownership->tables;
+    return tables != NULL && placement_index_of_key(&tables->before, key) == ownership->index &&
+           placement_index_of_key(&tables->after, key) != ownership->index &&
+           slot_of_key(key) < ownership->passed;
 }
 
-uint16_t handover_run_end(const struct handover *handover, uint16_t slot)
+uint16_t slot_ownership_run_end(const struct slot_ownership *ownership, uint16_t slot)
 {
-    const struct handover_tables *tables = handover->tables;
+    const struct migration_tables *tables = ownership->tables;
     if (tables == NULL) {
         return SLOT_COUNT;
     }
     const struct placement *before = &tables->before;
     const struct placement *after = &tables->after;
-    Q_CHECK(handover->tables->has_whole_slots);
+    Q_CHECK(ownership->tables->has_whole_slots);
     size_t i = placement_place_of(before, slot);
     size_t j = placement_place_of(after, slot);
     while (slot < SLOT_COUNT &&
-           has(handover, before->points[i].index, after->points[j].index, slot)) {
+           owns_slot(ownership, before->points[i].index, after->points[j].index, slot)) {
         slot++;
         i += i + 1 < before->count && before->points[i + 1].start == slot;
         j += j + 1 < after->count && after->points[j + 1].start == slot;
@@ -252,19 +256,22 @@ uint16_t handover_run_end(const struct handover *handover, uint16_t slot)
     return slot;
 }
 
-void handover_takers(const struct handover *handover, uint16_t from, uint16_t to, bool *out_takes)
+void migration_takers(const struct slot_ownership *ownership,
+                      uint16_t from,
+                      uint16_t to,
+                      bool *out_takes)
 {
-    const struct placement *after = &handover->tables->after;
+    const struct placement *after = &ownership->tables->after;
     memset(out_takes, 0, after->shard_count * sizeof *out_takes);
-    placement_takers(&handover->tables->before, after, handover->index, from, to, out_takes);
-    if (handover->index < after->shard_count) {
-        out_takes[handover->index] = false;
+    placement_takers(&ownership->tables->before, after, ownership->index, from, to, out_takes);
+    if (ownership->index < after->shard_count) {
+        out_takes[ownership->index] = false;
     }
 }
 
 /* ---- what goes with a part ---- */
 
-void handover_head_write(struct writer *w, const struct handover_head *head)
+void migration_head_write(struct writer *w, const struct migration_head *head)
 {
     write_u16(w, head->index);
     write_u16(w, head->giver);
@@ -276,7 +283,7 @@ void handover_head_write(struct writer *w, const struct handover_head *head)
     }
 }
 
-bool handover_head_read(struct bytes in, struct handover_head *out_head)
+bool migration_head_read(struct bytes in, struct migration_head *out_head)
 {
     struct reader r = reader_of(in);
     out_head->index = read_u16(&r);

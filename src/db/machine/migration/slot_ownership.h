@@ -39,7 +39,7 @@
 
 /* Both tables of a reshard, made from its plan: the same bytes for all shards of the keyspace, so
  * that those of one node can share them. */
-struct handover_tables {
+struct migration_tables {
     struct list link; /* In the list of those that are shared. */
     size_t uses;
     uint64_t job; /* The map's version in which the reshard began. */
@@ -51,23 +51,23 @@ struct handover_tables {
 };
 
 /* Appends the plan of a keyspace that is being resharded. */
-void handover_plan(struct buf *out,
-                   const struct cluster_map *map,
-                   const struct cluster_keyspace *keyspace);
+void migration_plan(struct buf *out,
+                    const struct cluster_map *map,
+                    const struct cluster_keyspace *keyspace);
 /* `known`: where tables are shared; NULL = nowhere. NULL when the plan is malformed. The caller
  * releases them. */
-struct handover_tables *handover_tables_take(struct list *known, struct bytes plan);
-void handover_tables_release(struct handover_tables *tables);
+struct migration_tables *migration_tables_take(struct list *known, struct bytes plan);
+void migration_tables_release(struct migration_tables *tables);
 
 /* Whether the keyspace is placed as the reshard was to leave it. */
-bool handover_tables_lead_to(const struct handover_tables *tables,
-                             const struct cluster_keyspace *keyspace);
+bool migration_tables_lead_to(const struct migration_tables *tables,
+                              const struct cluster_keyspace *keyspace);
 
 /* A zeroed one: the shard has whatever it is asked for. */
-struct handover {
-    struct handover_tables *tables; /* Owned reference; NULL = no reshard yet. */
-    uint16_t index;                 /* This shard's, in its keyspace. */
-    uint16_t passed;                /* Invariant: passed <= frozen <= SLOT_COUNT. */
+struct slot_ownership {
+    struct migration_tables *tables; /* Owned reference; NULL = no reshard yet. */
+    uint16_t index;                  /* This shard's, in its keyspace. */
+    uint16_t passed;                 /* Invariant: passed <= frozen <= SLOT_COUNT. */
     uint16_t frozen;
     /* No key that has gone is stored below this place (db/machine/keys). */
     uint64_t cleaned;
@@ -76,36 +76,39 @@ struct handover {
 };
 
 /* The map's version in which the newest reshard that it knows of began; 0 = none. */
-uint64_t handover_job(const struct handover *handover);
+uint64_t migration_job(const struct slot_ownership *ownership);
 /* Nothing is left to be done here: all has gone that is to go, and is deleted. */
-bool handover_is_done(const struct handover *handover);
+bool migration_is_done(const struct slot_ownership *ownership);
 /* The shard knows that the reshard is over everywhere: it has all that the new table gives it. */
-bool handover_is_settled(const struct handover *handover);
+bool migration_is_settled(const struct slot_ownership *ownership);
 /* Nothing has gone or come yet: the reshard may have been cancelled. */
-bool handover_is_untouched(const struct handover *handover);
-void handover_copy(struct handover *to, const struct handover *from);
-void handover_deinit(struct handover *handover);
+bool migration_is_untouched(const struct slot_ownership *ownership);
+void slot_ownership_copy(struct slot_ownership *to, const struct slot_ownership *from);
+void slot_ownership_deinit(struct slot_ownership *ownership);
 
 /* The key is this shard's now. One on its way counts: it is not anywhere else yet. */
-bool handover_has(const struct handover *handover, struct bytes key);
+bool slot_ownership_has(const struct slot_ownership *ownership, struct bytes key);
 /* The first slot from `slot` on that may have keys which leave this shard; SLOT_COUNT if none. */
-uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot);
+uint16_t slot_ownership_next_leaving(const struct slot_ownership *ownership, uint16_t slot);
 /* It was this shard's until it was handed over in this reshard. */
-bool handover_has_gone(const struct handover *handover, struct bytes key);
+bool slot_ownership_has_gone(const struct slot_ownership *ownership, struct bytes key);
 /* With whole slots: the first slot from `slot` on that is not this shard's; `slot` itself, if it
  * is not. */
-uint16_t handover_run_end(const struct handover *handover, uint16_t slot);
+uint16_t slot_ownership_run_end(const struct slot_ownership *ownership, uint16_t slot);
 
 /* ---- for the leader that hands over ---- */
 
 /* Which shards take keys with slots in [from, to) from this one, by index: `out_takes` has as many
  * as the keyspace will have. */
-void handover_takers(const struct handover *handover, uint16_t from, uint16_t to, bool *out_takes);
+void migration_takers(const struct slot_ownership *ownership,
+                      uint16_t from,
+                      uint16_t to,
+                      bool *out_takes);
 
 struct machine;
 
 /* Where to go on copying; zeroed = at the beginning. */
-struct handover_cursor {
+struct migration_cursor {
     enum space space;
     struct storage_key next;
     /* Within the collection at `next`: the tree, and the rank whose pages come next. */
@@ -116,25 +119,28 @@ struct handover_cursor {
 };
 /* Appends rows of the slots on their way that shard `taker` is to have, until about `size_max`
  * bytes are there or `visits_max` rows were looked at. Q_OK or the engine's error. */
-int handover_copy_rows(struct machine *machine,
-                       uint16_t taker,
-                       size_t size_max,
-                       size_t visits_max,
-                       struct handover_cursor *cursor,
-                       struct buf *out);
+int migration_copy_rows(struct machine *machine,
+                        uint16_t taker,
+                        size_t size_max,
+                        size_t visits_max,
+                        struct migration_cursor *cursor,
+                        struct buf *out);
 /* How far to go next: the end of slots from `passed` on that hold about `size_max` bytes of keys
  * that are to go, at least one slot. Q_OK or the engine's error. */
-int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, uint16_t *out_end);
+int migration_next_batch_end(struct machine *machine,
+                             size_t size_max,
+                             size_t visits_max,
+                             uint16_t *out_end);
 
 /* OP_HAND_OVER: arguments plan; a = the shard's index, b = passed | frozen << 16; with
- * HANDOVER_SETTLE the reshard is over, and what has not come by now never will: all that is left of
- * its shard after a disaster is older than what others remember. */
-#define HANDOVER_SETTLE (INT64_C(1) << 32)
+ * MIGRATION_SETTLE the reshard is over, and what has not come by now never will: all that is left
+ * of its shard after a disaster is older than what others remember. */
+#define MIGRATION_SETTLE (INT64_C(1) << 32)
 /* Cluster version 4: the entry deletes moved keys as OP_CLEAN does, with a limit on bytes. */
-#define HANDOVER_BOUNDED (INT64_C(1) << 33)
+#define MIGRATION_BOUNDED (INT64_C(1) << 33)
 /* OP_TAKE: arguments plan, head, rows; a = the giver's stamp, b = its offset
  * (shard_time.h). */
-struct handover_head {
+struct migration_head {
     uint16_t index;           /* Of the taker. */
     uint16_t giver;           /* Of the one that hands over. */
     uint16_t end;             /* Slots below it have come ... */
@@ -142,12 +148,12 @@ struct handover_head {
     uint64_t id_evicted_ms;   /* The giver may have forgotten request ids up to this time, ... */
     struct id_ranges evicted; /* ... or only these, if it has any. Cluster version 2. */
 };
-#define HANDOVER_HEAD_SIZE     15
-#define HANDOVER_HEAD_SIZE_MAX (HANDOVER_HEAD_SIZE + ID_RANGES_SIZE_MAX)
+#define MIGRATION_HEAD_SIZE     15
+#define MIGRATION_HEAD_SIZE_MAX (MIGRATION_HEAD_SIZE + ID_RANGES_SIZE_MAX)
 struct request;
 /* The giver's shard time. */
-uint64_t handover_giver_ms(const struct request *take);
-void handover_head_write(struct writer *w, const struct handover_head *head);
-bool handover_head_read(struct bytes in, struct handover_head *out_head);
+uint64_t migration_giver_ms(const struct request *take);
+void migration_head_write(struct writer *w, const struct migration_head *head);
+bool migration_head_read(struct bytes in, struct migration_head *out_head);
 
 #endif

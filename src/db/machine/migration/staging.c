@@ -28,7 +28,7 @@ struct stage {
     uint64_t expiring_from_ms;
 };
 
-static struct stage load(struct machine *machine, uint16_t source)
+static struct stage load_stage(struct machine *machine, uint16_t source)
 {
     struct storage_key key;
     storage_key_stage(&key, machine->group, source);
@@ -49,10 +49,10 @@ static struct stage load(struct machine *machine, uint16_t source)
         machine_fail(machine, reader_is_done(&r) ? Q_OK : Q_ECORRUPT);
     }
     value_release(machine, &row);
-    return stage.job == handover_job(&machine->handover) ? stage : (struct stage){0};
+    return stage.job == migration_job(&machine->ownership) ? stage : (struct stage){0};
 }
 
-static void store(struct machine *machine, uint16_t source, const struct stage *stage)
+static void store_stage(struct machine *machine, uint16_t source, const struct stage *stage)
 {
     struct storage_key key;
     storage_key_stage(&key, machine->group, source);
@@ -158,7 +158,7 @@ static int apply_records(struct machine *machine,
         case COPY_PAGE: put_page(machine, id, &record); break;
         case COPY_DROP: drop_pages(machine, id); break;
         case COPY_GARBAGE: garbage_add(machine, id, record.value); break;
-        case COPY_ROW: err = handover_take_row(machine, record.name, record.value); break;
+        case COPY_ROW: err = migration_take_row(machine, record.name, record.value); break;
         }
     }
     return r.failed || err == Q_EPROTO ? Q_ECORRUPT : err;
@@ -168,14 +168,14 @@ static int apply_records(struct machine *machine,
 
 static bool discard_keys(struct machine *machine, uint16_t source, struct stage *stage)
 {
-    const struct handover *handover = &machine->handover;
+    const struct slot_ownership *ownership = &machine->ownership;
     const uint64_t end = (uint64_t)stage->end << KEY_PLACE_HASH_BITS;
     for (size_t i = 0; i < DISCARD_FACTOR && stage->place < end; i++) {
         struct key_walk walk;
         key_walk_begin(&walk, machine, stage->place);
         while (key_walk_next(&walk) && walk.place < end) {
-            if (placement_index_of_key(&handover->tables->before, walk.key) == source &&
-                !handover_has(handover, walk.key)) {
+            if (placement_index_of_key(&ownership->tables->before, walk.key) == source &&
+                !slot_ownership_has(ownership, walk.key)) {
                 put_key(machine, stage,
                         &(struct copy_record){
                             .kind = COPY_KEY, .name = walk.key, .value = bytes_of_text("")});
@@ -213,40 +213,40 @@ static bool discard_pages(struct machine *machine, struct stage *stage)
 }
 
 /* True when nothing of the copy is left. */
-static bool discard(struct machine *machine, uint16_t source, struct stage *stage)
+static bool discard_stage(struct machine *machine, uint16_t source, struct stage *stage)
 {
     Q_MARK_IF(STAGED_COPY_DISCARDED, stage->copy_id != 0);
     stage->copy_id = 0;
     const bool is_done = discard_keys(machine, source, stage) && discard_pages(machine, stage);
     stage->job = is_done ? 0 : stage->job;
-    store(machine, source, stage);
+    store_stage(machine, source, stage);
     return is_done;
 }
 
 bool staging_is_open(struct machine *machine, uint16_t source)
 {
-    return load(machine, source).job != 0;
+    return load_stage(machine, source).job != 0;
 }
 
 void staging_keep_frozen(struct machine *machine)
 {
-    const struct handover *handover = &machine->handover;
-    store(machine, handover->index, &(struct stage){.job = handover_job(handover)});
+    const struct slot_ownership *ownership = &machine->ownership;
+    store_stage(machine, ownership->index, &(struct stage){.job = migration_job(ownership)});
 }
 
 enum deferral staging_deferral(struct machine *machine,
                                struct deferral_cache *cache,
                                struct bytes key)
 {
-    const struct handover *handover = &machine->handover;
-    if (handover_may_change(machine, key) || handover_has_gone(handover, key)) {
+    const struct slot_ownership *ownership = &machine->ownership;
+    if (slot_ownership_may_change(machine, key) || slot_ownership_has_gone(ownership, key)) {
         return DEFERRAL_NONE;
     }
-    const uint16_t source = (uint16_t)placement_index_of_key(&handover->tables->before, key);
-    const bool is_frozen = source == handover->index;
+    const uint16_t source = (uint16_t)placement_index_of_key(&ownership->tables->before, key);
+    const bool is_frozen = source == ownership->index;
     const uint64_t bit = UINT64_C(1) << source % 64;
     if ((cache->is_read[source / 64] & bit) == 0) {
-        const struct stage stage = load(machine, source);
+        const struct stage stage = load_stage(machine, source);
         const bool defers = is_frozen ? stage.job != 0 : stage.expiring_from_ms != 0;
         cache->is_read[source / 64] |= bit;
         cache->defers[source / 64] |= defers ? bit : 0;
@@ -259,9 +259,9 @@ enum deferral staging_deferral(struct machine *machine,
 
 bool staging_defers_any_expiry(struct machine *machine)
 {
-    const struct handover_tables *tables = machine->handover.tables;
+    const struct migration_tables *tables = machine->ownership.tables;
     for (uint16_t source = 0; tables != NULL && source < tables->before.shard_count; source++) {
-        if (load(machine, source).expiring_from_ms != 0) {
+        if (load_stage(machine, source).expiring_from_ms != 0) {
             return true;
         }
     }
@@ -285,9 +285,9 @@ static bool take_resumed(struct machine *machine)
 
 bool staging_discard_all(struct machine *machine)
 {
-    for (uint16_t source = 0; source < machine->handover.tables->before.shard_count; source++) {
-        struct stage stage = load(machine, source);
-        if (stage.job != 0 && !discard(machine, source, &stage)) {
+    for (uint16_t source = 0; source < machine->ownership.tables->before.shard_count; source++) {
+        struct stage stage = load_stage(machine, source);
+        if (stage.job != 0 && !discard_stage(machine, source, &stage)) {
             return false;
         }
     }
@@ -299,7 +299,7 @@ bool staging_discard_all(struct machine *machine)
 
 void staging_note_resumed(struct machine *machine)
 {
-    if (handover_is_untouched(&machine->handover)) {
+    if (migration_is_untouched(&machine->ownership)) {
         struct storage_key key;
         storage_key_stage(&key, machine->group, RESUMED_ROW);
         overlay_put(&machine->overlay, storage_key_bytes(&key), (struct bytes){0});
@@ -324,10 +324,10 @@ static bool lower_hold(struct machine *machine, uint64_t source_held_ms)
 /* A new shard inherits the source's hold with its first slots. */
 static void inherit_hold(struct machine *machine, uint64_t source_held_ms)
 {
-    const struct handover *handover = &machine->handover;
+    const struct slot_ownership *ownership = &machine->ownership;
     uint64_t *held_ms = &machine->meta.layout.expiry_held_ms;
-    const bool is_new =
-        handover->index >= handover->tables->before.shard_count && handover_is_untouched(handover);
+    const bool is_new = ownership->index >= ownership->tables->before.shard_count &&
+                        migration_is_untouched(ownership);
     if (is_new && !take_resumed(machine)) {
         *held_ms = min_nonzero(*held_ms, source_held_ms);
     }
@@ -336,13 +336,13 @@ static void inherit_hold(struct machine *machine, uint64_t source_held_ms)
 /* ---- parts ---- */
 
 /* Replaces the stage by that of a new copy, unless more of the old one has to be discarded. */
-static void begin(struct machine *machine,
-                  uint16_t source,
-                  const struct copy_head *head,
-                  struct stage *stage)
+static void begin_stage(struct machine *machine,
+                        uint16_t source,
+                        const struct copy_head *head,
+                        struct stage *stage)
 {
     struct layout *layout = &machine->meta.layout;
-    const struct stage empty = {.job = handover_job(&machine->handover),
+    const struct stage empty = {.job = migration_job(&machine->ownership),
                                 .place = (uint64_t)head->from << KEY_PLACE_HASH_BITS};
     layout->is_on = true;
     layout->taken_job = empty.job;
@@ -350,7 +350,7 @@ static void begin(struct machine *machine,
         *stage = empty;
     }
     stage->end = head->frozen > stage->end ? head->frozen : stage->end;
-    if (discard(machine, source, stage)) {
+    if (discard_stage(machine, source, stage)) {
         *stage = empty;
         stage->copy_id = head->copy_id;
         stage->base_id = layout->last_id + 1;
@@ -361,30 +361,30 @@ static void begin(struct machine *machine,
 
 int staging_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct handover_head head;
+    struct migration_head head;
     struct copy_head copy;
     if (request->arg_count < 4 || !copy_head_read(request->args[2], &copy)) {
         reply_error(reply, "ERR", "this part of a slot copy is malformed");
         return Q_OK;
     }
-    if (!handover_admits_part(machine, request, &head, reply)) {
+    if (!migration_admits_part(machine, request, &head, reply)) {
         return Q_OK;
     }
-    const uint16_t received = machine->handover.received[head.giver];
+    const uint16_t received = machine->ownership.received[head.giver];
     if (copy.from < received) {
         reply_integer(reply, -(int64_t)received);
         return Q_OK;
     }
-    struct stage stage = load(machine, head.giver);
+    struct stage stage = load_stage(machine, head.giver);
     const bool is_ready = lower_hold(machine, copy.expiry_held_ms);
     if (is_ready && stage.copy_id != copy.copy_id && copy.part == 0) {
-        begin(machine, head.giver, &copy, &stage);
+        begin_stage(machine, head.giver, &copy, &stage);
     }
     if (!is_ready || stage.copy_id != copy.copy_id || stage.part_count != copy.part) {
         reply_integer(reply, stage.copy_id == copy.copy_id ? stage.part_count : 0);
         return Q_OK;
     }
-    handover_take_evicted(machine, &head);
+    migration_take_evicted(machine, &head);
     if (head.is_last) {
         inherit_hold(machine, copy.expiry_held_ms);
     }
@@ -392,13 +392,13 @@ int staging_apply(struct machine *machine, const struct request *request, struct
     stage.end = head.end > stage.end ? head.end : stage.end;
     reply_integer(reply, ++stage.part_count);
     if (head.is_last) {
-        handover_take_slots(machine, &head);
+        migration_take_slots(machine, &head);
         if (machine->meta.expiring_count > 0) {
             machine->meta.expiring_from_ms =
                 min_nonzero(machine->meta.expiring_from_ms, stage.expiring_from_ms);
         }
         stage.job = 0;
     }
-    store(machine, head.giver, &stage);
+    store_stage(machine, head.giver, &stage);
     return err;
 }

@@ -42,15 +42,15 @@ bool staging_discard_all(struct machine *machine);
 /* ---- what STAGE shares with TAKE (migration_apply.c) ---- */
 
 /* False after replying why the shard cannot take the part now. */
-bool handover_admits_part(struct machine *machine,
-                          const struct request *request,
-                          struct handover_head *out_head,
-                          struct buf *reply);
+bool migration_admits_part(struct machine *machine,
+                           const struct request *request,
+                           struct migration_head *out_head,
+                           struct buf *reply);
 /* `rest` is a storage key without its group. Q_EPROTO when it is malformed. */
-int handover_take_row(struct machine *machine, struct bytes rest, struct bytes value);
+int migration_take_row(struct machine *machine, struct bytes rest, struct bytes value);
 /* Records the ids that the source has evicted, so that they are not executed here. */
-void handover_take_evicted(struct machine *machine, const struct handover_head *head);
+void migration_take_evicted(struct machine *machine, const struct migration_head *head);
 /* Makes the shard the owner of the source's slots below `head->end`. */
-void handover_take_slots(struct machine *machine, const struct handover_head *head);
+void migration_take_slots(struct machine *machine, const struct migration_head *head);
 
 #endif

@@ -102,7 +102,7 @@ static int find_end(struct machine *machine, uint64_t *out_ms)
 }
 
 /* Every change of ids comes after this, so the engine holds them all. */
-static int load(struct machine *machine)
+static int load_id_store(struct machine *machine)
 {
     struct id_store *store = &machine->ids;
     if (store->is_loaded) {
@@ -198,7 +198,7 @@ void id_store_close_pages(struct machine *machine)
 int id_store_find(struct machine *machine, const struct id_key *key, struct value *out_value)
 {
     *out_value = (struct value){0};
-    int err = load(machine);
+    int err = load_id_store(machine);
     if (err != Q_OK || key->name.size == 0) {
         return err;
     }
@@ -275,7 +275,7 @@ static bool add_to_page(struct machine *machine,
 static bool is_giving_slots(const struct machine *machine)
 {
     return machine->ids.unpack_from_ms != 0 ||
-           (machine->handover.frozen > 0 && machine->handover.passed < SLOT_COUNT);
+           (machine->ownership.frozen > 0 && machine->ownership.passed < SLOT_COUNT);
 }
 
 int id_store_add(struct machine *machine,
@@ -353,7 +353,7 @@ static int unpack_page(struct machine *machine, struct bytes order, struct bytes
 
 int id_store_unpack(struct machine *machine, bool *out_is_done)
 {
-    int err = load(machine);
+    int err = load_id_store(machine);
     *out_is_done = true;
     if (err != Q_OK || !machine->ids.may_have_pages) {
         return err;

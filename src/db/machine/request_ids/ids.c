@@ -116,11 +116,11 @@ static void reply_again(const struct id_row *row, const struct request *request,
 }
 
 /* `out_answered`: a reply was appended, from the row or as a refusal; nothing is to be done. */
-static int lookup(struct machine *machine,
-                  const struct request *request,
-                  const struct id_key *key,
-                  struct buf *reply,
-                  bool *out_answered)
+static int look_up_id(struct machine *machine,
+                      const struct request *request,
+                      const struct id_key *key,
+                      struct buf *reply,
+                      bool *out_answered)
 {
     *out_answered = true;
     struct value row;
@@ -156,7 +156,7 @@ void ids_remember(struct machine *machine,
 }
 
 /* Takes the place of a request that has not come, so that its outcome stays what was told. */
-static void withdraw(struct machine *machine, const struct id_key *key)
+static void withdraw_id(struct machine *machine, const struct id_key *key)
 {
     struct buf row = {0};
     ids_reply_withdrawn(&row);
@@ -182,7 +182,7 @@ static struct id_key key_of_request(const struct request *request)
 }
 
 /* What became of the write with that id. One that has not come by now never happens. */
-int ids_tell_outcome(struct machine *machine, const struct request *request, struct buf *reply)
+int ids_reply_outcome(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct id_key key = key_of_request(request);
     struct value row;
@@ -201,7 +201,7 @@ int ids_tell_outcome(struct machine *machine, const struct request *request, str
     }
     if (!row.exists && is_known) {
         Q_MARK(ID_WITHDRAWN);
-        withdraw(machine, &key);
+        withdraw_id(machine, &key);
     }
     value_release(machine, &row);
     return Q_OK;
@@ -213,7 +213,7 @@ int ids_look_up(struct machine *machine,
                 bool *out_is_answered)
 {
     const struct id_key key = key_of_request(request);
-    return lookup(machine, request, &key, reply, out_is_answered);
+    return look_up_id(machine, request, &key, reply, out_is_answered);
 }
 
 static int remember_reply(struct machine *machine,
@@ -244,7 +244,7 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
     const bool passes_id = (op_infos[request->op].flags & COMMAND_PASSES_ID) != 0;
     if (passes_id || ids_are_many(request) || request->op == OP_OUTCOME) {
         const operation_fn apply = passes_id                   ? machine_operate
-                                   : request->op == OP_OUTCOME ? ids_tell_outcome
+                                   : request->op == OP_OUTCOME ? ids_reply_outcome
                                                                : ids_apply_many;
         const int err = apply(machine, request, reply);
         if (err == Q_OK) {
@@ -253,7 +253,7 @@ int ids_apply(struct machine *machine, const struct request *request, struct buf
         return err;
     }
     bool answered = false;
-    int err = lookup(machine, request, &key, reply, &answered);
+    int err = look_up_id(machine, request, &key, reply, &answered);
     if (err != Q_OK || answered) {
         return err;
     }

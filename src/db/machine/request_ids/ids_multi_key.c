@@ -25,12 +25,12 @@ struct tries {
     size_t left_count;
 };
 
-static bool has(const uint8_t *slots, uint16_t slot)
+static bool has_slot(const uint8_t *slots, uint16_t slot)
 {
     return (slots[slot / 8] >> slot % 8 & 1) != 0;
 }
 
-static void add(uint8_t *slots, uint16_t slot)
+static void add_slot(uint8_t *slots, uint16_t slot)
 {
     slots[slot / 8] = (uint8_t)(slots[slot / 8] | 1u << slot % 8);
 }
@@ -53,16 +53,16 @@ static int64_t count_in(struct bytes row)
     return reply_read(&r, &item) && item.kind == REPLY_INTEGER ? item.integer : 0;
 }
 
-static int look_at_slot(struct machine *machine,
-                        const struct request *request,
-                        struct bytes key,
-                        struct tries *tries)
+static int find_try_in_slot(struct machine *machine,
+                            const struct request *request,
+                            struct bytes key,
+                            struct tries *tries)
 {
     const struct id_key id = id_key_of(slot_of_key(key), request->request_id);
     struct value row;
     const int err = id_store_find(machine, &id, &row);
     if (err == Q_OK && row.exists) {
-        add(tries->done, slot_of_key(key));
+        add_slot(tries->done, slot_of_key(key));
         const struct id_row first = id_row_read(row.contents);
         tries->is_withdrawn |= ids_is_withdrawn(first.reply);
         tries->is_reused |= ids_is_reused(&first, request);
@@ -75,19 +75,21 @@ static int look_at_slot(struct machine *machine,
     return err;
 }
 
-static int look_back(struct machine *machine, const struct request *request, struct tries *tries)
+static int find_earlier_tries(struct machine *machine,
+                              const struct request *request,
+                              struct tries *tries)
 {
     const size_t stride = stride_of(request);
     for (size_t i = 0; i < request->arg_count; i += stride) {
         const uint16_t slot = slot_of_key(request->args[i]);
-        if (!has(tries->seen, slot)) {
-            add(tries->seen, slot);
-            const int err = look_at_slot(machine, request, request->args[i], tries);
+        if (!has_slot(tries->seen, slot)) {
+            add_slot(tries->seen, slot);
+            const int err = find_try_in_slot(machine, request, request->args[i], tries);
             if (err != Q_OK) {
                 return err;
             }
         }
-        for (size_t part = 0; part < stride && !has(tries->done, slot); part++) {
+        for (size_t part = 0; part < stride && !has_slot(tries->done, slot); part++) {
             tries->left[tries->left_count++] = request->args[i + part];
         }
     }
@@ -106,7 +108,7 @@ static int count_key(struct machine *machine,
     struct storage_key row_key;
     const struct id_key id = id_key_of(slot_of_key(key), request->request_id);
     storage_key_id(&row_key, machine->group, id.slot, id.id);
-    const bool has_row = has(tries->done, id.slot);
+    const bool has_row = has_slot(tries->done, id.slot);
     const int err = has_row ? row_read(machine, storage_key_bytes(&row_key), &before) : Q_OK;
     reply_integer(&count, count_in(id_row_read(before.contents).reply) + removed);
     const struct id_row row = {.fingerprint = request->fingerprint, .reply = buf_bytes(&count)};
@@ -117,7 +119,7 @@ static int count_key(struct machine *machine,
         buf_deinit(&contents);
     } else {
         ids_remember(machine, &id, &row, false);
-        add(tries->done, id.slot);
+        add_slot(tries->done, id.slot);
     }
     value_release(machine, &before);
     buf_deinit(&count);
@@ -157,8 +159,8 @@ static int set_left(struct machine *machine,
                                .reply = bytes_of(all.data + before, all.size - before)};
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i += 2) {
         const uint16_t slot = slot_of_key(tries->left[i]);
-        if (!has(tries->done, slot)) {
-            add(tries->done, slot);
+        if (!has_slot(tries->done, slot)) {
+            add_slot(tries->done, slot);
             const struct id_key id = id_key_of(slot, request->request_id);
             ids_remember(machine, &id, &row, false);
         }
@@ -194,7 +196,7 @@ static int do_left(struct machine *machine,
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct tries tries = {.left = heap_alloc_raw(request->arg_count * sizeof *tries.left)};
-    int err = look_back(machine, request, &tries);
+    int err = find_earlier_tries(machine, request, &tries);
     if (tries.is_withdrawn) {
         ids_reply_withdrawn(reply);
     } else if (tries.is_reused) {

@@ -108,7 +108,7 @@ Q_NOINLINE static void grow(struct arena *arena, size_t chunk_size)
     allocator->end = allocator->next + size;
 }
 
-static void *take(struct arena *arena, size_t size)
+static void *take_memory(struct arena *arena, size_t size)
 {
     if (size > CHUNK_SIZE_MAX) {
         return add_block(arena, size)->data;
@@ -164,7 +164,7 @@ void arena_deinit(struct arena *arena)
 
 void *arena_resize(struct arena *arena, void *memory, size_t old_size, size_t size)
 {
-    void *resized = size > 0 ? take(arena, size) : NULL;
+    void *resized = size > 0 ? take_memory(arena, size) : NULL;
     if (memory == NULL) {
         return resized;
     }

@@ -14,7 +14,7 @@
 
 #define PHASE_PAUSE 0
 
-static void add(struct buf *out, const void *memory, size_t count, size_t each)
+static void add_constant(struct buf *out, const void *memory, size_t count, size_t each)
 {
     const struct bytes constant = bytes_of(memory, count * each);
     if (count > 0) {
@@ -24,13 +24,15 @@ static void add(struct buf *out, const void *memory, size_t count, size_t each)
 
 static void add_prototype(struct buf *out, const struct lua_prototype *function)
 {
-    add(out, function, 1, sizeof *function);
-    add(out, function->literals, (size_t)function->literal_count, sizeof(struct lua_value));
-    add(out, function->code, (size_t)function->code_count, sizeof(uint32_t));
-    add(out, (void *)function->children, (size_t)function->child_count, sizeof(void *));
-    add(out, function->lines, (size_t)function->line_count, sizeof(int));
-    add(out, function->locals, (size_t)function->local_count, sizeof(struct lua_local));
-    add(out, (void *)function->upvalue_names, (size_t)function->upvalue_name_count, sizeof(void *));
+    add_constant(out, function, 1, sizeof *function);
+    add_constant(out, function->literals, (size_t)function->literal_count,
+                 sizeof(struct lua_value));
+    add_constant(out, function->code, (size_t)function->code_count, sizeof(uint32_t));
+    add_constant(out, (void *)function->children, (size_t)function->child_count, sizeof(void *));
+    add_constant(out, function->lines, (size_t)function->line_count, sizeof(int));
+    add_constant(out, function->locals, (size_t)function->local_count, sizeof(struct lua_local));
+    add_constant(out, (void *)function->upvalue_names, (size_t)function->upvalue_name_count,
+                 sizeof(void *));
 }
 
 static void add_closure(struct buf *out, struct lua_closure *closure, bool has_run_code)
@@ -40,7 +42,7 @@ static void add_closure(struct buf *out, struct lua_closure *closure, bool has_r
     /* The iterator of gmatch writes its upvalues. The functions of the libraries do not. */
     if (closure->is_c == 0 || !has_run_code) {
         const size_t each = closure->is_c != 0 ? sizeof(struct lua_value) : sizeof(void *);
-        add(out, closure, 1, sizeof *closure + closure->upvalue_count * each);
+        add_constant(out, closure, 1, sizeof *closure + closure->upvalue_count * each);
     }
 }
 
@@ -54,8 +56,8 @@ void constants_add_table(lua_State *lua, struct buf *out)
     Q_CHECK(lua_istable(lua, -1));
     const struct lua_table *table = lua_topointer(lua, -1);
     /* A table without nodes points to a static one. */
-    add(out, table->nodes, table->node_bits > 0 ? (size_t)1 << table->node_bits : 0,
-        sizeof *table->nodes);
+    add_constant(out, table->nodes, table->node_bits > 0 ? (size_t)1 << table->node_bits : 0,
+                 sizeof *table->nodes);
     lua_pop(lua, 1);
 }
 
@@ -65,7 +67,7 @@ void constants_seal(lua_State *lua, bool has_run_code, struct buf *out)
     Q_CHECK(globals->collector_phase == PHASE_PAUSE);
     for (int i = 0; i < globals->chain_count; i++) {
         for (const struct lua_string *at = globals->chains[i]; at != NULL; at = at->next) {
-            add(out, at, 1, sizeof *at + at->size + 1);
+            add_constant(out, at, 1, sizeof *at + at->size + 1);
         }
     }
     for (struct lua_object *object = globals->objects; object != NULL; object = object->next) {

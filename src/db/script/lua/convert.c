@@ -30,7 +30,7 @@ int push_raw_field(lua_State *lua, int table, const char *name)
 /* ---- from a reply ---- */
 
 /* Replaces the value on top by {name = value}. */
-static void wrap(lua_State *lua, const char *name)
+static void wrap_in_table(lua_State *lua, const char *name)
 {
     lua_createtable(lua, 0, 1);
     lua_insert(lua, -2);
@@ -41,7 +41,7 @@ static void push_text(lua_State *lua, struct bytes text, const char *wrapper)
 {
     push_bytes(lua, text);
     if (wrapper != NULL) {
-        wrap(lua, wrapper);
+        wrap_in_table(lua, wrapper);
     }
 }
 
@@ -52,7 +52,7 @@ static void push_verbatim(lua_State *lua, struct bytes text, bool is_resp3)
     if (is_resp3) {
         push_bytes(lua, bytes_of(text.data, prefix > 0 ? 3 : 0));
         lua_setfield(lua, -2, "format");
-        wrap(lua, "verbatim_string");
+        wrap_in_table(lua, "verbatim_string");
     }
 }
 
@@ -68,7 +68,7 @@ static void push_scalar(lua_State *lua, const struct reply_item *item, bool is_r
         push_text(lua, item->bytes, kind == REPLY_STATUS ? "ok" : "err");
     } else if (kind == REPLY_DOUBLE && is_resp3 && double_read(item->bytes, &number)) {
         lua_pushnumber(lua, number);
-        wrap(lua, "double");
+        wrap_in_table(lua, "double");
     } else if (kind == REPLY_DOUBLE || kind == REPLY_BIG_NUMBER) {
         push_text(lua, item->bytes, is_resp3 && kind == REPLY_BIG_NUMBER ? "big_number" : NULL);
     } else if (kind == REPLY_VERBATIM) {
@@ -96,7 +96,7 @@ static bool level_of(const struct reply_item *item, bool is_resp3, struct level 
 }
 
 /* Puts the value on top into its table. */
-static void attach(lua_State *lua, struct level *level)
+static void attach_to_table(lua_State *lua, struct level *level)
 {
     const int done = (int)++level->done;
     if (level->shape == SHAPE_ARRAY) {
@@ -121,10 +121,10 @@ static size_t close_tables(lua_State *lua, struct level *levels, size_t depth)
     while (depth > 0 && levels[depth - 1].done == levels[depth - 1].count) {
         const enum shape shape = levels[--depth].shape;
         if (shape == SHAPE_SET || shape == SHAPE_MAP) {
-            wrap(lua, shape == SHAPE_SET ? "set" : "map");
+            wrap_in_table(lua, shape == SHAPE_SET ? "set" : "map");
         }
         if (depth > 0) {
-            attach(lua, &levels[depth - 1]);
+            attach_to_table(lua, &levels[depth - 1]);
         }
     }
     return depth;
@@ -171,7 +171,7 @@ void convert_from_reply(lua_State *lua,
             }
             push_scalar(lua, &item, is_resp3);
             if (depth > 0) {
-                attach(lua, &levels[depth - 1]);
+                attach_to_table(lua, &levels[depth - 1]);
             }
         }
         depth = close_tables(lua, levels, depth);

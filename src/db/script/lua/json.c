@@ -53,7 +53,7 @@ static size_t measure_holes(lua_State *lua, const struct level *level)
 
 /* Ends the script unless it has the time and memory to encode the value on top, which is popped. A
  * table that is referred to twice is encoded twice, so a small value can have a huge text. */
-static void measure(lua_State *lua)
+static void check_encoding_cost(lua_State *lua)
 {
     struct level levels[NESTING_MAX];
     size_t depth = 0;
@@ -105,7 +105,7 @@ static int guard_encode(lua_State *lua)
 {
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     lua_pushvalue(lua, 1);
-    measure(lua);
+    check_encoding_cost(lua);
     return call_to_its_end(lua, bytes_of(NULL, 0));
 }
 

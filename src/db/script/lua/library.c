@@ -321,7 +321,7 @@ static void open_standard(lua_State *lua, lua_CFunction open)
     lua_call(lua, 1, 1);
 }
 
-static void publish(lua_State *lua, const char *name)
+static void publish_read_only(lua_State *lua, const char *name)
 {
     make_read_only(lua, SHOWN_METATABLE);
     lua_setfield(lua, GLOBALS, name);
@@ -386,23 +386,23 @@ static void open_libraries(lua_State *lua)
     library_guard(lua, "sort", guard_callback);
     library_guard(lua, "foreach", guard_callback);
     library_guard(lua, "foreachi", guard_callback);
-    publish(lua, "table");
+    publish_read_only(lua, "table");
     open_standard(lua, luaopen_string);
     library_guard(lua, "rep", guard_rep);
     patterns_open(lua);
-    publish(lua, "string");
+    publish_read_only(lua, "string");
     open_standard(lua, luaopen_math);
     luaL_register(lua, NULL, RANDOM);
-    publish(lua, "math");
+    publish_read_only(lua, "math");
     open_standard(lua, luaopen_bit);
     library_guard(lua, "tohex", guard_tohex);
-    publish(lua, "bit");
+    publish_read_only(lua, "bit");
     json_open(lua);
-    publish(lua, "cjson");
+    publish_read_only(lua, "cjson");
     for (size_t i = 0; i < sizeof OWN / sizeof OWN[0]; i++) {
         lua_newtable(lua);
         OWN[i].open(lua);
-        publish(lua, OWN[i].name);
+        publish_read_only(lua, OWN[i].name);
     }
 }
 

@@ -42,7 +42,7 @@ struct level {
 /* ---- packing ---- */
 
 /* A tag, and `width` bytes of the value, big endian. */
-static void put(struct sandbox *sandbox, uint64_t tag, uint64_t value, size_t width)
+static void put_tagged(struct sandbox *sandbox, uint64_t tag, uint64_t value, size_t width)
 {
     uint8_t encoded[9] = {(uint8_t)tag};
     for (size_t i = 0; i < width; i++) {
@@ -61,11 +61,11 @@ static void pack_integer(struct sandbox *sandbox, int64_t value)
 {
     const uint64_t bits = (uint64_t)value;
     if (value >= -32 && value <= INT8_MAX) {
-        put(sandbox, bits, 0, 0);
+        put_tagged(sandbox, bits, 0, 0);
         return;
     }
     const unsigned place = width_class(value >= 0 ? bits : ~bits << 1);
-    put(sandbox, (value >= 0 ? TAG_UINT8 : TAG_INT8) + place, bits, (size_t)1 << place);
+    put_tagged(sandbox, (value >= 0 ? TAG_UINT8 : TAG_INT8) + place, bits, (size_t)1 << place);
 }
 
 static void pack_number(struct sandbox *sandbox, double number)
@@ -78,11 +78,11 @@ static void pack_number(struct sandbox *sandbox, double number)
     if ((double)narrow == number) {
         uint32_t bits = 0;
         memcpy(&bits, &narrow, sizeof bits);
-        put(sandbox, TAG_FLOAT32, bits, sizeof bits);
+        put_tagged(sandbox, TAG_FLOAT32, bits, sizeof bits);
     } else {
         uint64_t bits = 0;
         memcpy(&bits, &number, sizeof bits);
-        put(sandbox, TAG_FLOAT64, bits, sizeof bits);
+        put_tagged(sandbox, TAG_FLOAT64, bits, sizeof bits);
     }
 }
 
@@ -93,18 +93,18 @@ static void pack_scalar(lua_State *lua)
     if (type == LUA_TNUMBER) {
         pack_number(sandbox, lua_tonumber(lua, -1));
     } else if (type == LUA_TBOOLEAN) {
-        put(sandbox, lua_toboolean(lua, -1) ? TAG_TRUE : TAG_FALSE, 0, 0);
+        put_tagged(sandbox, lua_toboolean(lua, -1) ? TAG_TRUE : TAG_FALSE, 0, 0);
     } else if (type == LUA_TSTRING) {
         const struct bytes text = check_bytes(lua, -1);
         const unsigned place = width_class(text.size);
         if (text.size < 32) {
-            put(sandbox, TAG_FIXSTR | text.size, 0, 0);
+            put_tagged(sandbox, TAG_FIXSTR | text.size, 0, 0);
         } else {
-            put(sandbox, TAG_STR8 + place, text.size, (size_t)1 << place);
+            put_tagged(sandbox, TAG_STR8 + place, text.size, (size_t)1 << place);
         }
         sandbox_append(sandbox, text);
     } else {
-        put(sandbox, TAG_NIL, 0, 0);
+        put_tagged(sandbox, TAG_NIL, 0, 0);
     }
 }
 
@@ -124,10 +124,10 @@ static struct level pack_table_head(lua_State *lua)
     sandbox_charge(sandbox, ITEM_STEPS * (count + 1));
     is_map = is_map || index_max != (double)count;
     if (count < 16) {
-        put(sandbox, (is_map ? TAG_FIXMAP : TAG_FIXARRAY) | count, 0, 0);
+        put_tagged(sandbox, (is_map ? TAG_FIXMAP : TAG_FIXARRAY) | count, 0, 0);
     } else {
         const unsigned place = count <= UINT16_MAX ? 0 : 1;
-        put(sandbox, (is_map ? TAG_MAP16 : TAG_ARRAY16) + place, count, (size_t)2 << place);
+        put_tagged(sandbox, (is_map ? TAG_MAP16 : TAG_ARRAY16) + place, count, (size_t)2 << place);
     }
     return (struct level){.count = is_map ? 2 * count : count, .is_map = is_map};
 }
@@ -172,7 +172,7 @@ static void pack_value(lua_State *lua)
     } while (depth > 0);
 }
 
-static int pack(lua_State *lua)
+static int pack_values(lua_State *lua)
 {
     struct sandbox *sandbox = sandbox_of(lua);
     const int count = lua_gettop(lua);
@@ -189,7 +189,7 @@ static int pack(lua_State *lua)
 
 /* ---- unpacking ---- */
 
-static struct bytes take(lua_State *lua, struct reader *r, uint64_t size)
+static struct bytes take_bytes(lua_State *lua, struct reader *r, uint64_t size)
 {
     if (size > reader_left(r)) {
         luaL_error(lua, "Missing bytes in input.");
@@ -199,7 +199,7 @@ static struct bytes take(lua_State *lua, struct reader *r, uint64_t size)
 
 static uint64_t take_uint(lua_State *lua, struct reader *r, size_t width)
 {
-    const struct bytes encoded = take(lua, r, width);
+    const struct bytes encoded = take_bytes(lua, r, width);
     uint64_t value = 0;
     for (size_t i = 0; i < encoded.size; i++) {
         value = value << 8 | encoded.data[i];
@@ -242,14 +242,14 @@ static struct level unpack_head(lua_State *lua, struct reader *r)
         level.count *= level.is_map ? 2 : 1;
         lua_newtable(lua);
     } else if (tag < TAG_NIL) {
-        push_bytes(lua, take(lua, r, tag & 31));
+        push_bytes(lua, take_bytes(lua, r, tag & 31));
     } else if (tag == TAG_NIL) {
         lua_pushnil(lua);
     } else if (tag == TAG_FALSE || tag == TAG_TRUE) {
         lua_pushboolean(lua, tag == TAG_TRUE);
     } else if (tag >= TAG_STR8 || (tag >= TAG_BIN8 && tag <= TAG_BIN32)) {
         const unsigned place = tag - (tag >= TAG_STR8 ? TAG_STR8 : TAG_BIN8);
-        push_bytes(lua, take(lua, r, take_uint(lua, r, (size_t)1 << place)));
+        push_bytes(lua, take_bytes(lua, r, take_uint(lua, r, (size_t)1 << place)));
     } else if (tag >= TAG_FLOAT32 && tag <= TAG_INT64) {
         lua_pushnumber(lua, take_number(lua, r, tag));
     } else {
@@ -259,7 +259,7 @@ static struct level unpack_head(lua_State *lua, struct reader *r)
 }
 
 /* Puts the value on top into its table. True when that is complete. */
-static bool attach(lua_State *lua, struct level *level)
+static bool attach_to_table(lua_State *lua, struct level *level)
 {
     level->done++;
     if (!level->is_map) {
@@ -284,7 +284,7 @@ static void unpack_value(lua_State *lua, struct reader *r)
             levels[depth++] = level;
             continue;
         }
-        while (depth > 0 && attach(lua, &levels[depth - 1])) {
+        while (depth > 0 && attach_to_table(lua, &levels[depth - 1])) {
             depth--;
         }
     } while (depth > 0);
@@ -331,7 +331,7 @@ static int unpack_limit(lua_State *lua)
 
 void msgpack_open(lua_State *lua)
 {
-    static const luaL_Reg FUNCTIONS[] = {{"pack", pack},
+    static const luaL_Reg FUNCTIONS[] = {{"pack", pack_values},
                                          {"unpack", unpack_all},
                                          {"unpack_one", unpack_one},
                                          {"unpack_limit", unpack_limit},

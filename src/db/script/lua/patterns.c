@@ -55,7 +55,7 @@ struct matcher {
 
 /* ---- compiling: each function returns where the next item begins, or NULL after an error ---- */
 
-static const uint8_t *malformed(struct item *item, const char *error)
+static const uint8_t *mark_malformed(struct item *item, const char *error)
 {
     *item = (struct item){.kind = ITEM_MALFORMED, .text = (const uint8_t *)error};
     return NULL;
@@ -66,14 +66,14 @@ static const uint8_t *read_class(const uint8_t *at, struct item *item)
     size_t size = 1;
     if (at[0] == '%') {
         if (at[1] == '\0') {
-            return malformed(item, "malformed pattern (ends with '%')");
+            return mark_malformed(item, "malformed pattern (ends with '%')");
         }
         size = 2;
     } else if (at[0] == '[') {
         const size_t first = at[1] == '^' ? 2 : 1; /* It may be a ']'. */
         for (size = first; size == first || at[size] != ']';) {
             if (at[size] == '\0') {
-                return malformed(item, "malformed pattern (missing ']')");
+                return mark_malformed(item, "malformed pattern (missing ']')");
             }
             size += at[size] == '%' && at[size + 1] != '\0' ? 2 : 1;
         }
@@ -88,7 +88,7 @@ static const uint8_t *read_parenthesis(struct matcher *m, const uint8_t *at, str
 {
     if (at[0] == '(') {
         if (m->capture_count == CAPTURES_MAX) {
-            return malformed(item, "too many captures");
+            return mark_malformed(item, "too many captures");
         }
         const bool is_position = at[1] == ')';
         *item = (struct item){.kind = ITEM_OPEN, .capture = (uint8_t)m->capture_count};
@@ -103,7 +103,7 @@ static const uint8_t *read_parenthesis(struct matcher *m, const uint8_t *at, str
             return at + 1;
         }
     }
-    return malformed(item, "invalid pattern capture");
+    return mark_malformed(item, "invalid pattern capture");
 }
 
 static const uint8_t *read_item(struct matcher *m, const uint8_t *at, struct item *item)
@@ -118,18 +118,18 @@ static const uint8_t *read_item(struct matcher *m, const uint8_t *at, struct ite
     }
     if (at[0] == '%' && at[1] == 'b') {
         *item = (struct item){.kind = ITEM_BALANCED, .text = at + 2};
-        return at[2] != '\0' && at[3] != '\0' ? at + 4 : malformed(item, "unbalanced pattern");
+        return at[2] != '\0' && at[3] != '\0' ? at + 4 : mark_malformed(item, "unbalanced pattern");
     }
     if (at[0] == '%' && at[1] == 'f') {
         item->kind = ITEM_FRONTIER;
         return at[2] == '[' ? read_class(at + 2, item)
-                            : malformed(item, "missing '[' after '%f' in pattern");
+                            : mark_malformed(item, "missing '[' after '%f' in pattern");
     }
     if (at[0] == '%' && isdigit(at[1])) {
         *item = (struct item){.kind = ITEM_BACK_REFERENCE, .capture = (uint8_t)(at[1] - '1')};
         return item->capture < m->capture_count && m->captures[item->capture].is_closed
                    ? at + 2
-                   : malformed(item, "invalid capture index");
+                   : mark_malformed(item, "invalid capture index");
     }
     const uint8_t *next = read_class(at, item);
     if (next != NULL && *next != '\0' && strchr("?*+-", *next) != NULL) {
@@ -267,7 +267,7 @@ static bool is_frontier(const struct matcher *m, const struct item *item, size_t
 }
 
 /* How many characters the item takes at its first attempt, or NO_MATCH. */
-static size_t enter(struct matcher *m, const struct item *item, size_t at)
+static size_t enter_item(struct matcher *m, const struct item *item, size_t at)
 {
     struct capture *capture = &m->captures[item->capture];
     switch (item->kind) {
@@ -284,7 +284,7 @@ static size_t enter(struct matcher *m, const struct item *item, size_t at)
 }
 
 /* Moves an item on to its next choice; false when it has none. */
-static bool retry(const struct matcher *m, struct item *item)
+static bool retry_item(const struct matcher *m, struct item *item)
 {
     if (item->repeat == '-') {
         return class_matches(m, item, item->start + item->count++);
@@ -300,8 +300,8 @@ static size_t match_at(struct matcher *m, size_t at)
         sandbox_charge(m->sandbox, 2);
         struct item *item = &m->items[done];
         item->start = at;
-        item->count = enter(m, item, at);
-        for (bool holds = item->count != NO_MATCH; !holds; holds = retry(m, item)) {
+        item->count = enter_item(m, item, at);
+        for (bool holds = item->count != NO_MATCH; !holds; holds = retry_item(m, item)) {
             if (done == 0) {
                 return NO_MATCH;
             }
@@ -314,7 +314,7 @@ static size_t match_at(struct matcher *m, size_t at)
 }
 
 /* The first match from *start on, which is moved to its beginning. */
-static size_t search(struct matcher *m, size_t *start)
+static size_t search_subject(struct matcher *m, size_t *start)
 {
     for (; *start <= m->subject.size; (*start)++) {
         const size_t end = match_at(m, *start);
@@ -327,7 +327,7 @@ static size_t search(struct matcher *m, size_t *start)
 
 /* ---- results ---- */
 
-static struct bytes part(const struct matcher *m, size_t start, size_t end)
+static struct bytes subject_span(const struct matcher *m, size_t start, size_t end)
 {
     return bytes_of(m->subject.data + start, end - start);
 }
@@ -346,7 +346,7 @@ static void push_capture(const struct matcher *m, size_t index, struct bytes who
         lua_pushinteger(m->lua, (lua_Integer)capture->start + 1);
     } else {
         sandbox_charge(m->sandbox, (capture->end - capture->start) / 32);
-        push_bytes(m->lua, part(m, capture->start, capture->end));
+        push_bytes(m->lua, subject_span(m, capture->start, capture->end));
     }
 }
 
@@ -380,7 +380,7 @@ static int push_span(lua_State *lua, size_t start, size_t end)
     return 2;
 }
 
-static int find(lua_State *lua)
+static int string_find(lua_State *lua)
 {
     size_t start = start_argument(lua);
     const struct bytes subject = check_bytes(lua, 1);
@@ -394,18 +394,19 @@ static int find(lua_State *lua)
     }
     struct matcher m;
     matcher_of_arguments(&m, lua);
-    const size_t end = search(&m, &start);
+    const size_t end = search_subject(&m, &start);
     const int count = push_span(lua, start, end);
     return end != NO_MATCH && m.capture_count > 0 ? count + push_captures(&m, subject) : count;
 }
 
-static int match(lua_State *lua)
+static int string_match(lua_State *lua)
 {
     size_t start = start_argument(lua);
     struct matcher m;
     matcher_of_arguments(&m, lua);
-    const size_t end = search(&m, &start);
-    return end != NO_MATCH ? push_captures(&m, part(&m, start, end)) : push_span(lua, start, end);
+    const size_t end = search_subject(&m, &start);
+    return end != NO_MATCH ? push_captures(&m, subject_span(&m, start, end))
+                           : push_span(lua, start, end);
 }
 
 /* Its upvalues are the subject, the pattern and the offset. */
@@ -416,13 +417,13 @@ static int next_match(lua_State *lua)
     m.is_anchored = false;
     matcher_init(&m, lua, check_bytes(lua, lua_upvalueindex(1)),
                  lua_tostring(lua, lua_upvalueindex(2)));
-    const size_t end = search(&m, &start);
+    const size_t end = search_subject(&m, &start);
     if (end == NO_MATCH) {
         return 0;
     }
     lua_pushinteger(lua, (lua_Integer)(end > start ? end : end + 1));
     lua_replace(lua, lua_upvalueindex(3));
-    return push_captures(&m, part(&m, start, end));
+    return push_captures(&m, subject_span(&m, start, end));
 }
 
 static int match_all(lua_State *lua)
@@ -483,7 +484,7 @@ static void add_replacement(const struct matcher *m, luaL_Buffer *out, struct by
     }
 }
 
-static int substitute(lua_State *lua)
+static int string_gsub(lua_State *lua)
 {
     const lua_Integer most = luaL_optinteger(lua, 4, PTRDIFF_MAX);
     lua_settop(lua, 3);
@@ -496,16 +497,16 @@ static int substitute(lua_State *lua)
     size_t copied = 0;
     lua_Integer count = 0;
     for (size_t start = 0; count < most && (count == 0 || !m.is_anchored); count++) {
-        const size_t end = search(&m, &start);
+        const size_t end = search_subject(&m, &start);
         if (end == NO_MATCH) {
             break;
         }
-        add_bytes(&out, part(&m, copied, start));
-        add_replacement(&m, &out, part(&m, start, end));
+        add_bytes(&out, subject_span(&m, copied, start));
+        add_replacement(&m, &out, subject_span(&m, start, end));
         copied = end;
         start = end > start ? end : end + 1;
     }
-    add_bytes(&out, part(&m, copied, m.subject.size));
+    add_bytes(&out, subject_span(&m, copied, m.subject.size));
     luaL_pushresult(&out);
     lua_pushinteger(lua, count);
     return 2;
@@ -513,8 +514,8 @@ static int substitute(lua_State *lua)
 
 void patterns_open(lua_State *lua)
 {
-    static const luaL_Reg FUNCTIONS[] = {{"find", find},        {"match", match},
+    static const luaL_Reg FUNCTIONS[] = {{"find", string_find}, {"match", string_match},
                                          {"gmatch", match_all}, {"gfind", match_all},
-                                         {"gsub", substitute},  {0}};
+                                         {"gsub", string_gsub}, {0}};
     luaL_register(lua, NULL, FUNCTIONS);
 }

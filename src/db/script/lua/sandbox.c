@@ -239,7 +239,7 @@ static _Noreturn void stop_with_error(lua_State *lua, const char *context)
     sandbox_stop(sandbox, STOP_REPLIED);
 }
 
-static int compile(lua_State *lua)
+static int compile_script(lua_State *lua)
 {
     const struct script_run *run = sandbox_of(lua)->run;
     const bool is_library = run->kind != SCRIPT_RUNS_CODE;
@@ -272,7 +272,7 @@ static int load_dump(lua_State *lua)
 {
     const struct bytes bytecode = buf_bytes(&sandbox_of(lua)->scratch);
     if (luaL_loadbuffer(lua, (const char *)bytecode.data, bytecode.size, "=") != 0) {
-        return compile(lua);
+        return compile_script(lua);
     }
     lua_setfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
     return 0;
@@ -345,7 +345,7 @@ static void set_global(lua_State *lua, int name, const struct bytes *items, size
     lua_rawset(lua, lua_upvalueindex(UP_GLOBALS));
 }
 
-static int execute(lua_State *lua)
+static int execute_script(lua_State *lua)
 {
     const struct script_run *run = sandbox_of(lua)->run;
     const bool is_function = run->kind == SCRIPT_CALLS_FUNCTION;
@@ -385,7 +385,7 @@ static int make_entry_point(lua_State *lua)
     lua_pushliteral(lua, "ok");
     lua_pushliteral(lua, "OK");
     lua_pushliteral(lua, "err");
-    lua_pushcclosure(lua, execute, UP_ERR_FIELD);
+    lua_pushcclosure(lua, execute_script, UP_ERR_FIELD);
     lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_ENTRY_POINT);
     return 0;
 }
@@ -456,7 +456,7 @@ static void load_and_execute(struct sandbox *sandbox)
     const bool is_compiled = image != NULL;
     arena_restore(&sandbox->arena, is_compiled ? image : sandbox->pristine);
     if (!is_compiled) {
-        call_protected(sandbox->lua, compile);
+        call_protected(sandbox->lua, compile_script);
     }
     if (!is_compiled && run->host != NULL &&
         (run->kind == SCRIPT_CALLS_FUNCTION || state_fits_cache(sandbox))) {
@@ -479,7 +479,7 @@ static void list_functions(struct sandbox *sandbox)
 {
     const struct script_usage *usage = sandbox->run->usage;
     arena_restore(&sandbox->arena, sandbox->pristine);
-    call_protected(sandbox->lua, compile);
+    call_protected(sandbox->lua, compile_script);
     check_time(sandbox);
     const uint64_t steps_ms = usage->steps / SCRIPT_STEPS_PER_MS;
     const uint64_t until_ms = (usage->cpu_ms > steps_ms ? usage->cpu_ms : steps_ms) + REGISTER_MS;

@@ -151,7 +151,7 @@ static void put_text(lua_State *lua, int index, const struct field *field)
     sandbox_append(sandbox_of(lua), bytes_of(text.data, field->size > 0 ? field->size : whole));
 }
 
-static int pack(lua_State *lua)
+static int pack_struct(lua_State *lua)
 {
     struct sandbox *sandbox = sandbox_of(lua);
     struct format format = format_of(lua);
@@ -197,7 +197,7 @@ static double number_of(struct bytes encoded, enum field_kind kind, bool is_big_
     return (double)(int64_t)((bits ^ sign) - sign);
 }
 
-static struct bytes take(lua_State *lua, struct reader *r, size_t size)
+static struct bytes take_bytes(lua_State *lua, struct reader *r, size_t size)
 {
     luaL_argcheck(lua, size <= reader_left(r), 2, "data string too short");
     return read_bytes(r, size);
@@ -217,24 +217,25 @@ static size_t take_previous_size(lua_State *lua, const struct reader *r)
 
 static void unpack_field(lua_State *lua, struct reader *r, struct field field, bool is_big_endian)
 {
-    (void)take(lua, r, field.padding);
+    (void)take_bytes(lua, r, field.padding);
     if (field.kind == FIELD_STRING) {
         const uint8_t *end = memchr(r->at, 0, reader_left(r));
         if (end == NULL) {
             luaL_error(lua, "unfinished string in data");
         }
-        push_bytes(lua, take(lua, r, (size_t)(end - r->at)));
-        (void)take(lua, r, 1);
+        push_bytes(lua, take_bytes(lua, r, (size_t)(end - r->at)));
+        (void)take_bytes(lua, r, 1);
     } else if (field.kind == FIELD_CHARS) {
-        push_bytes(lua, take(lua, r, field.size > 0 ? field.size : take_previous_size(lua, r)));
+        push_bytes(lua,
+                   take_bytes(lua, r, field.size > 0 ? field.size : take_previous_size(lua, r)));
     } else if (field.kind == FIELD_ZERO) {
-        (void)take(lua, r, 1);
+        (void)take_bytes(lua, r, 1);
     } else {
-        lua_pushnumber(lua, number_of(take(lua, r, field.size), field.kind, is_big_endian));
+        lua_pushnumber(lua, number_of(take_bytes(lua, r, field.size), field.kind, is_big_endian));
     }
 }
 
-static int unpack(lua_State *lua)
+static int unpack_struct(lua_State *lua)
 {
     struct format format = format_of(lua);
     const struct bytes data = check_bytes(lua, 2);
@@ -243,7 +244,7 @@ static int unpack(lua_State *lua)
     struct reader r = reader_of(data);
     struct field field;
     lua_settop(lua, 2);
-    (void)take(lua, &r, (size_t)start - 1);
+    (void)take_bytes(lua, &r, (size_t)start - 1);
     while (next_field(lua, &format, data.size - reader_left(&r), &field)) {
         luaL_checkstack(lua, 2, "too many results");
         unpack_field(lua, &r, field, format.is_big_endian);
@@ -252,7 +253,7 @@ static int unpack(lua_State *lua)
     return lua_gettop(lua) - 2;
 }
 
-static int measure(lua_State *lua)
+static int measure_struct(lua_State *lua)
 {
     struct format format = format_of(lua);
     struct field field;
@@ -270,6 +271,6 @@ static int measure(lua_State *lua)
 void struct_pack_open(lua_State *lua)
 {
     static const luaL_Reg FUNCTIONS[] = {
-        {"pack", pack}, {"unpack", unpack}, {"size", measure}, {0}};
+        {"pack", pack_struct}, {"unpack", unpack_struct}, {"size", measure_struct}, {0}};
     luaL_register(lua, NULL, FUNCTIONS);
 }

@@ -155,7 +155,7 @@ static int64_t number_of(const struct clause *clause, uint64_t bits)
 }
 
 /* Brings a result into the field's range. False: it overflows, and the clause is to fail. */
-static bool fit(const struct clause *clause, wide_int result, int64_t *out_value)
+static bool fit_into_field(const struct clause *clause, wide_int result, int64_t *out_value)
 {
     const wide_int max = ((wide_int)1 << (clause->width - (clause->is_signed ? 1 : 0))) - 1;
     const wide_int min = clause->is_signed ? -max - 1 : 0;
@@ -179,7 +179,7 @@ static int run_clause(struct string *string, const struct clause *clause, struct
                             : clause->is_signed                ? (wide_int)clause->operand
                                                 : (wide_int)(uint64_t)clause->operand;
     int64_t value = 0;
-    if (fit(clause, result, &value)) {
+    if (fit_into_field(clause, result, &value)) {
         reply_integer(reply, clause->action == ACTION_SET ? old : value);
     } else {
         reply_nil(reply);

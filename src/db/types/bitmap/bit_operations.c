@@ -42,7 +42,7 @@ static bool parse_operator(const struct request *request, enum bit_operator *out
     return parse_syntax_error(error);
 }
 
-static uint64_t operate(enum bit_operator kind, uint64_t result, uint64_t source)
+static uint64_t apply_operator(enum bit_operator kind, uint64_t result, uint64_t source)
 {
     switch (kind) {
     case BIT_AND: return result & source;
@@ -60,11 +60,11 @@ static void operate_on_bytes(enum bit_operator kind, uint8_t *result, struct byt
         uint64_t words[2];
         memcpy(&words[0], result + at, 8);
         memcpy(&words[1], source.data + at, 8);
-        words[0] = operate(kind, words[0], words[1]);
+        words[0] = apply_operator(kind, words[0], words[1]);
         memcpy(result + at, &words[0], 8);
     }
     for (; at < source.size; at++) {
-        result[at] = (uint8_t)operate(kind, result[at], source.data[at]);
+        result[at] = (uint8_t)apply_operator(kind, result[at], source.data[at]);
     }
 }
 
@@ -89,7 +89,7 @@ static bool source_is_usable(const struct string *source,
 
 /* ---- a result in one row ---- */
 
-static void combine(struct combination *all, struct bytes source)
+static void combine_source(struct combination *all, struct bytes source)
 {
     const enum bit_operator kind =
         all->kind == BIT_AND && all->shortest == SIZE_MAX ? BIT_OR : all->kind;
@@ -123,7 +123,7 @@ static int add_source(struct machine *machine,
     if (is_wanted && !all->is_refused) {
         struct bytes source = {0};
         err = string_view(&string, 0, string.size, &source);
-        combine(all, source);
+        combine_source(all, source);
         work_add(machine, 0, source.size);
     }
     string_close(&string);

@@ -96,7 +96,7 @@ struct bit_range {
     size_t end;
 };
 
-static struct bit_range resolve(const struct bit_query *query, size_t size)
+static struct bit_range resolve_range(const struct bit_query *query, size_t size)
 {
     const int64_t total = (int64_t)size * (query->is_in_bits ? 8 : 1);
     int64_t start = query->start < 0 ? query->start + total : query->start;
@@ -153,7 +153,7 @@ static int next_window(struct string *string,
     return err;
 }
 
-static int search(struct string *string, struct bit_range range, struct bit_search *found)
+static int search_bit(struct string *string, struct bit_range range, struct bit_search *found)
 {
     const size_t end = (range.end + 7) / 8;
     for (size_t offset = range.from / 8; offset < end;) {
@@ -190,7 +190,8 @@ static int count_bits(struct string *string, const void *parsed, struct buf *rep
     struct bit_search found = {0};
     /* As in GETRANGE, crossed negative ends are empty even where clamping would make them meet. */
     const bool is_crossed = query->start < 0 && query->start > query->end;
-    const int err = is_crossed ? Q_OK : search(string, resolve(query, string->size), &found);
+    const int err =
+        is_crossed ? Q_OK : search_bit(string, resolve_range(query, string->size), &found);
     reply_integer(reply, found.count);
     return err;
 }
@@ -212,9 +213,9 @@ static int find_bit(struct string *string, const void *parsed, struct buf *reply
         reply_integer(reply, query->wanted ? -1 : 0);
         return Q_OK;
     }
-    const struct bit_range range = resolve(query, string->size);
+    const struct bit_range range = resolve_range(query, string->size);
     struct bit_search found = {.is_inverted = !query->wanted, .stops_at_one = true, .first = -1};
-    const int err = search(string, range, &found);
+    const int err = search_bit(string, range, &found);
     /* Without an end, the string counts as followed by zeros. */
     const bool is_behind = found.first < 0 && !query->wanted && !query->has_end && range.end > 0;
     reply_integer(reply, is_behind ? (int64_t)range.end : found.first);

@@ -14,7 +14,7 @@
 /* A field and its value alone always fit. */
 #define ROW_SIZE_MAX (REQUEST_SIZE_MAX + 8)
 
-static void fail(struct fields *fields, int err)
+static void note_error(struct fields *fields, int err)
 {
     fields->collection.err = fields->collection.err == Q_OK ? err : fields->collection.err;
 }
@@ -30,7 +30,7 @@ void field_rows_open(struct fields *fields, const struct value *value)
         rows->count = read_u64(&r);
         rows->count_read = rows->count;
         rows->bytes = read_u64(&r);
-        fail(fields, reader_is_done(&r) && rows->count > 0 ? Q_OK : Q_ECORRUPT);
+        note_error(fields, reader_is_done(&r) && rows->count > 0 ? Q_OK : Q_ECORRUPT);
     }
 }
 
@@ -86,24 +86,24 @@ bool field_rows_get(struct fields *fields, struct bytes name, struct bytes *out_
     if (fields_count(fields) == 0) {
         return false;
     }
-    fail(fields, element_read(fields->machine, fields->key, field_hash(name), row));
+    note_error(fields, element_read(fields->machine, fields->key, field_hash(name), row));
     struct reader r = reader_of(row->contents);
     struct bytes found;
     bool exists = false;
     while (!exists && next_in_row(&r, &found, out_value)) {
         exists = bytes_equal(found, name);
     }
-    fail(fields, r.failed ? Q_ECORRUPT : Q_OK);
+    note_error(fields, r.failed ? Q_ECORRUPT : Q_OK);
     return exists;
 }
 
 /* Makes machine->value the row as it is with that value, or, when it is NULL, without the field. */
-static int rebuild(struct machine *machine,
-                   struct bytes old_row,
-                   struct bytes name,
-                   const struct bytes *value,
-                   uint64_t *out_bytes_before,
-                   bool *out_was_there)
+static int rebuild_row(struct machine *machine,
+                       struct bytes old_row,
+                       struct bytes name,
+                       const struct bytes *value,
+                       uint64_t *out_bytes_before,
+                       bool *out_was_there)
 {
     struct buf *row = &machine->value;
     struct reader r = reader_of(old_row);
@@ -141,10 +141,10 @@ bool field_rows_change(struct fields *fields, struct bytes name, const struct by
     }
     const uint64_t number = field_hash(name);
     struct value row = {0};
-    fail(fields, rows->count > 0 ? element_read(machine, fields->key, number, &row) : Q_OK);
+    note_error(fields, rows->count > 0 ? element_read(machine, fields->key, number, &row) : Q_OK);
     uint64_t bytes_before = 0;
     bool was_there = false;
-    fail(fields, rebuild(machine, row.contents, name, value, &bytes_before, &was_there));
+    note_error(fields, rebuild_row(machine, row.contents, name, value, &bytes_before, &was_there));
     value_release(machine, &row);
     const struct bytes rebuilt = buf_bytes(&machine->value);
     rows->is_refused = rebuilt.size > ROW_SIZE_MAX;
@@ -185,8 +185,8 @@ uint64_t field_rows_walk(struct fields *fields, uint64_t from, fields_visit_fn v
         while (next_in_row(&r, &name, &value)) {
             goes_on = visit(context, name, value) && goes_on;
         }
-        fail(fields, r.failed ? Q_ECORRUPT : Q_OK);
+        note_error(fields, r.failed ? Q_ECORRUPT : Q_OK);
     }
-    fail(fields, element_walk_end(&walk));
+    note_error(fields, element_walk_end(&walk));
     return next;
 }

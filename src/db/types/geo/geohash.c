@@ -9,7 +9,7 @@
 
 /* In a grid of 2^bits by 2^bits cells. A point on the eastern or northern bound has the index
  * 2^bits, as in Redis. */
-struct cell {
+struct square {
     int64_t column;
     int64_t row;
 };
@@ -31,10 +31,10 @@ static double center_of(int64_t index, double bound)
     return center < bound ? center : bound;
 }
 
-static struct cell cell_of(struct geo_point point, double latitude_bound, int bits)
+static struct square square_of(struct geo_point point, double latitude_bound, int bits)
 {
-    return (struct cell){index_of(point.longitude, GEO_LONGITUDE_MAX, bits),
-                         index_of(point.latitude, latitude_bound, bits)};
+    return (struct square){index_of(point.longitude, GEO_LONGITUDE_MAX, bits),
+                           index_of(point.latitude, latitude_bound, bits)};
 }
 
 /* Groups of 1, 2, 4 ... bits, with as many zeros between them. */
@@ -53,9 +53,9 @@ static uint64_t spread_bits(int64_t index)
     return code;
 }
 
-static uint64_t interleave(struct cell cell)
+static uint64_t interleave_bits(struct square square)
 {
-    return spread_bits(cell.column) << 1 | spread_bits(cell.row);
+    return spread_bits(square.column) << 1 | spread_bits(square.row);
 }
 
 /* Packs the bits 0, 2, 4 ... together. */
@@ -71,7 +71,7 @@ static int64_t even_bits(uint64_t code)
 
 double geohash_score(struct geo_point point)
 {
-    return (double)interleave(cell_of(point, GEO_LATITUDE_MAX, BITS_MAX));
+    return (double)interleave_bits(square_of(point, GEO_LATITUDE_MAX, BITS_MAX));
 }
 
 struct geo_point geohash_point(double score)
@@ -84,7 +84,7 @@ struct geo_point geohash_point(double score)
 void geohash_text(struct geo_point point, char out_text[GEOHASH_TEXT_SIZE])
 {
     static const char digits[] = "0123456789bcdefghjkmnpqrstuvwxyz";
-    const uint64_t code = interleave(cell_of(point, 90, BITS_MAX));
+    const uint64_t code = interleave_bits(square_of(point, 90, BITS_MAX));
     for (int i = 0; i < GEOHASH_TEXT_SIZE - 1; i++) {
         out_text[i] = digits[code >> (2 * BITS_MAX - 5 * (i + 1)) & 31];
     }
@@ -107,9 +107,9 @@ bool geo_shape_contains(const struct geo_shape *shape, struct geo_point point, d
 
 /* The cells [first, last] that the bounding box of a shape touches. Columns wrap around. */
 struct extent {
-    struct cell center;
-    struct cell first;
-    struct cell last;
+    struct square center;
+    struct square first;
+    struct square last;
     int bits;
 };
 
@@ -124,9 +124,9 @@ static struct extent extent_of(const struct geo_shape *shape, int bits)
                                     fmax(center.latitude - height, -GEO_LATITUDE_MAX)};
     const struct geo_point last = {center.longitude + width,
                                    fmin(center.latitude + height, GEO_LATITUDE_MAX)};
-    struct extent extent = {cell_of(center, GEO_LATITUDE_MAX, bits),
-                            cell_of(first, GEO_LATITUDE_MAX, bits),
-                            cell_of(last, GEO_LATITUDE_MAX, bits), bits};
+    struct extent extent = {square_of(center, GEO_LATITUDE_MAX, bits),
+                            square_of(first, GEO_LATITUDE_MAX, bits),
+                            square_of(last, GEO_LATITUDE_MAX, bits), bits};
     extent.first.column -= INT64_C(1) << bits;
     if (extent.first.column > extent.center.column) {
         extent.first.column = extent.center.column;
@@ -162,10 +162,10 @@ struct cover {
     int bits;
 };
 
-static void add_range(struct cover *cover, struct cell cell)
+static void add_range(struct cover *cover, struct square square)
 {
     const int shift = 2 * (BITS_MAX - cover->bits);
-    const uint64_t code = interleave(cell);
+    const uint64_t code = interleave_bits(square);
     const struct geo_range range = {(double)(code << shift), (double)((code + 1) << shift)};
     for (size_t i = 0; i < cover->count; i++) {
         if (cover->ranges[i].from == range.from) {
@@ -176,23 +176,23 @@ static void add_range(struct cover *cover, struct cell cell)
 }
 
 /* A cell at the edge brings those beyond it, which hold the points that lie on the bound. */
-static void add_cell(struct cover *cover, struct cell cell)
+static void add_square(struct cover *cover, struct square square)
 {
     const int64_t size = INT64_C(1) << cover->bits;
-    cell.column = (cell.column + size) % size;
-    const bool is_at_date_line = cell.column == 0 || cell.column == size - 1;
-    for (int64_t row = cell.row; row <= (cell.row == size - 1 ? size : cell.row); row++) {
-        add_range(cover, (struct cell){cell.column, row});
+    square.column = (square.column + size) % size;
+    const bool is_at_date_line = square.column == 0 || square.column == size - 1;
+    for (int64_t row = square.row; row <= (square.row == size - 1 ? size : square.row); row++) {
+        add_range(cover, (struct square){square.column, row});
         if (is_at_date_line) {
-            add_range(cover, (struct cell){size, row});
+            add_range(cover, (struct square){size, row});
         }
     }
 }
 
 size_t geo_shape_cover(const struct geo_shape *shape, struct geo_range out_ranges[GEO_RANGES_MAX])
 {
-    static const struct cell steps[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
-                                        {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
+    static const struct square steps[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
+                                          {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
     struct extent extent = extent_of(shape, first_bits(shape));
     while (extent.bits > 1 && !is_within_neighbors(&extent)) {
         extent = extent_of(shape, extent.bits - 1);
@@ -203,11 +203,11 @@ size_t geo_shape_cover(const struct geo_shape *shape, struct geo_range out_range
     }
     struct cover cover = {.ranges = out_ranges, .bits = extent.bits};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-        const struct cell cell = {extent.center.column + steps[i].column,
-                                  extent.center.row + steps[i].row};
-        if (cell.column >= extent.first.column && cell.column <= extent.last.column &&
-            cell.row >= extent.first.row && cell.row <= extent.last.row) {
-            add_cell(&cover, cell);
+        const struct square square = {extent.center.column + steps[i].column,
+                                      extent.center.row + steps[i].row};
+        if (square.column >= extent.first.column && square.column <= extent.last.column &&
+            square.row >= extent.first.row && square.row <= extent.last.row) {
+            add_square(&cover, square);
         }
     }
     return cover.count;

@@ -177,40 +177,40 @@ int hash_hpersist(struct machine *machine, const struct request *request, struct
     return visit_fields(machine, &(struct edit){.request = request}, clear_time, reply);
 }
 
-static int64_t tell_time(struct edit *edit, struct bytes name)
+static int64_t field_time_of(struct edit *edit, struct bytes name)
 {
     return expiry_left(&edit->times, fields_expiry(&edit->hash, name),
                        expiry_now_ms(edit->hash.machine));
 }
 
-static int tell_times(struct machine *machine,
-                      const struct request *request,
-                      int64_t unit_ms,
-                      uint32_t flags,
-                      struct buf *reply)
+static int reply_field_times(struct machine *machine,
+                             const struct request *request,
+                             int64_t unit_ms,
+                             uint32_t flags,
+                             struct buf *reply)
 {
     struct edit edit = {.request = request, .times = {.flags = flags, .a = unit_ms}};
-    return visit_fields(machine, &edit, tell_time, reply);
+    return visit_fields(machine, &edit, field_time_of, reply);
 }
 
 int hash_httl(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return tell_times(machine, request, 1000, 0, reply);
+    return reply_field_times(machine, request, 1000, 0, reply);
 }
 
 int hash_hpttl(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return tell_times(machine, request, 1, 0, reply);
+    return reply_field_times(machine, request, 1, 0, reply);
 }
 
 int hash_hexpiretime(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return tell_times(machine, request, 1000, REQUEST_ABSOLUTE, reply);
+    return reply_field_times(machine, request, 1000, REQUEST_ABSOLUTE, reply);
 }
 
 int hash_hpexpiretime(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return tell_times(machine, request, 1, REQUEST_ABSOLUTE, reply);
+    return reply_field_times(machine, request, 1, REQUEST_ABSOLUTE, reply);
 }
 
 /* ---- HGETDEL and HGETEX ---- */

@@ -158,7 +158,7 @@ static int add_to_sparse(struct sketch *sketch, const struct request *request, s
     return err;
 }
 
-static int add(struct sketch *sketch, const struct request *request, struct buf *reply)
+static int add_elements(struct sketch *sketch, const struct request *request, struct buf *reply)
 {
     if (sketch->stored.size > 0 && hll_is_dense(sketch->stored)) {
         return add_to_dense(sketch, request, reply);
@@ -173,7 +173,7 @@ int hyperloglog_add(struct machine *machine, const struct request *request, stru
     struct sketch sketch;
     int err = sketch_open(machine, request->args[0], &sketch, reply);
     if (err == Q_OK && !sketch.is_refused) {
-        err = add(&sketch, request, reply);
+        err = add_elements(&sketch, request, reply);
     }
     string_close(&sketch.string);
     return err;

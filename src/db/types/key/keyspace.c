@@ -200,12 +200,12 @@ static int reply_scanned(const struct machine *machine,
  * asked. It has all there are, unless its keyspace was resharded. */
 static uint64_t run_end(const struct machine *machine, uint64_t place)
 {
-    const struct handover_tables *tables = machine->handover.tables;
+    const struct migration_tables *tables = machine->ownership.tables;
     if (tables == NULL || !tables->has_whole_slots) {
         return KEY_PLACE_END;
     }
     const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
-    return (uint64_t)handover_run_end(&machine->handover, slot) << KEY_PLACE_HASH_BITS;
+    return (uint64_t)slot_ownership_run_end(&machine->ownership, slot) << KEY_PLACE_HASH_BITS;
 }
 
 /* Visits `b` keys from place `a` on, or fewer when they are large, and further until a cursor can
@@ -245,7 +245,7 @@ static int scan_in(struct machine *machine,
         if (place >= end) {
             break;
         }
-        if (!handover_has(&machine->handover, key)) {
+        if (!slot_ownership_has(&machine->ownership, key)) {
             continue;
         }
         const bool is_enough = visited >= count || met >= SCAN_MET_BYTES ||
@@ -291,7 +291,7 @@ int machine_scan_snapshot(const struct machine *machine,
     struct machine then = {.engine = machine->engine,
                            .group = machine->group,
                            .meta = {.shard_time = shard_time},
-                           .handover = machine->handover};
+                           .ownership = machine->ownership};
     return scan_in(&then, snapshot, request, reply);
 }
 

@@ -27,7 +27,7 @@ static bool has_room(const struct dumping *dumping)
            meter_fits_reply(dumping->machine, buf_size(&dumping->payload));
 }
 
-static void append(void *context, struct bytes bytes)
+static void append_payload(void *context, struct bytes bytes)
 {
     struct dumping *dumping = context;
     buf_append(&dumping->payload, bytes);
@@ -241,7 +241,7 @@ int key_dump(struct machine *machine, const struct request *request, struct buf 
                     "use `quorate backup`, or read it in parts with GETRANGE");
         return Q_OK;
     }
-    struct dumping dumping = {.writer = {.write = append, .context = &dumping},
+    struct dumping dumping = {.writer = {.write = append_payload, .context = &dumping},
                               .machine = machine,
                               .key = request->args[0],
                               .reply = reply,

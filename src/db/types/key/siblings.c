@@ -46,8 +46,8 @@ bool parse_restore(struct parse *parse)
 
 bool parse_replace(struct parse *parse)
 {
-    struct cells_context context;
-    return cells_context_parse(parse->args[2], &context) ||
+    struct crdt_context context;
+    return crdt_context_parse(parse->args[2], &context) ||
            parse_refuse(
                parse->error,
                "that is no context: Q.SIBLINGS returns one, and the empty one replaces nothing");

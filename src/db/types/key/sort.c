@@ -388,7 +388,7 @@ static int store_items(struct machine *machine, struct bytes key, struct bytes i
     return collection_close(&list);
 }
 
-static void finish(struct sort *sort, struct buf *reply)
+static void finish_sort(struct sort *sort, struct buf *reply)
 {
     struct machine *machine = sort->work.machine;
     struct buf result = {0};
@@ -415,7 +415,7 @@ int key_sort(struct machine *machine, const struct request *request, struct buf 
     struct sort sort = {.work = {.machine = machine}};
     if (read_options(request, &sort.options, &sort.gets, reply) &&
         take_elements(&sort, request->args[0], reply) && sort.err == Q_OK) {
-        finish(&sort, reply);
+        finish_sort(&sort, reply);
     }
     struct buf *const owned[] = {&sort.elements, &sort.weights, &sort.items,
                                  &sort.gets,     &sort.key,     &sort.found};

@@ -42,7 +42,7 @@ const struct type type_list = {.tag = VALUE_LIST,
                                .dump_width = 1,
                                .restore = "RPUSH"};
 
-static void fail(struct list_store *list, int err)
+static void note_error(struct list_store *list, int err)
 {
     list->collection.err = list->collection.err == Q_OK ? err : list->collection.err;
 }
@@ -51,7 +51,7 @@ static void open_rows(struct list_store *list, const struct value *value)
 {
     struct extent extent = {.from = SEQ_MIDDLE, .end = SEQ_MIDDLE};
     if (value->type == VALUE_LIST && !list_size(value->contents, &extent)) {
-        fail(list, Q_ECORRUPT);
+        note_error(list, Q_ECORRUPT);
     }
     list->has_rows = true;
     list->head = extent.from;
@@ -137,8 +137,8 @@ bool list_store_at(struct list_store *list, uint64_t index, struct bytes *out_el
         return false;
     }
     value_release(list->machine, &list->row);
-    fail(list, element_read(list->machine, list->key, list->head + index, &list->row));
-    fail(list, list->row.exists ? Q_OK : Q_ECORRUPT);
+    note_error(list, element_read(list->machine, list->key, list->head + index, &list->row));
+    note_error(list, list->row.exists ? Q_OK : Q_ECORRUPT);
     *out_element = list->row.contents;
     return list->row.exists;
 }
@@ -161,8 +161,8 @@ void list_store_print(
     for (; buf_size(reply) <= limit && element_walk_next(&walk, &seq, &element); index++) {
         reply_bulk(reply, element);
     }
-    fail(list, element_walk_end(&walk));
-    fail(list, index == end || buf_size(reply) > limit ? Q_OK : Q_ECORRUPT);
+    note_error(list, element_walk_end(&walk));
+    note_error(list, index == end || buf_size(reply) > limit ? Q_OK : Q_ECORRUPT);
 }
 
 void list_store_push(struct list_store *list, enum list_end end, struct bytes element)
@@ -230,10 +230,10 @@ struct tree *list_store_tree(struct list_store *list, struct work *work)
     while (element_walk_next(&walk, &seq, &element) && work_write(work, element.size)) {
         tree_insert_at(tree, tree_count(tree), element);
     }
-    fail(list, element_walk_end(&walk));
+    note_error(list, element_walk_end(&walk));
     if (work_is_spent(work)) {
         return NULL;
     }
-    fail(list, tree_count(tree) == list->tail - list->head ? Q_OK : Q_ECORRUPT);
+    note_error(list, tree_count(tree) == list->tail - list->head ? Q_OK : Q_ECORRUPT);
     return tree;
 }

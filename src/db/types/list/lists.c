@@ -58,7 +58,7 @@ static void pop_array(
     }
 }
 
-static bool peek(struct list_store *list, enum list_end end, struct bytes *out_element)
+static bool peek_element(struct list_store *list, enum list_end end, struct bytes *out_element)
 {
     return list_store_at(list, end == LIST_LEFT ? 0 : list_store_count(list) - 1, out_element);
 }
@@ -75,7 +75,7 @@ int list_pop(struct machine *machine, const struct request *request, struct buf 
         reply_nil(reply);
     } else if (request->a >= 0) {
         pop_array(&list, end, (uint64_t)request->a, buf_size(reply), reply);
-    } else if (peek(&list, end, &element)) {
+    } else if (peek_element(&list, end, &element)) {
         reply_bulk(reply, element);
         list_store_drop(&list, end, 1);
         list_store_save(&list);
@@ -154,7 +154,7 @@ static void move_element(struct list_store *source,
                          struct buf *reply)
 {
     struct bytes element;
-    if (!peek(source, from, &element)) {
+    if (!peek_element(source, from, &element)) {
         return;
     }
     reply_bulk(reply, element);

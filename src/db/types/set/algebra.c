@@ -79,7 +79,7 @@ static bool add_if_common(void *context, struct bytes member, struct bytes value
 }
 
 /* False: an operand could not be opened. */
-static bool intersect(struct algebra *algebra, struct buf *reply)
+static bool intersect_sets(struct algebra *algebra, struct buf *reply)
 {
     const size_t room = work_steps_max(algebra->work.machine) / WORK_OPEN + 1;
     const size_t count = algebra->key_count < room ? algebra->key_count : room;
@@ -109,7 +109,7 @@ static bool intersect(struct algebra *algebra, struct buf *reply)
 }
 
 /* Goes through the smaller of the two. */
-static void subtract(struct algebra *algebra, struct fields *set)
+static void subtract_set(struct algebra *algebra, struct fields *set)
 {
     if (fields_count(set) <= fields_count(&algebra->result)) {
         (void)fields_walk(set, 0, remove_member, algebra);
@@ -126,14 +126,14 @@ static void subtract(struct algebra *algebra, struct fields *set)
 }
 
 /* Adds the first operand, and adds or subtracts the others. False: one could not be opened. */
-static bool combine(struct algebra *algebra, bool subtracts, struct buf *reply)
+static bool combine_sets(struct algebra *algebra, bool subtracts, struct buf *reply)
 {
     bool is_good = true;
     for (size_t i = 0; i < algebra->key_count && is_good; i++) {
         struct fields set;
         is_good = open_operand(algebra, i, &set, reply);
         if (is_good && subtracts && i > 0) {
-            subtract(algebra, &set);
+            subtract_set(algebra, &set);
         } else if (is_good && work_expect(&algebra->work, fields_count(&set), WORK_WRITE)) {
             fields_walk_all(&set, add_member, algebra);
         }
@@ -143,16 +143,16 @@ static bool combine(struct algebra *algebra, bool subtracts, struct buf *reply)
 }
 
 /* False: there is no result, and an error was replied or is in algebra->err. */
-static bool compute(struct algebra *algebra, enum op op, struct buf *reply)
+static bool compute_result(struct algebra *algebra, enum op op, struct buf *reply)
 {
     const bool intersects = op == command_rows[CMD_SINTER].op ||
                             op == command_rows[CMD_SINTERSTORE].op ||
                             op == command_rows[CMD_SINTERCARD].op;
-    const bool is_good = intersects ? intersect(algebra, reply)
-                                    : combine(algebra,
-                                              op == command_rows[CMD_SDIFF].op ||
-                                                  op == command_rows[CMD_SDIFFSTORE].op,
-                                              reply);
+    const bool is_good = intersects ? intersect_sets(algebra, reply)
+                                    : combine_sets(algebra,
+                                                   op == command_rows[CMD_SDIFF].op ||
+                                                       op == command_rows[CMD_SDIFFSTORE].op,
+                                                   reply);
     if (work_is_spent(&algebra->work)) {
         work_refuse(&algebra->work, reply);
         return false;
@@ -189,7 +189,7 @@ int set_combine(struct machine *machine, const struct request *request, struct b
                               .keys = request->args + (stores ? 1 : 0),
                               .key_count = request->arg_count - (stores ? 1 : 0)};
     fields_open_new(&algebra.result, machine, request->args[0], &type_set);
-    const bool has_result = compute(&algebra, request->op, reply);
+    const bool has_result = compute_result(&algebra, request->op, reply);
     if (has_result && stores) {
         reply_integer(reply, (int64_t)fields_count(&algebra.result));
         (void)fields_save(&algebra.result, reply); /* A tree is never refused. */
@@ -228,7 +228,8 @@ int set_count_common(struct machine *machine, const struct request *request, str
 {
     struct algebra algebra = {
         .work = {.machine = machine}, .keys = request->args + 1, .found_max = UINT64_MAX};
-    if (read_count_arguments(request, &algebra, reply) && compute(&algebra, request->op, reply)) {
+    if (read_count_arguments(request, &algebra, reply) &&
+        compute_result(&algebra, request->op, reply)) {
         reply_integer(reply, (int64_t)algebra.found);
     }
     return algebra.err;

@@ -84,7 +84,7 @@ static bool read_position(struct bytes text, uint64_t default_sequence, stream_i
     return read_id(text, default_sequence, out_id);
 }
 
-static bool refuse(struct buf *error)
+static bool refuse_id(struct buf *error)
 {
     return parse_refuse(error, "Invalid stream ID specified as stream command argument");
 }
@@ -96,23 +96,23 @@ bool stream_id_from_text(struct bytes text, stream_id *out_id)
 
 bool parse_stream_id(struct bytes text, stream_id *out_id, struct buf *error)
 {
-    return read_id(text, 0, out_id) || refuse(error);
+    return read_id(text, 0, out_id) || refuse_id(error);
 }
 
 bool parse_stream_position(struct bytes text, stream_id *out_id, struct buf *error)
 {
-    return read_position(text, 0, out_id) || refuse(error);
+    return read_position(text, 0, out_id) || refuse_id(error);
 }
 
 static bool parse_end(struct bytes text, bool is_last, stream_id *out_id, struct buf *error)
 {
     const uint64_t default_sequence = is_last ? UINT64_MAX : 0;
     if (text.size < 2 || text.data[0] != '(') {
-        return read_position(text, default_sequence, out_id) || refuse(error);
+        return read_position(text, default_sequence, out_id) || refuse_id(error);
     }
     stream_id id = 0;
     if (!read_id(bytes_of(text.data + 1, text.size - 1), default_sequence, &id)) {
-        return refuse(error);
+        return refuse_id(error);
     }
     if (id == (is_last ? 0 : STREAM_ID_MAX)) {
         return parse_refuse(error, is_last ? "invalid end ID for the interval"

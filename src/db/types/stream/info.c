@@ -43,7 +43,7 @@ static int run_report(struct machine *machine,
 
 /* Counts groups, consumers or pending entries before they are listed. Returns how many to list:
  * none once the reply is going to be refused. */
-static uint64_t admit(struct report *report, uint64_t count)
+static uint64_t admit_items(struct report *report, uint64_t count)
 {
     report->item_count += count;
     if (report->item_count > STREAM_ITEMS_MAX) {
@@ -79,7 +79,7 @@ static int64_t pending_count(struct report *report, const struct stream_name *ow
 static void reply_owners(struct report *report)
 {
     const struct stream_ranks ranks = stream_consumers(&report->stream, &report->group);
-    const uint64_t count = admit(report, ranks.end - ranks.from);
+    const uint64_t count = admit_items(report, ranks.end - ranks.from);
     struct buf owners = {0};
     size_t owner_count = 0;
     struct stream_consumer consumer;
@@ -206,7 +206,7 @@ int stream_list_pending(struct machine *machine, const struct request *request, 
 /* ---- XINFO: args[0] is the subcommand, and args[1] the key ---- */
 
 /* Appends the name of a field, and returns where its value goes. */
-static struct buf *field(struct report *report, const char *name)
+static struct buf *begin_field(struct report *report, const char *name)
 {
     reply_bulk(report->reply, bytes_of_text(name));
     return report->reply;
@@ -223,9 +223,9 @@ static void describe_pending(struct report *report, const struct stream_name *ow
     const struct pending_run run = pending_of(report, owner);
     const uint64_t all = pending_run_count(&run);
     const uint64_t count =
-        admit(report, all < (uint64_t)report->count_max ? all : (uint64_t)report->count_max);
-    reply_integer(field(report, "pel-count"), (int64_t)all);
-    reply_array(field(report, "pending"), count);
+        admit_items(report, all < (uint64_t)report->count_max ? all : (uint64_t)report->count_max);
+    reply_integer(begin_field(report, "pel-count"), (int64_t)all);
+    reply_array(begin_field(report, "pending"), count);
     struct stream_pending pending;
     for (uint64_t i = 0;
          i < count && has_room(report) && stream_pending_at(&report->stream, &run, i, &pending);
@@ -237,25 +237,25 @@ static void describe_pending(struct report *report, const struct stream_name *ow
 static void describe_consumers(struct report *report, bool is_full)
 {
     const struct stream_ranks ranks = stream_consumers(&report->stream, &report->group);
-    const uint64_t count = admit(report, ranks.end - ranks.from);
+    const uint64_t count = admit_items(report, ranks.end - ranks.from);
     reply_array(report->reply, count);
     struct stream_consumer consumer;
     for (uint64_t i = 0; i < count && has_room(report) &&
                          stream_consumer_at(&report->stream, ranks.from + i, &consumer);
          i++) {
         reply_map(report->reply, (is_full ? 4U : 3U) + report->tells_activity);
-        reply_bulk(field(report, "name"), stream_name_bytes(&consumer.name));
+        reply_bulk(begin_field(report, "name"), stream_name_bytes(&consumer.name));
         if (is_full) {
-            reply_integer(field(report, "seen-time"), consumer.seen_ms);
+            reply_integer(begin_field(report, "seen-time"), consumer.seen_ms);
             if (report->tells_activity) {
-                reply_integer(field(report, "active-time"), consumer.active_ms);
+                reply_integer(begin_field(report, "active-time"), consumer.active_ms);
             }
             describe_pending(report, &consumer.name);
         } else {
-            reply_integer(field(report, "pending"), pending_count(report, &consumer.name));
-            reply_integer(field(report, "idle"), idle_ms(report, consumer.seen_ms));
+            reply_integer(begin_field(report, "pending"), pending_count(report, &consumer.name));
+            reply_integer(begin_field(report, "idle"), idle_ms(report, consumer.seen_ms));
             if (report->tells_activity) {
-                reply_integer(field(report, "inactive"),
+                reply_integer(begin_field(report, "inactive"),
                               consumer.active_ms < 0 ? -1 : idle_ms(report, consumer.active_ms));
             }
         }
@@ -265,17 +265,17 @@ static void describe_consumers(struct report *report, bool is_full)
 static void describe_position(struct report *report)
 {
     const struct stream_group *group = &report->group;
-    reply_stream_id(field(report, "last-delivered-id"), group->last_id);
+    reply_stream_id(begin_field(report, "last-delivered-id"), group->last_id);
     if (group->entries_read == ENTRIES_READ_UNKNOWN) {
-        reply_nil(field(report, "entries-read"));
+        reply_nil(begin_field(report, "entries-read"));
     } else {
-        reply_integer(field(report, "entries-read"), group->entries_read);
+        reply_integer(begin_field(report, "entries-read"), group->entries_read);
     }
     int64_t lag = 0;
     if (stream_group_lag(&report->stream, group, &lag)) {
-        reply_integer(field(report, "lag"), lag);
+        reply_integer(begin_field(report, "lag"), lag);
     } else {
-        reply_nil(field(report, "lag"));
+        reply_nil(begin_field(report, "lag"));
     }
 }
 
@@ -283,22 +283,23 @@ static void describe_groups(struct report *report, bool is_full)
 {
     struct stream *stream = &report->stream;
     const struct stream_ranks ranks = stream_groups(stream);
-    const uint64_t count = admit(report, ranks.end - ranks.from);
+    const uint64_t count = admit_items(report, ranks.end - ranks.from);
     reply_array(report->reply, count);
     for (uint64_t i = 0;
          i < count && has_room(report) && stream_group_at(stream, ranks.from + i, &report->group);
          i++) {
         reply_map(report->reply, is_full ? 7 : 6);
-        reply_bulk(field(report, "name"), stream_name_bytes(&report->group.name));
+        reply_bulk(begin_field(report, "name"), stream_name_bytes(&report->group.name));
         if (is_full) {
             describe_position(report);
             describe_pending(report, NULL);
-            (void)field(report, "consumers");
+            (void)begin_field(report, "consumers");
             describe_consumers(report, true);
         } else {
             const struct stream_ranks consumers = stream_consumers(stream, &report->group);
-            reply_integer(field(report, "consumers"), (int64_t)(consumers.end - consumers.from));
-            reply_integer(field(report, "pending"), pending_count(report, NULL));
+            reply_integer(begin_field(report, "consumers"),
+                          (int64_t)(consumers.end - consumers.from));
+            reply_integer(begin_field(report, "pending"), pending_count(report, NULL));
             describe_position(report);
         }
     }
@@ -340,22 +341,22 @@ static void describe_state(struct report *report)
     struct stream *stream = &report->stream;
     const int64_t length = (int64_t)stream_length(stream);
     const int64_t blocks = (length + STREAM_BLOCK_ENTRIES - 1) / STREAM_BLOCK_ENTRIES;
-    reply_integer(field(report, "length"), length);
-    reply_integer(field(report, "radix-tree-keys"), blocks);
-    reply_integer(field(report, "radix-tree-nodes"), blocks + 1);
-    reply_stream_id(field(report, "last-generated-id"), stream->state.last_id);
-    reply_stream_id(field(report, "max-deleted-entry-id"), stream->state.max_deleted_id);
-    reply_integer(field(report, "entries-added"), stream->state.entries_added);
-    reply_stream_id(field(report, "recorded-first-entry-id"), stream_first_id(stream));
+    reply_integer(begin_field(report, "length"), length);
+    reply_integer(begin_field(report, "radix-tree-keys"), blocks);
+    reply_integer(begin_field(report, "radix-tree-nodes"), blocks + 1);
+    reply_stream_id(begin_field(report, "last-generated-id"), stream->state.last_id);
+    reply_stream_id(begin_field(report, "max-deleted-entry-id"), stream->state.max_deleted_id);
+    reply_integer(begin_field(report, "entries-added"), stream->state.entries_added);
+    reply_stream_id(begin_field(report, "recorded-first-entry-id"), stream_first_id(stream));
 }
 
 static void describe_entry(struct report *report, const char *name, uint64_t rank)
 {
     struct stream_entry entry;
     if (stream_entry_at(&report->stream, rank, &entry)) {
-        reply_stream_entry(&report->stream, &entry, field(report, name));
+        reply_stream_entry(&report->stream, &entry, begin_field(report, name));
     } else {
-        reply_nil(field(report, name));
+        reply_nil(begin_field(report, name));
     }
 }
 
@@ -367,7 +368,7 @@ static void describe_briefly(struct report *report)
     reply_map(report->reply, 10);
     describe_state(report);
     const struct stream_ranks groups = stream_groups(&report->stream);
-    reply_integer(field(report, "groups"), (int64_t)(groups.end - groups.from));
+    reply_integer(begin_field(report, "groups"), (int64_t)(groups.end - groups.from));
     describe_entry(report, "first-entry", 0);
     describe_entry(report, "last-entry", stream_length(&report->stream) - 1);
 }
@@ -380,8 +381,8 @@ static void describe_fully(struct report *report)
     reply_map(report->reply, 9);
     describe_state(report);
     reply_stream_entries(&report->stream, (struct stream_ranks){0, stream_length(&report->stream)},
-                         (uint64_t)report->count_max, false, field(report, "entries"));
-    (void)field(report, "groups");
+                         (uint64_t)report->count_max, false, begin_field(report, "entries"));
+    (void)begin_field(report, "groups");
     describe_groups(report, true);
 }
 

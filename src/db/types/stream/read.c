@@ -248,7 +248,7 @@ static void note_consumer(struct stream *stream,
     }
 }
 
-static void serve(struct stream *stream, struct reading *reading, stream_id after)
+static void serve_stream(struct stream *stream, struct reading *reading, stream_id after)
 {
     const bool is_history = reading->is_for_group && after < STREAM_ID_MAX;
     struct batch batch = {0};
@@ -294,7 +294,7 @@ static int visit_streams(struct machine *machine,
              stream_group_require(&stream, &reading->group, NO_KEY_OR_GROUP_TO_READ, reply)) &&
             serves && parse_after(reading, i, &after, reply)) {
             const bool reads_last = wants_last_entry(reading, i) && stream_length(&stream) > 0;
-            serve(&stream, reading, reads_last ? stream_top_id(&stream) - 1 : after);
+            serve_stream(&stream, reading, reads_last ? stream_top_id(&stream) - 1 : after);
         }
         err = stream_close(&stream);
     }

@@ -12,7 +12,7 @@ struct edit {
     uint8_t *bytes; /* Owned: CHUNK_SIZE of them. */
 };
 
-static void corrupt(struct collection *collection)
+static void note_corruption(struct collection *collection)
 {
     collection->err = collection->err == Q_OK ? Q_ECORRUPT : collection->err;
 }
@@ -68,7 +68,7 @@ static struct bytes chunk_at(struct chunks *chunks, size_t index)
         return bytes_of(NULL, 0);
     }
     if (entry.value.size > CHUNK_SIZE) {
-        corrupt(&chunks->collection);
+        note_corruption(&chunks->collection);
         return bytes_of(NULL, 0);
     }
     return entry.value;
@@ -126,7 +126,7 @@ uint64_t chunks_size(struct collection *collection)
     struct reader r = reader_of(bytes_of(collection->header, sizeof collection->header));
     const uint64_t size = read_u64(&r);
     if (size > BITMAP_SIZE_MAX) {
-        corrupt(collection);
+        note_corruption(collection);
         return 0;
     }
     return size;
@@ -163,7 +163,7 @@ bool chunks_piece_at(struct collection *collection, uint64_t rank, struct string
     const size_t offset = __builtin_bswap32(read_u32(&key)) * CHUNK_SIZE;
     if (!reader_is_done(&key) || entry.value.size == 0 || entry.value.size > CHUNK_SIZE ||
         offset + entry.value.size > chunks_size(collection)) {
-        corrupt(collection);
+        note_corruption(collection);
         return false;
     }
     *out_piece = (struct string_piece){offset, entry.value};

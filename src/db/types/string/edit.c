@@ -17,7 +17,7 @@ static int write_part(struct string *string, uint64_t offset, struct bytes part,
     return err;
 }
 
-static int append(struct string *string, const void *parsed, struct buf *reply)
+static int append_value(struct string *string, const void *parsed, struct buf *reply)
 {
     const struct request *request = parsed;
     return write_part(string, string->size, request->args[1], reply);
@@ -25,7 +25,7 @@ static int append(struct string *string, const void *parsed, struct buf *reply)
 
 int string_append(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return string_run(machine, request->args[0], append, request, reply);
+    return string_run(machine, request->args[0], append_value, request, reply);
 }
 
 static int set_range(struct string *string, const void *parsed, struct buf *reply)
@@ -43,7 +43,7 @@ int string_set_range(struct machine *machine, const struct request *request, str
     return string_run(machine, request->args[0], set_range, request, reply);
 }
 
-static int increment(struct string *string, const void *parsed, struct buf *reply)
+static int increment_value(struct string *string, const void *parsed, struct buf *reply)
 {
     const struct request *request = parsed;
     uint8_t text[20];
@@ -68,7 +68,7 @@ static int increment(struct string *string, const void *parsed, struct buf *repl
 
 int string_increment(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return string_run(machine, request->args[0], increment, request, reply);
+    return string_run(machine, request->args[0], increment_value, request, reply);
 }
 
 static int increment_float(struct string *string, const void *parsed, struct buf *reply)

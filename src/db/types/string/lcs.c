@@ -10,8 +10,8 @@
 #include "db/types/work.h"
 
 /* Of (size of the first string + 256) x (size of the second + 64): 16 MiB of table. */
-#define LCS_CELLS_MAX ((size_t)128 * 1024 * 1024)
-#define BYTE_VALUES   256
+#define LCS_MATRIX_MAX ((size_t)128 * 1024 * 1024)
+#define BYTE_VALUES    256
 
 struct lcs_options {
     int64_t match_size_min;
@@ -20,7 +20,7 @@ struct lcs_options {
     bool wants_match_sizes;
 };
 
-struct table {
+struct matrix {
     struct bytes a;
     struct bytes b;
     size_t width; /* Words in a row. */
@@ -51,19 +51,19 @@ static bool parse_options(const struct request *request,
            parse_refuse(error, "If you want both the length and indexes, please just use IDX.");
 }
 
-static void table_fill(struct table *table)
+static void matrix_fill(struct matrix *matrix)
 {
-    const size_t width = table->b.size / 64 + 1;
+    const size_t width = matrix->b.size / 64 + 1;
     uint64_t *places = heap_alloc(BYTE_VALUES * width * sizeof *places);
-    for (size_t j = 0; j < table->b.size; j++) {
-        places[table->b.data[j] * width + j / 64] |= UINT64_C(1) << (j % 64);
+    for (size_t j = 0; j < matrix->b.size; j++) {
+        places[matrix->b.data[j] * width + j / 64] |= UINT64_C(1) << (j % 64);
     }
-    table->width = width;
-    table->rows = heap_alloc_raw((table->a.size + 1) * width * sizeof *table->rows);
-    memset(table->rows, 0xff, width * sizeof *table->rows);
-    for (size_t i = 0; i < table->a.size; i++) {
-        const uint64_t *equal = places + table->a.data[i] * width;
-        uint64_t *row = table->rows + i * width;
+    matrix->width = width;
+    matrix->rows = heap_alloc_raw((matrix->a.size + 1) * width * sizeof *matrix->rows);
+    memset(matrix->rows, 0xff, width * sizeof *matrix->rows);
+    for (size_t i = 0; i < matrix->a.size; i++) {
+        const uint64_t *equal = places + matrix->a.data[i] * width;
+        uint64_t *row = matrix->rows + i * width;
         uint64_t carry = 0;
         for (size_t k = 0; k < width; k++) {
             const uint64_t partial = row[k] + (row[k] & equal[k]);
@@ -84,19 +84,19 @@ struct match {
 
 /* Steps from one match to the one before it; begin at the ends of both strings. Of several
  * subsequences of one length this finds the one that Redis does. */
-static bool match_previous(const struct table *table, struct match *match)
+static bool match_previous(const struct matrix *matrix, struct match *match)
 {
     size_t i = match->a_at;
     size_t j = match->b_at;
-    while (i > 0 && j > 0 && table->a.data[i - 1] != table->b.data[j - 1]) {
-        if ((table->rows[i * table->width + (j - 1) / 64] >> ((j - 1) % 64) & 1) == 0) {
+    while (i > 0 && j > 0 && matrix->a.data[i - 1] != matrix->b.data[j - 1]) {
+        if ((matrix->rows[i * matrix->width + (j - 1) / 64] >> ((j - 1) % 64) & 1) == 0) {
             i--;
         } else {
             j--;
         }
     }
     size_t size = 0;
-    while (size < i && size < j && table->a.data[i - size - 1] == table->b.data[j - size - 1]) {
+    while (size < i && size < j && matrix->a.data[i - size - 1] == matrix->b.data[j - size - 1]) {
         size++;
     }
     *match = (struct match){.a_at = i - size, .b_at = j - size, .size = size};
@@ -110,15 +110,15 @@ static void reply_range(struct buf *reply, size_t at, size_t size)
     reply_integer(reply, (int64_t)(at + size - 1));
 }
 
-static void reply_matches(const struct table *table,
+static void reply_matches(const struct matrix *matrix,
                           const struct lcs_options *options,
                           struct buf *reply)
 {
     struct buf matches = {0};
     size_t count = 0;
     size_t length = 0;
-    struct match match = {.a_at = table->a.size, .b_at = table->b.size};
-    while (match_previous(table, &match)) {
+    struct match match = {.a_at = matrix->a.size, .b_at = matrix->b.size};
+    while (match_previous(matrix, &match)) {
         length += match.size;
         if ((int64_t)match.size < options->match_size_min) {
             continue;
@@ -140,56 +140,56 @@ static void reply_matches(const struct table *table,
     buf_deinit(&matches);
 }
 
-static void reply_subsequence(const struct table *table, bool is_length_only, struct buf *reply)
+static void reply_subsequence(const struct matrix *matrix, bool is_length_only, struct buf *reply)
 {
-    uint8_t *text = heap_alloc_raw(table->a.size + 1);
-    size_t start = table->a.size;
-    struct match match = {.a_at = table->a.size, .b_at = table->b.size};
-    while (match_previous(table, &match)) {
+    uint8_t *text = heap_alloc_raw(matrix->a.size + 1);
+    size_t start = matrix->a.size;
+    struct match match = {.a_at = matrix->a.size, .b_at = matrix->b.size};
+    while (match_previous(matrix, &match)) {
         start -= match.size;
-        memcpy(text + start, table->a.data + match.a_at, match.size);
+        memcpy(text + start, matrix->a.data + match.a_at, match.size);
     }
     if (is_length_only) {
-        reply_integer(reply, (int64_t)(table->a.size - start));
+        reply_integer(reply, (int64_t)(matrix->a.size - start));
     } else {
-        reply_bulk(reply, bytes_of(text + start, table->a.size - start));
+        reply_bulk(reply, bytes_of(text + start, matrix->a.size - start));
     }
     heap_free(text);
 }
 
-static int compare(struct string *a,
-                   struct string *b,
-                   const struct lcs_options *options,
-                   struct buf *reply)
+static int compare_strings(struct string *a,
+                           struct string *b,
+                           const struct lcs_options *options,
+                           struct buf *reply)
 {
     if (a->is_wrong_type || b->is_wrong_type) {
         reply_error(reply, "ERR", "The specified keys must contain string values");
         return Q_OK;
     }
-    if ((a->size + BYTE_VALUES) * (b->size + 64) > LCS_CELLS_MAX) {
+    if ((a->size + BYTE_VALUES) * (b->size + 64) > LCS_MATRIX_MAX) {
         reply_error(reply, "TOOBIG",
                     "the strings are too long for LCS: (%zu + 256) x (%zu + 64) "
                     "exceeds %zu",
-                    a->size, b->size, LCS_CELLS_MAX);
+                    a->size, b->size, LCS_MATRIX_MAX);
         return Q_OK;
     }
-    struct table table = {0};
-    int err = string_view(a, 0, a->size, &table.a);
-    err = err == Q_OK ? string_view(b, 0, b->size, &table.b) : err;
+    struct matrix matrix = {0};
+    int err = string_view(a, 0, a->size, &matrix.a);
+    err = err == Q_OK ? string_view(b, 0, b->size, &matrix.b) : err;
     if (err != Q_OK) {
         return err;
     }
     if (!meter_take(a->machine, (a->size + BYTE_VALUES) * (b->size + 64) / 8)) {
         return Q_ENOMEM;
     }
-    table_fill(&table);
-    work_add(a->machine, 0, (a->size + BYTE_VALUES) * table.width * sizeof *table.rows);
+    matrix_fill(&matrix);
+    work_add(a->machine, 0, (a->size + BYTE_VALUES) * matrix.width * sizeof *matrix.rows);
     if (options->wants_matches) {
-        reply_matches(&table, options, reply);
+        reply_matches(&matrix, options, reply);
     } else {
-        reply_subsequence(&table, options->wants_length, reply);
+        reply_subsequence(&matrix, options->wants_length, reply);
     }
-    heap_free(table.rows);
+    heap_free(matrix.rows);
     return Q_OK;
 }
 
@@ -204,7 +204,7 @@ int string_common(struct machine *machine, const struct request *request, struct
     if (err == Q_OK) {
         struct string b;
         err = string_open(machine, request->args[1], &b);
-        err = err == Q_OK ? compare(&a, &b, &options, reply) : err;
+        err = err == Q_OK ? compare_strings(&a, &b, &options, reply) : err;
         string_close(&b);
     }
     string_close(&a);

@@ -82,7 +82,7 @@ void value_write_timed(struct machine *machine,
     }
 }
 
-static int get(struct string *string, const void *parsed, struct buf *reply)
+static int reply_value(struct string *string, const void *parsed, struct buf *reply)
 {
     (void)parsed;
     return string_fits_reply(string, string->size, reply) ? reply_string(string, reply) : Q_OK;
@@ -90,7 +90,7 @@ static int get(struct string *string, const void *parsed, struct buf *reply)
 
 Q_FLATTEN int string_get(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return string_run(machine, request->args[0], get, NULL, reply);
+    return string_run(machine, request->args[0], reply_value, NULL, reply);
 }
 
 /* The key would be gone at once. */

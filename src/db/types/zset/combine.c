@@ -180,7 +180,7 @@ static bool load_item(void *context, struct zset_member member)
 
 /* Reads the members of the first `source_count` sources, and sorts them by hash: lookups in that
  * order read each page of an index once. */
-static int load(struct combination *c, size_t source_count)
+static int load_sources(struct combination *c, size_t source_count)
 {
     uint64_t total = 0;
     c->batch.count = 0;
@@ -224,7 +224,7 @@ static void merge_equal_items(struct combination *c)
 }
 
 /* Keeps the items that the source has; for a difference, those that it has not. */
-static int filter(struct combination *c, const struct source *source)
+static int filter_items(struct combination *c, const struct source *source)
 {
     struct zset_input input;
     (void)zset_input_open(&input, c->machine, source->key); /* It has been measured. */
@@ -249,7 +249,7 @@ static int filter(struct combination *c, const struct source *source)
     return zset_input_close(&input);
 }
 
-static int compute(struct combination *c)
+static int compute_result(struct combination *c)
 {
     Q_CHECK(c->source_count > 0);
     /* Redis aggregates from the smallest input to the largest, and sums depend on their order. */
@@ -262,13 +262,13 @@ static int compute(struct combination *c)
         c->is_cut_short = true;
         return Q_OK;
     }
-    int err = load(c, c->algebra == UNION ? c->source_count : 1);
+    int err = load_sources(c, c->algebra == UNION ? c->source_count : 1);
     if (c->algebra == UNION) {
         merge_equal_items(c);
         return err;
     }
     for (size_t i = 1; i < c->source_count && c->batch.count > 0 && err == Q_OK; i++) {
-        err = c->sources[i].count > 0 ? filter(c, &c->sources[i]) : Q_OK;
+        err = c->sources[i].count > 0 ? filter_items(c, &c->sources[i]) : Q_OK;
     }
     return err;
 }
@@ -277,7 +277,7 @@ static int compute(struct combination *c)
 static int compute_up_to_limit(struct combination *c)
 {
     for (c->sample_size = SAMPLE_SIZE_FIRST;; c->sample_size *= SAMPLE_GROWTH) {
-        const int err = compute(c);
+        const int err = compute_result(c);
         if (err != Q_OK || !c->is_cut_short || work_is_spent(&c->work) ||
             !meter_fits(c->machine, 0) || c->batch.count >= (uint64_t)c->limit) {
             return err;
@@ -288,7 +288,7 @@ static int compute_up_to_limit(struct combination *c)
 /* ---- results ---- */
 
 /* The items are sorted by hash. */
-static int store(struct combination *c, struct bytes key)
+static int store_result(struct combination *c, struct bytes key)
 {
     struct zset target;
     zset_open_new(&target, c->machine, key);
@@ -303,7 +303,7 @@ static int store(struct combination *c, struct bytes key)
     return zset_close(&target);
 }
 
-static int deliver(struct combination *c, const struct request *request, struct buf *reply)
+static int deliver_result(struct combination *c, const struct request *request, struct buf *reply)
 {
     if (c->limit > 0 && c->batch.count >= (uint64_t)c->limit) {
         reply_integer(reply, c->limit);
@@ -320,7 +320,7 @@ static int deliver(struct combination *c, const struct request *request, struct 
     }
     if (c->output != OUTPUT_LIST) {
         reply_integer(reply, (int64_t)c->batch.count);
-        return c->output == OUTPUT_STORE ? store(c, request->args[0]) : Q_OK;
+        return c->output == OUTPUT_STORE ? store_result(c, request->args[0]) : Q_OK;
     }
     zset_batch_sort_by_score(&c->batch);
     zset_reply_head(reply, c->batch.count, c->with_scores);
@@ -330,11 +330,11 @@ static int deliver(struct combination *c, const struct request *request, struct 
     return Q_OK;
 }
 
-static int combine(struct machine *machine,
-                   const struct request *request,
-                   enum algebra algebra,
-                   enum output output,
-                   struct buf *reply)
+static int combine_zsets(struct machine *machine,
+                         const struct request *request,
+                         enum algebra algebra,
+                         enum output output,
+                         struct buf *reply)
 {
     struct combination c = {
         .machine = machine, .work.machine = machine, .algebra = algebra, .output = output};
@@ -342,10 +342,10 @@ static int combine(struct machine *machine,
     int err =
         parse_combination(&c, request, reply) ? measure_sources(&c, reply, &are_usable) : Q_OK;
     if (err == Q_OK && are_usable) {
-        err = c.limit > 0 ? compute_up_to_limit(&c) : compute(&c);
+        err = c.limit > 0 ? compute_up_to_limit(&c) : compute_result(&c);
     }
     if (err == Q_OK && are_usable) {
-        err = deliver(&c, request, reply);
+        err = deliver_result(&c, request, reply);
     }
     heap_free(c.sources);
     zset_batch_deinit(&c.batch);
@@ -354,35 +354,35 @@ static int combine(struct machine *machine,
 
 int zset_zunion(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, UNION, OUTPUT_LIST, reply);
+    return combine_zsets(machine, request, UNION, OUTPUT_LIST, reply);
 }
 
 int zset_zunionstore(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, UNION, OUTPUT_STORE, reply);
+    return combine_zsets(machine, request, UNION, OUTPUT_STORE, reply);
 }
 
 int zset_zinter(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, INTERSECTION, OUTPUT_LIST, reply);
+    return combine_zsets(machine, request, INTERSECTION, OUTPUT_LIST, reply);
 }
 
 int zset_zinterstore(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, INTERSECTION, OUTPUT_STORE, reply);
+    return combine_zsets(machine, request, INTERSECTION, OUTPUT_STORE, reply);
 }
 
 int zset_zintercard(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, INTERSECTION, OUTPUT_COUNT, reply);
+    return combine_zsets(machine, request, INTERSECTION, OUTPUT_COUNT, reply);
 }
 
 int zset_zdiff(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, DIFFERENCE, OUTPUT_LIST, reply);
+    return combine_zsets(machine, request, DIFFERENCE, OUTPUT_LIST, reply);
 }
 
 int zset_zdiffstore(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return combine(machine, request, DIFFERENCE, OUTPUT_STORE, reply);
+    return combine_zsets(machine, request, DIFFERENCE, OUTPUT_STORE, reply);
 }

@@ -98,10 +98,10 @@ static enum add_result add_one(struct zset *zset, unsigned flags, struct zset_me
     return ADD_UPDATED;
 }
 
-static int add(struct machine *machine,
-               const struct request *request,
-               unsigned flags,
-               struct buf *reply)
+static int add_members(struct machine *machine,
+                       const struct request *request,
+                       unsigned flags,
+                       struct buf *reply)
 {
     size_t first = 0;
     struct zset zset;
@@ -136,12 +136,12 @@ static int add(struct machine *machine,
 
 int zset_zadd(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return add(machine, request, 0, reply);
+    return add_members(machine, request, 0, reply);
 }
 
 int zset_zincrby(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return add(machine, request, ADD_INCR, reply);
+    return add_members(machine, request, ADD_INCR, reply);
 }
 
 int zset_zrem(struct machine *machine, const struct request *request, struct buf *reply)

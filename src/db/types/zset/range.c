@@ -174,10 +174,10 @@ static struct zset_span span_of(struct zset *zset, const struct range *range)
 
 /* ---- listing ---- */
 
-static int list(struct machine *machine,
-                const struct request *request,
-                struct range range,
-                struct buf *reply)
+static int reply_range(struct machine *machine,
+                       const struct request *request,
+                       struct range range,
+                       struct buf *reply)
 {
     range.takes_scores = true;
     if (!parse_range(&range, request->args + 1, request->arg_count - 1, reply)) {
@@ -202,33 +202,34 @@ static int list(struct machine *machine,
 
 int zset_zrange(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return list(machine, request, (struct range){.takes_kind = true, .takes_direction = true},
-                reply);
+    return reply_range(machine, request,
+                       (struct range){.takes_kind = true, .takes_direction = true}, reply);
 }
 
 int zset_zrevrange(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return list(machine, request, (struct range){.is_reverse = true}, reply);
+    return reply_range(machine, request, (struct range){.is_reverse = true}, reply);
 }
 
 int zset_zrangebyscore(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return list(machine, request, (struct range){.kind = BY_SCORE}, reply);
+    return reply_range(machine, request, (struct range){.kind = BY_SCORE}, reply);
 }
 
 int zset_zrevrangebyscore(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return list(machine, request, (struct range){.kind = BY_SCORE, .is_reverse = true}, reply);
+    return reply_range(machine, request, (struct range){.kind = BY_SCORE, .is_reverse = true},
+                       reply);
 }
 
 int zset_zrangebylex(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return list(machine, request, (struct range){.kind = BY_LEX}, reply);
+    return reply_range(machine, request, (struct range){.kind = BY_LEX}, reply);
 }
 
 int zset_zrevrangebylex(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return list(machine, request, (struct range){.kind = BY_LEX, .is_reverse = true}, reply);
+    return reply_range(machine, request, (struct range){.kind = BY_LEX, .is_reverse = true}, reply);
 }
 
 /* ---- storing ---- */
@@ -286,10 +287,10 @@ int zset_zrangestore(struct machine *machine, const struct request *request, str
 /* ---- counting and removing ---- */
 
 /* Replies with the length of the range. A write also removes it. */
-static int measure(struct machine *machine,
-                   const struct request *request,
-                   enum range_kind kind,
-                   struct buf *reply)
+static int count_or_remove_range(struct machine *machine,
+                                 const struct request *request,
+                                 enum range_kind kind,
+                                 struct buf *reply)
 {
     struct range range = {.kind = kind};
     if (!parse_range(&range, request->args + 1, 2, reply)) {
@@ -310,15 +311,15 @@ static int measure(struct machine *machine,
 
 int zset_measure_by_rank(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return measure(machine, request, BY_RANK, reply);
+    return count_or_remove_range(machine, request, BY_RANK, reply);
 }
 
 int zset_measure_by_score(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return measure(machine, request, BY_SCORE, reply);
+    return count_or_remove_range(machine, request, BY_SCORE, reply);
 }
 
 int zset_measure_by_lex(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return measure(machine, request, BY_LEX, reply);
+    return count_or_remove_range(machine, request, BY_LEX, reply);
 }

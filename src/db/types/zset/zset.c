@@ -91,7 +91,7 @@ static bool is_live(struct zset *zset, struct zset_member indexed)
            tree_find(order_of(zset), order_key(zset, indexed), NULL, NULL);
 }
 
-static void sweep(struct zset *zset)
+static void sweep_stale_index(struct zset *zset)
 {
     uint8_t *header = zset->collection.header;
     uint64_t rank = prefix_of(bytes_of(header, PREFIX_SIZE));
@@ -144,7 +144,7 @@ static bool is_cheap_to_reindex(struct zset *zset)
     return bytes < UNINDEX_BYTES_MAX;
 }
 
-static void reindex(struct zset *zset)
+static void rebuild_index(struct zset *zset)
 {
     tree_remove_range(index_of(zset), 0, tree_count(index_of(zset)));
     struct zset_member member;
@@ -204,9 +204,9 @@ void zset_open_new(struct zset *zset, struct machine *machine, struct bytes key)
 void zset_save(struct zset *zset)
 {
     if (stale_count(zset) > 0 && is_cheap_to_reindex(zset)) {
-        reindex(zset);
+        rebuild_index(zset);
     }
-    sweep(zset);
+    sweep_stale_index(zset);
     collection_save(&zset->collection);
 }
 

@@ -25,16 +25,16 @@
 #define RANGES_BODY_MAX ((size_t)1024 * 1024)
 
 /* What a connection waits for: one of the three. */
-struct http_cut {
+struct http_snapshot {
     struct http_session *http; /* Borrowed: its owner. */
     bool is_opening;
-    struct cut_opening opening;
+    struct backup_opening opening;
     uint16_t *passed; /* Owned: for `opening`. */
-    struct cut_page page;
+    struct backup_page page;
     struct write_pause pause;
 };
 
-void http_cut_free(struct http_cut *cut)
+void http_snapshot_free(struct http_snapshot *cut)
 {
     if (cut == NULL) {
         return;
@@ -42,18 +42,18 @@ void http_cut_free(struct http_cut *cut)
     if (cut->pause.done != NULL) {
         node_pause_cancel(cut->http->session->front->node->router, &cut->pause);
     } else if (cut->is_opening) {
-        node_cut_open_cancel(&cut->opening);
+        node_backup_open_cancel(&cut->opening);
     } else {
-        node_cut_read_cancel(&cut->page);
+        node_backup_read_cancel(&cut->page);
     }
     heap_free(cut->passed);
     heap_free(cut);
 }
 
 /* The session waits from here on, perhaps not for long. */
-static struct http_cut *begin(struct http_session *http, bool is_opening)
+static struct http_snapshot *begin_task(struct http_session *http, bool is_opening)
 {
-    struct http_cut *cut = heap_alloc(sizeof *cut);
+    struct http_snapshot *cut = heap_alloc(sizeof *cut);
     cut->http = http;
     cut->is_opening = is_opening;
     http->cut = cut;
@@ -62,7 +62,7 @@ static struct http_cut *begin(struct http_session *http, bool is_opening)
 }
 
 /* It is answered. */
-static void end(struct http_cut *cut)
+static void end_task(struct http_snapshot *cut)
 {
     struct http_session *http = cut->http;
     Q_CHECK(http->cut == cut);
@@ -87,18 +87,18 @@ static bool read_number(struct http_session *http, struct bytes word, uint64_t *
 }
 
 /* The number of a cut that the user may have. False: answered. */
-static bool read_cut(struct http_session *http, struct bytes word, uint64_t *out_number)
+static bool read_snapshot(struct http_session *http, struct bytes word, uint64_t *out_number)
 {
     const struct front *front = http->session->front;
-    struct node_cut cut;
+    struct node_backup cut;
     return read_number(http, word, out_number) &&
-           (!front->checks_access || !node_cut_renew(front->node->control, *out_number, &cut) ||
+           (!front->checks_access || !node_backup_renew(front->node->control, *out_number, &cut) ||
             http_access_has_shard(http, cut.group));
 }
 
 /* ---- opening ---- */
 
-static json_t *make_cut(const struct node_context *ctx, const struct node_cut *cut)
+static json_t *make_snapshot(const struct node_context *ctx, const struct node_backup *cut)
 {
     json_t *json = json_object();
     (void)json_object_set_new(json, "cut", http_json_of_count(cut->id));
@@ -134,13 +134,13 @@ static void answer_bad_share(struct http_session *http)
                       bytes_of(NULL, 0));
 }
 
-static void on_opened(struct cut_opening *opening)
+static void on_opened(struct backup_opening *opening)
 {
-    struct http_cut *cut = opening->owner;
+    struct http_snapshot *cut = opening->owner;
     struct http_session *http = cut->http;
     const struct bytes nothing = {0};
     if (opening->result == Q_OK) {
-        http_answer_json(http, 200, make_cut(http->session->front->node->ctx, &opening->cut));
+        http_answer_json(http, 200, make_snapshot(http->session->front->node->ctx, &opening->cut));
     } else if (opening->result == Q_ENOTFOUND) {
         http_answer_error(http, 404, "not_found", "there is no such shard of keys", nothing);
     } else if (opening->result == Q_ENOTLEADER) {
@@ -161,11 +161,11 @@ static void on_opened(struct cut_opening *opening)
             "resharded: ask again",
             nothing);
     }
-    end(cut);
+    end_task(cut);
 }
 
 /* Reads the body into the opening. False: it is malformed. */
-static bool read_share(struct http_cut *cut, struct bytes body)
+static bool read_share(struct http_snapshot *cut, struct bytes body)
 {
     json_t *json = body.size > 0 ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES)
                                  : json_object();
@@ -178,7 +178,8 @@ static bool read_share(struct http_cut *cut, struct bytes body)
     cut->passed = count > 0 ? heap_alloc(count * sizeof *cut->passed) : NULL;
     for (size_t i = 0; i < count && is_sound; i++) {
         const json_int_t slot = json_integer_value(json_array_get(passed, i));
-        is_sound = json_is_integer(json_array_get(passed, i)) && slot >= 0 && slot <= CUT_SLOT_END;
+        is_sound =
+            json_is_integer(json_array_get(passed, i)) && slot >= 0 && slot <= BACKUP_SLOT_END;
         cut->passed[i] = (uint16_t)slot;
     }
     cut->opening.reshard = (uint64_t)reshard;
@@ -189,7 +190,7 @@ static bool read_share(struct http_cut *cut, struct bytes body)
     return is_sound;
 }
 
-void http_cut_open(struct http_session *http, struct bytes id)
+void http_snapshot_open(struct http_session *http, struct bytes id)
 {
     uint64_t number = 0;
     if (!read_number(http, id, &number)) {
@@ -199,13 +200,13 @@ void http_cut_open(struct http_session *http, struct bytes id)
     if (!http_access_has_shard(http, group)) {
         return;
     }
-    struct http_cut *cut = begin(http, true);
-    cut->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = cut};
+    struct http_snapshot *cut = begin_task(http, true);
+    cut->opening = (struct backup_opening){.group = group, .done = on_opened, .owner = cut};
     if (read_share(cut, http->request.body)) {
-        node_cut_open(http->session->front->node->control, &cut->opening);
+        node_backup_open(http->session->front->node->control, &cut->opening);
     } else {
         answer_bad_share(http);
-        end(cut);
+        end_task(cut);
     }
 }
 
@@ -218,28 +219,28 @@ static void answer_gone(struct http_session *http)
                       bytes_of(NULL, 0));
 }
 
-void http_cut_show(struct http_session *http, struct bytes id)
+void http_snapshot_show(struct http_session *http, struct bytes id)
 {
     struct node *node = http->session->front->node;
-    struct node_cut cut;
+    struct node_backup cut;
     uint64_t number = 0;
-    if (!read_cut(http, id, &number)) {
+    if (!read_snapshot(http, id, &number)) {
         return;
     }
-    if (node_cut_renew(node->control, number, &cut)) {
-        http_answer_json(http, 200, make_cut(node->ctx, &cut));
+    if (node_backup_renew(node->control, number, &cut)) {
+        http_answer_json(http, 200, make_snapshot(node->ctx, &cut));
     } else {
         answer_gone(http);
     }
 }
 
-void http_cut_close(struct http_session *http, struct bytes id)
+void http_snapshot_close(struct http_session *http, struct bytes id)
 {
     uint64_t number = 0;
-    if (!read_cut(http, id, &number)) {
+    if (!read_snapshot(http, id, &number)) {
         return;
     }
-    if (node_cut_close(http->session->front->node->control, number)) {
+    if (node_backup_close(http->session->front->node->control, number)) {
         outdated_backup_answer_close(http);
     } else {
         answer_gone(http);
@@ -248,9 +249,9 @@ void http_cut_close(struct http_session *http, struct bytes id)
 
 /* ---- pages ---- */
 
-static void on_page(struct cut_page *page)
+static void on_page(struct backup_page *page)
 {
-    struct http_cut *cut = page->owner;
+    struct http_snapshot *cut = page->owner;
     struct http_session *http = cut->http;
     if (page->result == Q_OK) {
         http_answer_value(http, page->bytes);
@@ -267,7 +268,7 @@ static void on_page(struct cut_page *page)
         http_answer_error(http, 500, "storage", "reading the state failed here: ask another node",
                           bytes_of_text(err_text(page->result)));
     }
-    end(cut);
+    end_task(cut);
 }
 
 /* A number of the query, or what is in *out_number. False: answered. */
@@ -322,17 +323,17 @@ static struct place_range *read_ranges(struct http_session *http, size_t *out_co
     return ranges;
 }
 
-static void read_page(struct http_session *http, struct bytes id, enum cut_content content)
+static void read_page(struct http_session *http, struct bytes id, enum backup_content content)
 {
     uint64_t number = 0;
     uint64_t page = 0;
     uint64_t from = 0;
-    uint64_t to = CUT_SLOT_END;
+    uint64_t to = BACKUP_SLOT_END;
     uint64_t alive_ms = 0;
     uint64_t format = RECORD_FORMAT_1;
-    if (!read_cut(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
-        !take_number(http, "from", CUT_SLOT_END, &from) ||
-        !take_number(http, "to", CUT_SLOT_END, &to) ||
+    if (!read_snapshot(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
+        !take_number(http, "from", BACKUP_SLOT_END, &from) ||
+        !take_number(http, "to", BACKUP_SLOT_END, &to) ||
         !take_number(http, "alive", INT64_MAX, &alive_ms) ||
         !take_number(http, "record_format", RECORD_FORMAT_2, &format)) {
         return;
@@ -347,42 +348,42 @@ static void read_page(struct http_session *http, struct bytes id, enum cut_conte
     if (has_ranges && ranges == NULL) {
         return;
     }
-    struct http_cut *cut = begin(http, false);
-    cut->page = (struct cut_page){.cut = number,
-                                  .content = content,
-                                  .slot_from = (uint32_t)from,
-                                  .slot_to = (uint32_t)to,
-                                  .alive_ms = alive_ms,
-                                  .format = (unsigned)format,
-                                  .ranges = ranges,
-                                  .range_count = range_count,
-                                  .number = page,
-                                  .done = on_page,
-                                  .owner = cut};
-    node_cut_read(http->session->front->node->control, &cut->page);
+    struct http_snapshot *cut = begin_task(http, false);
+    cut->page = (struct backup_page){.cut = number,
+                                     .content = content,
+                                     .slot_from = (uint32_t)from,
+                                     .slot_to = (uint32_t)to,
+                                     .alive_ms = alive_ms,
+                                     .format = (unsigned)format,
+                                     .ranges = ranges,
+                                     .range_count = range_count,
+                                     .number = page,
+                                     .done = on_page,
+                                     .owner = cut};
+    node_backup_read(http->session->front->node->control, &cut->page);
     heap_free(ranges);
 }
 
-void http_cut_read(struct http_session *http, struct bytes id, bool records)
+void http_snapshot_read(struct http_session *http, struct bytes id, bool records)
 {
-    read_page(http, id, records ? CUT_RECORDS : CUT_SLOTS);
+    read_page(http, id, records ? BACKUP_RECORDS : BACKUP_SLOTS);
 }
 
-void http_cut_read_rows(struct http_session *http, const struct http_words *words)
+void http_snapshot_read_rows(struct http_session *http, const struct http_words *words)
 {
-    read_page(http, words->at[0], CUT_ROWS);
+    read_page(http, words->at[0], BACKUP_ROWS);
 }
 
-void http_cut_read_digests(struct http_session *http, const struct http_words *words)
+void http_snapshot_read_digests(struct http_session *http, const struct http_words *words)
 {
-    read_page(http, words->at[0], CUT_DIGESTS);
+    read_page(http, words->at[0], BACKUP_DIGESTS);
 }
 
 /* ---- pauses ---- */
 
 static void on_paused(struct write_pause *pause)
 {
-    struct http_cut *cut = pause->owner;
+    struct http_snapshot *cut = pause->owner;
     if (pause->is_held) {
         http_answer_json(cut->http, 200, json_pack("{s:I}", "pause", (json_int_t)pause->number));
     } else if (pause->is_busy) {
@@ -394,7 +395,7 @@ static void on_paused(struct write_pause *pause)
                           "the writes of this keyspace were not paused all the time: begin again",
                           bytes_of(NULL, 0));
     }
-    end(cut);
+    end_task(cut);
 }
 
 /* NULL: answered. */
@@ -427,7 +428,7 @@ static const struct cluster_keyspace *read_pausable(struct http_session *http, s
     return keyspace;
 }
 
-void http_cut_pause(struct http_session *http, const struct http_words *words)
+void http_snapshot_pause(struct http_session *http, const struct http_words *words)
 {
     const struct cluster_keyspace *keyspace = read_pausable(http, words->at[0]);
     uint64_t factor = 1;
@@ -435,20 +436,20 @@ void http_cut_pause(struct http_session *http, const struct http_words *words)
         return;
     }
     const size_t shards = (size_t)keyspace->shard_count + keyspace->next_count;
-    struct http_cut *cut = begin(http, false);
+    struct http_snapshot *cut = begin_task(http, false);
     cut->pause = (struct write_pause){.done = on_paused, .owner = cut};
     node_pause_begin(
         http->session->front->node->router, &cut->pause, keyspace->id,
         (uint32_t)((factor > 0 ? factor : 1) * (PAUSE_MS + PAUSE_MS_PER_SHARD * shards)));
 }
 
-void http_cut_resume(struct http_session *http, const struct http_words *words)
+void http_snapshot_resume(struct http_session *http, const struct http_words *words)
 {
     uint64_t number = 0;
     if (read_pausable(http, words->at[0]) == NULL || !read_number(http, words->at[1], &number)) {
         return;
     }
-    struct http_cut *cut = begin(http, false);
+    struct http_snapshot *cut = begin_task(http, false);
     cut->pause = (struct write_pause){.done = on_paused, .owner = cut, .number = number};
     node_pause_end(http->session->front->node->router, &cut->pause);
 }

@@ -20,21 +20,21 @@
 #include "base/bytes.h"
 
 struct http_session;
-struct http_cut;
+struct http_snapshot;
 struct http_words;
 
 /* Answer the request, or will; the caller has looked at the method. `id` is a word of the path, as
  * sent. */
-void http_cut_open(struct http_session *http, struct bytes id);
-void http_cut_show(struct http_session *http, struct bytes id);
-void http_cut_close(struct http_session *http, struct bytes id);
-void http_cut_read(struct http_session *http, struct bytes id, bool records);
-void http_cut_read_rows(struct http_session *http, const struct http_words *words);
-void http_cut_read_digests(struct http_session *http, const struct http_words *words);
-void http_cut_pause(struct http_session *http, const struct http_words *words);
-void http_cut_resume(struct http_session *http, const struct http_words *words);
+void http_snapshot_open(struct http_session *http, struct bytes id);
+void http_snapshot_show(struct http_session *http, struct bytes id);
+void http_snapshot_close(struct http_session *http, struct bytes id);
+void http_snapshot_read(struct http_session *http, struct bytes id, bool records);
+void http_snapshot_read_rows(struct http_session *http, const struct http_words *words);
+void http_snapshot_read_digests(struct http_session *http, const struct http_words *words);
+void http_snapshot_pause(struct http_session *http, const struct http_words *words);
+void http_snapshot_resume(struct http_session *http, const struct http_words *words);
 
 /* The connection is gone: whatever it waits for is cancelled. NULL is fine. */
-void http_cut_free(struct http_cut *cut);
+void http_snapshot_free(struct http_snapshot *cut);
 
 #endif

@@ -36,7 +36,7 @@ void http_change_free(struct http_change *change)
 /* --- The answer ------------------------------------------------------------------------------- */
 
 /* Detaches the change, so that the answer may begin the next request. */
-static void end(struct http_change *change)
+static void end_change(struct http_change *change)
 {
     struct http_session *http = change->http;
     Q_CHECK(http->change == change);
@@ -46,10 +46,13 @@ static void end(struct http_change *change)
     session_wake(http->session);
 }
 
-static void refuse(struct http_change *change, int status, const char *error, const char *text)
+static void refuse_change(struct http_change *change,
+                          int status,
+                          const char *error,
+                          const char *text)
 {
     http_answer_error(change->http, status, error, text, bytes_of(NULL, 0));
-    end(change);
+    end_change(change);
 }
 
 /* "2, 3": the voters of group 0 of which nothing is heard. */
@@ -87,7 +90,7 @@ static void refuse_with_silent(struct http_change *change,
     http_answer_error(change->http, status, error, text, buf_bytes(&detail));
     buf_deinit(&silent);
     buf_deinit(&detail);
-    end(change);
+    end_change(change);
 }
 
 static void answer_done(struct http_change *change, uint32_t id, uint64_t version)
@@ -96,7 +99,7 @@ static void answer_done(struct http_change *change, uint32_t id, uint64_t versio
     (void)json_object_set_new(json, "id", http_json_of_count(id));
     (void)json_object_set_new(json, "version", http_json_of_count(version));
     http_answer_json(change->http, 200, json);
-    end(change);
+    end_change(change);
 }
 
 /* --- Invitations ------------------------------------------------------------------------------ */
@@ -109,13 +112,13 @@ static void on_invited(struct node_invitation *invitation)
         answer_done(change, invitation->id,
                     node_map(change->http->session->front->node->ctx)->version);
     } else if (invitation->result == Q_EINVAL) {
-        refuse(change, 409, "refused", invitation->text);
+        refuse_change(change, 409, "refused", invitation->text);
     } else {
-        refuse(change, 503, "not_joined", invitation->text);
+        refuse_change(change, 503, "not_joined", invitation->text);
     }
 }
 
-static void invite(struct http_change *change, struct control *control)
+static void invite_node(struct http_change *change, struct control *control)
 {
     change->is_inviting = true;
     change->invitation = (struct node_invitation){.replaces = change->node,
@@ -134,15 +137,15 @@ static void on_done(struct map_change *map_change)
     struct http_change *change = map_change->owner;
     switch (map_change->result) {
     case Q_OK: answer_done(change, map_change->id, map_change->version); return;
-    case Q_EINVAL: refuse(change, 409, "refused", map_change->text); return;
+    case Q_EINVAL: refuse_change(change, 409, "refused", map_change->text); return;
     case Q_EUNKNOWN: refuse_with_silent(change, 504, "outcome_unknown", map_change->text); return;
     case Q_ESTALE:
         if (change->tries < HTTP_CHANGE_TRIES_MAX) {
             start_try(change);
             return;
         }
-        refuse(change, 503, "map_changing",
-               "others keep changing the same thing, nothing was done: try again");
+        refuse_change(change, 503, "map_changing",
+                      "others keep changing the same thing, nothing was done: try again");
         return;
     default: refuse_with_silent(change, 503, "no_quorum", map_change->text); return;
     }
@@ -165,7 +168,7 @@ static void on_counted(struct node_request *request, struct bytes reply)
                       "the keys of this keyspace cannot be counted now, nothing was done: try "
                       "again, or drop it with --force, whatever is in it",
                       told ? item.bytes : bytes_of(NULL, 0));
-    end(change);
+    end_change(change);
 }
 
 /* False: first its keys are counted. */
@@ -200,7 +203,7 @@ static bool decide_finalize(struct http_change *change, struct cluster_command *
         node_finalize_command(change->http->session->front->node->links, out_command, &why);
     if (!is_ready) {
         buf_append(&why, bytes_of("", 1));
-        refuse(change, 409, "refused", (const char *)buf_bytes(&why).data);
+        refuse_change(change, 409, "refused", (const char *)buf_bytes(&why).data);
     }
     buf_deinit(&why);
     return is_ready;
@@ -216,11 +219,12 @@ static bool decide_reshard(struct http_change *change,
     if (keyspace->has_cross_slot && !keyspace_has_several_shards(keyspace) &&
         !keyspace_crosses_shards(change->http->session->front->node->ctx, keyspace) &&
         out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {
-        refuse(change, 409, "refused",
-               "clients use keys of different hash slots together in this keyspace. With several "
-               "shards such transactions, scripts, blocking pops and commands like RENAME or "
-               "SINTER fail with CROSSSLOT, and MSET is atomic per shard only. Give those keys "
-               "one {hash tag}, then confirm with --force (\"force\": true); nothing was done");
+        refuse_change(
+            change, 409, "refused",
+            "clients use keys of different hash slots together in this keyspace. With several "
+            "shards such transactions, scripts, blocking pops and commands like RENAME or "
+            "SINTER fail with CROSSSLOT, and MSET is atomic per shard only. Give those keys "
+            "one {hash tag}, then confirm with --force (\"force\": true); nothing was done");
         return false;
     }
     return true;
@@ -233,8 +237,8 @@ static bool decide_cross_slot(struct http_change *change,
                               struct cluster_command *out_command)
 {
     if (map->cluster_version < CLUSTER_VERSION_2) {
-        refuse(change, 409, "refused",
-               "cross_slot needs cluster version 2: run `quorate upgrade finalize` first");
+        refuse_change(change, 409, "refused",
+                      "cross_slot needs cluster version 2: run `quorate upgrade finalize` first");
         return false;
     }
     *out_command = (struct cluster_command){
@@ -251,14 +255,15 @@ static bool decide_leader(struct http_change *change,
     const struct cluster_shard *shard = cluster_map_shard(map, change->shard);
     const bool is_pin = change->kind == HTTP_CHANGE_PIN;
     if (map->cluster_version < CLUSTER_VERSION_3) {
-        refuse(change, 409, "refused",
-               "moving leaders needs cluster version 3: run `quorate upgrade finalize` first");
+        refuse_change(
+            change, 409, "refused",
+            "moving leaders needs cluster version 3: run `quorate upgrade finalize` first");
         return false;
     }
     if (is_pin ? shard == NULL : node == NULL) {
-        refuse(change, 404, "not_found",
-               is_pin ? "there is no such shard: see quorate status"
-                      : "there is no such node: see quorate member list");
+        refuse_change(change, 404, "not_found",
+                      is_pin ? "there is no such shard: see quorate status"
+                             : "there is no such node: see quorate member list");
         return false;
     }
     *out_command = (struct cluster_command){
@@ -271,9 +276,9 @@ static bool decide_leader(struct http_change *change,
 
 /* The command for the map as it is now. False: it comes later, or what it is about is not there and
  * this is answered. */
-static bool decide(struct http_change *change,
-                   const struct cluster_map *map,
-                   struct cluster_command *out_command)
+static bool build_command(struct http_change *change,
+                          const struct cluster_map *map,
+                          struct cluster_command *out_command)
 {
     if (change->kind == HTTP_CHANGE_FINALIZE) {
         return decide_finalize(change, out_command);
@@ -299,7 +304,7 @@ static bool decide(struct http_change *change,
     if (keyspace == NULL) {
         http_answer_error(change->http, 404, "not_found",
                           "there is no keyspace with this name: see quorate keyspace list", name);
-        end(change);
+        end_change(change);
         return false;
     }
     if (change->kind == HTTP_CHANGE_ALTER && http_keyspace_is_reshard(&change->keyspace)) {
@@ -331,8 +336,8 @@ static void start_try(struct http_change *change)
         return;
     }
     if (change->kind == HTTP_CHANGE_INVITE) {
-        invite(change, node->control);
-    } else if (decide(change, map, &command)) {
+        invite_node(change, node->control);
+    } else if (build_command(change, map, &command)) {
         change->change.done = on_done;
         change->change.owner = change;
         router_change_map(node->router, &change->change, &command, 0);

@@ -336,10 +336,10 @@ void http_cluster_drop_keyspace(struct http_session *http, const struct http_wor
 
 /* --- Cuts ------------------------------------------------------------------------------------- */
 
-void http_cluster_cut(struct http_session *http, const struct http_words *words)
+void http_cluster_snapshot(struct http_session *http, const struct http_words *words)
 {
     if (http_cluster_may_change(http)) {
-        http_cut_open(http, words->at[0]);
+        http_snapshot_open(http, words->at[0]);
     }
 }
 
@@ -352,24 +352,24 @@ void http_cluster_backed_up(struct http_session *http, const struct http_words *
     }
 }
 
-void http_cluster_cut_show(struct http_session *http, const struct http_words *words)
+void http_cluster_snapshot_show(struct http_session *http, const struct http_words *words)
 {
-    http_cut_show(http, words->at[0]);
+    http_snapshot_show(http, words->at[0]);
 }
 
-void http_cluster_cut_close(struct http_session *http, const struct http_words *words)
+void http_cluster_snapshot_close(struct http_session *http, const struct http_words *words)
 {
-    http_cut_close(http, words->at[0]);
+    http_snapshot_close(http, words->at[0]);
 }
 
-void http_cluster_cut_records(struct http_session *http, const struct http_words *words)
+void http_cluster_snapshot_records(struct http_session *http, const struct http_words *words)
 {
-    http_cut_read(http, words->at[0], true);
+    http_snapshot_read(http, words->at[0], true);
 }
 
-void http_cluster_cut_slots(struct http_session *http, const struct http_words *words)
+void http_cluster_snapshot_slots(struct http_session *http, const struct http_words *words)
 {
-    http_cut_read(http, words->at[0], false);
+    http_snapshot_read(http, words->at[0], false);
 }
 
 /* --- Pages ------------------------------------------------------------------------------------ */

@@ -49,12 +49,12 @@ void http_cluster_alter_keyspace(struct http_session *http, const struct http_wo
 void http_cluster_drop_keyspace(struct http_session *http, const struct http_words *words);
 void http_cluster_upgrade(struct http_session *http, const struct http_words *words);
 void http_cluster_finalize(struct http_session *http, const struct http_words *words);
-void http_cluster_cut(struct http_session *http, const struct http_words *words);
+void http_cluster_snapshot(struct http_session *http, const struct http_words *words);
 void http_cluster_backed_up(struct http_session *http, const struct http_words *words);
-void http_cluster_cut_show(struct http_session *http, const struct http_words *words);
-void http_cluster_cut_close(struct http_session *http, const struct http_words *words);
-void http_cluster_cut_records(struct http_session *http, const struct http_words *words);
-void http_cluster_cut_slots(struct http_session *http, const struct http_words *words);
+void http_cluster_snapshot_show(struct http_session *http, const struct http_words *words);
+void http_cluster_snapshot_close(struct http_session *http, const struct http_words *words);
+void http_cluster_snapshot_records(struct http_session *http, const struct http_words *words);
+void http_cluster_snapshot_slots(struct http_session *http, const struct http_words *words);
 
 /* Appends the JSON of GET /v1/cluster (cluster_page.c). The map is known. */
 void http_cluster_print(struct buf *out, const struct front *front);

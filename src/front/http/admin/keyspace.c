@@ -283,7 +283,7 @@ bool http_keyspace_is_reshard(const struct http_keyspace *wanted)
 }
 
 /* ... than a number of shards, split points and prefix rules. */
-static bool says_more(const struct http_keyspace *wanted)
+static bool has_other_settings(const struct http_keyspace *wanted)
 {
     return wanted->has_name || wanted->has_number || wanted->has_replication ||
            wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
@@ -325,12 +325,12 @@ bool http_keyspace_read(struct bytes body,
         return false;
     }
     if (out_keyspace->said.has_cross_slot &&
-        (says_more(out_keyspace) || http_keyspace_is_reshard(out_keyspace))) {
+        (has_other_settings(out_keyspace) || http_keyspace_is_reshard(out_keyspace))) {
         *out_error = (struct http_fields_error){
             "this mark is set by itself, on a keyspace that exists", "cross_slot"};
         return false;
     }
-    if (!is_new && http_keyspace_is_reshard(out_keyspace) && says_more(out_keyspace)) {
+    if (!is_new && http_keyspace_is_reshard(out_keyspace) && has_other_settings(out_keyspace)) {
         *out_error = (struct http_fields_error){
             "the number of shards is changed by itself: ask for the rest in another request",
             "shards"};

@@ -36,7 +36,7 @@ void http_may_stop(struct http_session *http, const struct http_words *words)
         return;
     }
     struct buf reason = {0};
-    const enum stop_verdict verdict = stop_verdict_of(node, (node_id)number, &reason);
+    const enum stop_check verdict = stop_check_node(node, (node_id)number, &reason);
     buf_append(&reason, bytes_of("", 1));
     const char *message = (const char *)buf_bytes(&reason).data;
     switch (verdict) {

@@ -40,7 +40,7 @@ struct overview {
 
 /* --- Looking ---------------------------------------------------------------------------------- */
 
-static void look_at_group(struct overview *overview, const struct cluster_shard *shard)
+static void add_group(struct overview *overview, const struct cluster_shard *shard)
 {
     int live = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
@@ -65,7 +65,7 @@ static void look_at_group(struct overview *overview, const struct cluster_shard 
     }
 }
 
-static void look_at_replica(struct overview *overview, size_t place)
+static void add_replica(struct overview *overview, size_t place)
 {
     const struct cluster_map *map = overview->map;
     struct node_group_status group;
@@ -85,7 +85,7 @@ static void look_at_replica(struct overview *overview, size_t place)
     }
 }
 
-static void look(struct overview *overview)
+static void fill_overview(struct overview *overview)
 {
     const struct cluster_map *map = overview->map;
     overview->spare = CLUSTER_REPLICAS_MAX;
@@ -98,10 +98,10 @@ static void look(struct overview *overview)
         overview->has_cells = overview->has_cells || map->nodes[i].first_cell != 0;
     }
     for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
-        look_at_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
+        add_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
     }
     for (size_t i = 0; map != NULL && i < node_group_count(overview->front->node->groups); i++) {
-        look_at_replica(overview, i);
+        add_replica(overview, i);
     }
 }
 
@@ -564,7 +564,7 @@ void http_status_print(struct buf *out, const struct front *front)
 {
     struct overview overview = {.front = front, .map = node_map(front->node->ctx)};
     node_status(front->node, &overview.status);
-    look(&overview);
+    fill_overview(&overview);
     json_t *listeners = json_array();
     for (size_t i = 0; i < front->listener_count; i++) {
         (void)json_array_append_new(listeners, make_listener(&front->listeners[i]));
@@ -582,7 +582,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
     (void)json_object_set_new(root, "map_group", map_group);
     (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));
-    (void)json_object_set_new(root, "refills", refills_json(front->node));
+    (void)json_object_set_new(root, "refills", lagging_replicas_json(front->node));
     (void)json_object_set_new(root, "moves", make_moves(&overview));
     (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));
     (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));

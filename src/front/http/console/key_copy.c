@@ -41,22 +41,22 @@ static bool add_part(json_t *values, struct bytes part)
 /* Returns whether anything was left out. */
 static bool add_values(const struct answer *answer, const struct key_copy *copy, json_t *values)
 {
-    const struct cells_view *view = &copy->view;
-    if (view->kind == CELLS_NOTHING) {
+    const struct crdt_view *view = &copy->view;
+    if (view->kind == CRDT_NOTHING) {
         return false;
     }
-    const bool may_list = may_run(answer, view->kind == CELLS_SET    ? "smembers"
-                                          : view->kind == CELLS_HASH ? "hgetall"
-                                                                     : "q.siblings");
-    if (view->kind == CELLS_STRING && (view->sibling_count < 2 || !may_list)) {
+    const bool may_list = may_run(answer, view->kind == CRDT_SET    ? "smembers"
+                                          : view->kind == CRDT_HASH ? "hgetall"
+                                                                    : "q.siblings");
+    if (view->kind == CRDT_STRING && (view->sibling_count < 2 || !may_list)) {
         char number[24];
-        return add_part(values, cells_text(view, number));
+        return add_part(values, crdt_text(view, number));
     }
-    struct cells_parts parts = copy->parts;
+    struct crdt_parts parts = copy->parts;
     struct bytes part;
     bool is_cut = false;
     while (may_list && json_array_size(values) < PREVIEW_PARTS_MAX &&
-           cells_parts_next(&parts, &part)) {
+           crdt_parts_next(&parts, &part)) {
         is_cut = add_part(values, part) || is_cut;
     }
     return is_cut || json_array_size(values) < copy->parts.count;
@@ -66,9 +66,9 @@ static void add_copy(void *context, const struct key_copy *copy)
 {
     const struct answer *answer = context;
     const bool is_stored = copy->dot.hlc != 0;
-    const char *holds = copy->view.kind != CELLS_NOTHING ? cells_kind_name(copy->view.kind)
-                        : is_stored                      ? "deleted"
-                                                         : "nothing";
+    const char *holds = copy->view.kind != CRDT_NOTHING ? crdt_kind_name(copy->view.kind)
+                        : is_stored                     ? "deleted"
+                                                        : "nothing";
     json_t *values = json_array();
     const bool is_cut = add_values(answer, copy, values);
     json_t *version =

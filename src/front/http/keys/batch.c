@@ -224,7 +224,7 @@ static void walk(struct run *run)
     }
     struct http_session *http = run->http;
     http_task_ended(http);
-    http_causal_tell(http, run->write.token != NULL ? &run->write : &run->read);
+    http_causal_add_header(http, run->write.token != NULL ? &run->write : &run->read);
     batch_answer(http, &run->batch);
     run_free(run);
     session_wake(http->session);
@@ -234,7 +234,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
 {
     struct place *place = ask->owner;
     struct run *run = place->run;
-    metrics_judge(run->http->session->front->metrics, reply);
+    metrics_check(run->http->session->front->metrics, reply);
     http_timer_stop(run->http, &place->timer, ask);
     const struct http_outcome outcome = http_outcome_of(ask, reply);
     batch_note(&run->batch, &run->batch.operations[place->operation], &outcome);

@@ -113,10 +113,10 @@ static void on_reply(struct node_request *ask, struct bytes reply)
 {
     struct atomic *atomic = ask->owner;
     struct http_session *http = atomic->http;
-    metrics_judge(http->session->front->metrics, reply);
+    metrics_check(http->session->front->metrics, reply);
     http_timer_stop(http, &atomic->timer, ask);
     http_task_ended(http);
-    http_causal_tell(http, ask);
+    http_causal_add_header(http, ask);
     answer(atomic, reply);
     atomic_free(atomic);
     session_wake(http->session);

@@ -29,7 +29,7 @@ bool http_causal_take(struct http_session *http,
     return true;
 }
 
-void http_causal_tell(struct http_session *http, const struct node_request *request)
+void http_causal_add_header(struct http_session *http, const struct node_request *request)
 {
     const struct cluster_keyspace *keyspace =
         node_keyspace(http->session->front->node->ctx, request->request.keyspace);

@@ -15,6 +15,6 @@ bool http_causal_take(struct http_session *http,
                       enum level level);
 /* Quorate-Token and Quorate-Level go with the next answer, if this request to the node had a token.
  */
-void http_causal_tell(struct http_session *http, const struct node_request *request);
+void http_causal_add_header(struct http_session *http, const struct node_request *request);
 
 #endif

@@ -92,7 +92,7 @@ static void on_done(struct feed *feed, struct bytes error)
     } else {
         const struct node_request read = {
             .request = {.level = LEVEL_CAUSAL, .keyspace = feed->keyspace}, .token = feed->token};
-        http_causal_tell(http, &read);
+        http_causal_add_header(http, &read);
         feed_print_position(feed, &position);
         (changes->is_stream ? print_events : print_page)(changes, buf_bytes(&position), &body);
         http_answer_as(http, 200, changes->is_stream ? HTTP_EVENT_STREAM : "application/json",
@@ -189,5 +189,5 @@ void http_changes_read(struct http_session *http, const struct http_words *words
         return;
     }
     http_await(http, &changes->task);
-    long_poll_go(http->session, &changes->feed);
+    long_poll_start(http->session, &changes->feed);
 }

@@ -41,12 +41,12 @@ static bool needs_connection(const struct command *parent, const struct command 
            command->id == CMD_Q_AFTER || command->id == CMD_Q_TOKEN;
 }
 
-static struct command_verdict refuse(const char *reason)
+static struct command_verdict refuse_command(const char *reason)
 {
     return (struct command_verdict){.refusal = reason};
 }
 
-static struct command_verdict judge(struct call *call, bool allows_server)
+static struct command_verdict check_command(struct call *call, bool allows_server)
 {
     resp_options_resolve(call);
     const struct command *parent = call->parent;
@@ -56,27 +56,30 @@ static struct command_verdict judge(struct call *call, bool allows_server)
         command = commands_find_sub(parent, call->args[1]);
     }
     if (command == NULL) {
-        return refuse(parent != NULL ? "there is no such subcommand" : "there is no such command");
+        return refuse_command(parent != NULL ? "there is no such subcommand"
+                                             : "there is no such command");
     }
     if (may_block(call)) {
-        return refuse("this command can block: send it with a Redis client");
+        return refuse_command("this command can block: send it with a Redis client");
     }
     if (needs_connection(parent, command)) {
-        return refuse("this command uses the state of its connection: send it with a Redis client");
+        return refuse_command(
+            "this command uses the state of its connection: send it with a Redis client");
     }
     const bool is_on_data =
         call->prefix == NULL &&
         (command_takes_options(command) || command->id == CMD_KEYS || command->id == CMD_RANDOMKEY);
     if (!is_on_data && !allows_server) {
-        return refuse("only commands on data are possible without ?allow=server");
+        return refuse_command("only commands on data are possible without ?allow=server");
     }
     return (struct command_verdict){.on_data = is_on_data ? command : NULL};
 }
 
-struct command_verdict command_filter_judge(const json_t *line, bool allows_server)
+struct command_verdict command_filter_check(const json_t *line, bool allows_server)
 {
     if (!json_is_string(json_array_get(line, 0))) {
-        return refuse("a command is a list that begins with its name, such as [\"GET\", \"key\"]");
+        return refuse_command(
+            "a command is a list that begins with its name, such as [\"GET\", \"key\"]");
     }
     /* A word that is no string stays empty: it names no command and no option. */
     struct call call = {.arg_count = json_array_size(line)};
@@ -86,7 +89,7 @@ struct command_verdict command_filter_judge(const json_t *line, bool allows_serv
         words[i] = bytes_of(json_string_value(word), json_string_length(word));
     }
     call.args = words;
-    const struct command_verdict verdict = judge(&call, allows_server);
+    const struct command_verdict verdict = check_command(&call, allows_server);
     heap_free(words);
     return verdict;
 }

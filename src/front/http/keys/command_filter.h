@@ -18,6 +18,6 @@ struct command_verdict {
 };
 
 /* `line` is any JSON value. Without `allows_server` only commands on data pass. */
-struct command_verdict command_filter_judge(const json_t *line, bool allows_server);
+struct command_verdict command_filter_check(const json_t *line, bool allows_server);
 
 #endif

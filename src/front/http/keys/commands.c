@@ -90,7 +90,7 @@ static const char *print_command(struct buf *out,
                                  const json_t *line,
                                  struct translation *translation)
 {
-    const struct command_verdict verdict = command_filter_judge(line, translation->allows_server);
+    const struct command_verdict verdict = command_filter_check(line, translation->allows_server);
     if (verdict.refusal != NULL) {
         return verdict.refusal;
     }
@@ -251,7 +251,7 @@ static void abandon(struct http_task *task)
     heap_free(commands);
 }
 
-static void finish(struct commands *commands)
+static void finish_commands(struct commands *commands)
 {
     struct http_session *http = commands->http;
     while (commands->answered < commands->count) {
@@ -267,7 +267,7 @@ static void finish(struct commands *commands)
     session_wake(http->session);
 }
 
-static void go_on(struct http_task *task)
+static void advance(struct http_task *task)
 {
     struct commands *commands = (struct commands *)task;
     size_t before = 0;
@@ -281,31 +281,32 @@ static void go_on(struct http_task *task)
     task->memory = commands->body.capacity + session_memory(commands->inner);
     if (result != Q_EAGAIN || commands->answered == commands->count ||
         session_wants_close(commands->inner)) {
-        finish(commands);
+        finish_commands(commands);
     }
 }
 
-static void wake(void *context, struct session *inner)
+static void wake_session(void *context, struct session *inner)
 {
     (void)inner;
     const struct commands *commands = context;
     session_wake(commands->http->session);
 }
 
-static void start(struct http_session *http,
-                  const struct cluster_keyspace *keyspace,
-                  struct bytes input,
-                  size_t count)
+static void start_commands(struct http_session *http,
+                           const struct cluster_keyspace *keyspace,
+                           struct bytes input,
+                           size_t count)
 {
     const struct session *outer = http->session;
     struct commands *commands = heap_alloc(sizeof *commands);
     *commands = (struct commands){
-        .task = {.abandon = abandon, .go_on = go_on},
+        .task = {.abandon = abandon, .advance = advance},
         .http = http,
         .listener = {.name = "http", .moved = MOVED_NEVER, .ignores_trailing = true},
         .count = count};
     buf_append_text(&commands->body, "{\"results\":[");
-    struct session *inner = session_new(outer->front, SESSION_RESP, outer->peer, wake, commands);
+    struct session *inner =
+        session_new(outer->front, SESSION_RESP, outer->peer, wake_session, commands);
     commands->inner = inner;
     session_set_listener(inner, &commands->listener);
     inner->login.user = outer->login.user;
@@ -317,7 +318,7 @@ static void start(struct http_session *http,
         memcpy(session_input_reserve(inner, input.size), input.data, input.size);
         session_input_added(inner, input.size);
     }
-    go_on(&commands->task);
+    advance(&commands->task);
 }
 
 void http_commands_post(struct http_session *http, const struct http_words *words)
@@ -345,7 +346,7 @@ void http_commands_post(struct http_session *http, const struct http_words *word
     const bool is_printed = print_commands(http, lines, &translation, &input);
     buf_deinit(&translation.scratch);
     if (is_printed) {
-        start(http, keyspace, buf_bytes(&input), json_array_size(lines));
+        start_commands(http, keyspace, buf_bytes(&input), json_array_size(lines));
     }
     buf_deinit(&input);
     json_decref(lines);

@@ -165,7 +165,7 @@ const char *http_condition_why(struct dot version)
                             : "the key has another version; nothing was done";
 }
 
-void http_condition_tell(struct http_session *http, struct dot version)
+void http_condition_add_etag(struct http_session *http, struct dot version)
 {
     char text[VERSION_TEXT_SIZE];
     if (version.hlc != 0) {
@@ -177,7 +177,7 @@ void http_condition_tell(struct http_session *http, struct dot version)
 void http_condition_refuse(struct http_session *http, struct dot version)
 {
     char text[VERSION_TEXT_SIZE] = "";
-    http_condition_tell(http, version);
+    http_condition_add_etag(http, version);
     if (version.hlc != 0) {
         version_print(version, text);
     }
@@ -200,7 +200,7 @@ bool http_condition_stops_read(struct http_session *http, struct dot version)
         return true;
     }
     if (tags_have(none_match, version)) {
-        http_condition_tell(http, version);
+        http_condition_add_etag(http, version);
         http_answer_as(http, 304, NULL, bytes_of(NULL, 0));
         return true;
     }

@@ -35,7 +35,7 @@ struct http_outcome http_outcome_of(const struct node_request *request, struct b
 const char *http_condition_why(struct dot version);
 
 /* ETag and Quorate-Version go with the next answer, if there is a version. */
-void http_condition_tell(struct http_session *http, struct dot version);
+void http_condition_add_etag(struct http_session *http, struct dot version);
 /* Answers 412. */
 void http_condition_refuse(struct http_session *http, struct dot version);
 /* True: the conditions of a read do not hold for what was found, and it is answered, 304 or 412. */

@@ -52,7 +52,7 @@ static void answer_inspection(struct http_session *http, struct bytes reply)
 static void answer_found(struct http_session *http, const struct http_outcome *outcome)
 {
     if (!http_condition_stops_read(http, outcome->version)) {
-        http_condition_tell(http, outcome->version);
+        http_condition_add_etag(http, outcome->version);
         http_answer_value(http, outcome->item.bytes);
     }
 }
@@ -68,7 +68,7 @@ static void answer_written(struct http_session *http,
         (void)json_object_set_new(body, op == OP_APPEND ? "size" : "number",
                                   json_integer(outcome->item.integer));
     }
-    http_condition_tell(http, outcome->version);
+    http_condition_add_etag(http, outcome->version);
     http_answer_json(http, 200, body);
 }
 
@@ -78,7 +78,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     const enum op op = request->request.op;
     const struct http_outcome outcome = http_outcome_of(request, reply);
     const struct reply_item *item = &outcome.item;
-    http_causal_tell(http, request);
+    http_causal_add_header(http, request);
     if (!outcome.is_read) {
         http_answer_error(http, 500, "internal", "the node gave no answer", bytes_of(NULL, 0));
     } else if (item->kind == REPLY_ERROR) {
@@ -117,10 +117,10 @@ static bool has_length(struct http_session *http)
 }
 
 /* Asks the node for one operation on one key. `request` has its op, numbers and flags. */
-static void ask(struct http_session *http,
-                const struct http_words *words,
-                struct request request,
-                const struct bytes *value)
+static void submit_operation(struct http_session *http,
+                             const struct http_words *words,
+                             struct request request,
+                             const struct bytes *value)
 {
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
     struct node_request whole = {.request = request};
@@ -159,7 +159,7 @@ void http_key_read(struct http_session *http, const struct http_words *words)
                           "If-Match and If-None-Match do not apply to ?inspect", tags);
         return;
     }
-    ask(http, words, (struct request){.op = inspects ? OP_INSPECT : OP_GET}, NULL);
+    submit_operation(http, words, (struct request){.op = inspects ? OP_INSPECT : OP_GET}, NULL);
 }
 
 void http_key_put(struct http_session *http, const struct http_words *words)
@@ -173,12 +173,12 @@ void http_key_put(struct http_session *http, const struct http_words *words)
         }
         request.flags = REQUEST_EXPIRES;
     }
-    ask(http, words, request, &http->request.body);
+    submit_operation(http, words, request, &http->request.body);
 }
 
 void http_key_delete(struct http_session *http, const struct http_words *words)
 {
-    ask(http, words, (struct request){.op = OP_DEL}, NULL);
+    submit_operation(http, words, (struct request){.op = OP_DEL}, NULL);
 }
 
 void http_key_post(struct http_session *http, const struct http_words *words)
@@ -191,12 +191,12 @@ void http_key_post(struct http_session *http, const struct http_words *words)
         return;
     }
     if (!http_query_find(http->request.query, "increment", &text)) {
-        ask(http, words, (struct request){.op = OP_APPEND}, &http->request.body);
+        submit_operation(http, words, (struct request){.op = OP_APPEND}, &http->request.body);
         return;
     }
     if (!bytes_to_int64(text, &request.a)) {
         http_answer_error(http, 400, "bad_increment", "increment is an integer of 64 bits", text);
         return;
     }
-    ask(http, words, request, NULL);
+    submit_operation(http, words, request, NULL);
 }

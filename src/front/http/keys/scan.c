@@ -168,7 +168,7 @@ static void print_cursor(struct buf *out, const struct scan *scan)
 /* ---- the end ---- */
 
 /* The session has its answer; the scan is no more. */
-static void end(struct scan *scan)
+static void end_scan(struct scan *scan)
 {
     struct http_session *http = scan->http;
     http_task_ended(http);
@@ -191,20 +191,20 @@ static void end_lines(struct scan *scan, const struct bytes *error)
     http_stream_add(scan->http, buf_bytes(&line));
     http_stream_end(scan->http);
     buf_deinit(&line);
-    end(scan);
+    end_scan(scan);
 }
 
 static void answer_page(struct scan *scan, struct bytes items)
 {
     struct buf body = {0};
-    http_causal_tell(scan->http, &scan->ask);
+    http_causal_add_header(scan->http, &scan->ask);
     print_cursor(&body, scan);
     buf_append_text(&body, scan->has_values ? ",\"items\":[" : ",\"keys\":[");
     buf_append(&body, items);
     buf_append_text(&body, "]}\n");
     http_answer(scan->http, 200, buf_bytes(&body));
     buf_deinit(&body);
-    end(scan);
+    end_scan(scan);
 }
 
 /* ---- the walk ---- */
@@ -231,7 +231,7 @@ static bool read_page(struct reader *r,
 
 /* A JSON page is empty only at the end, so that there always is a key to go on behind. False: the
  * scan is over, and gone. */
-static bool tell_items(struct scan *scan, struct bytes items)
+static bool send_items(struct scan *scan, struct bytes items)
 {
     if (!scan->is_lines) {
         const bool goes_on = items.size == 0 && scan->cursor != 0;
@@ -262,7 +262,7 @@ static bool take_reply(struct scan *scan)
     const bool is_page = read_page(&r, &cursor, &count, &error);
     if (!is_page && !scan->is_begun) {
         http_refuse(scan->http, error);
-        end(scan);
+        end_scan(scan);
         return false;
     }
     if (!is_page) {
@@ -273,7 +273,7 @@ static bool take_reply(struct scan *scan)
     scan->cursor = scan_cursor_from_client(cluster_version(scan), (uint64_t)cursor);
     print_items(scan, &r, count, &items);
     scan->was_short = scan->left > 0;
-    const bool goes_on = tell_items(scan, buf_bytes(&items));
+    const bool goes_on = send_items(scan, buf_bytes(&items));
     buf_deinit(&items);
     return goes_on;
 }
@@ -309,7 +309,7 @@ static void note_order(struct scan *scan)
 
 /* Asks for one page. The next one waits for the next turn of the loop, however soon this one comes:
  * a walk through many keys of which few are told would else keep everybody waiting. */
-static void walk(struct scan *scan)
+static void request_page(struct scan *scan)
 {
     const struct front *front = scan->http->session->front;
     if (scan->is_asking || !has_room(scan)) {
@@ -345,7 +345,7 @@ static void walk(struct scan *scan)
 static void on_reply(struct node_request *ask, struct bytes reply)
 {
     struct scan *scan = ask->owner;
-    metrics_judge(scan->http->session->front->metrics, reply);
+    metrics_check(scan->http->session->front->metrics, reply);
     http_timer_stop(scan->http, &scan->timer, ask);
     buf_append(&scan->reply, reply);
     scan->is_asking = false;
@@ -354,11 +354,11 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     }
 }
 
-static void go_on(struct http_task *task)
+static void advance(struct http_task *task)
 {
     struct scan *scan = LIST_ITEM(task, struct scan, task);
     if (!scan->is_submitting) {
-        walk(scan);
+        request_page(scan);
     }
 }
 
@@ -452,7 +452,8 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     }
     struct scan *scan = heap_alloc(sizeof *scan);
     scan->http = http;
-    scan->task = (struct http_task){.abandon = abandon, .go_on = go_on, .keyspace = keyspace->id};
+    scan->task =
+        (struct http_task){.abandon = abandon, .advance = advance, .keyspace = keyspace->id};
     scan->ask.request.op = OP_SCAN;
     scan->request.keyspace = keyspace->id;
     if (!take_query(scan)) {
@@ -487,5 +488,5 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
         scan->snapshot = scan_snapshot_new(http->session->front->node->router, &scan->ask);
     }
     http_await(http, &scan->task);
-    walk(scan);
+    request_page(scan);
 }

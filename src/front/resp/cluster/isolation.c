@@ -74,7 +74,7 @@ static bool waits_in_vain(const struct slot *slot)
 }
 
 /* The front cannot tell whether a write has reached a log. */
-static void give_up(struct slot *slot)
+static void fail_slot(struct slot *slot)
 {
     struct node_request *request = &slot->node_request;
     struct buf reply = {0};
@@ -98,7 +98,7 @@ static void end_waits(struct resp_session *resp)
     for (size_t i = resp->slot_count; i > 0; i--) {
         if (i <= resp->slot_count && waits_in_vain(slot_at(resp, i - 1))) {
             reply_queue_close(resp);
-            give_up(slot_at(resp, i - 1));
+            fail_slot(slot_at(resp, i - 1));
         }
     }
 }

@@ -42,7 +42,7 @@ struct key_walk {
     uint64_t memory_max; /* 0 = any. */
     bool is_asking;      /* An answer that comes meanwhile is looked at afterwards. */
     struct buf answer;
-    struct assembly assembly; /* Of `found`. */
+    struct gather_memory assembly; /* Of `found`. */
     /* Of RANDOMKEY. `found` is the pick among the first SAMPLE_COUNT keys that it met. */
     struct prng prng;
     struct buf lap_pick; /* Printed: the pick among the keys met since the beginning, ... */
@@ -51,7 +51,7 @@ struct key_walk {
 
 static void free_walk(struct key_walk *walk)
 {
-    assembly_end(walk->router, &walk->assembly);
+    gather_memory_end(walk->router, &walk->assembly);
     buf_deinit(&walk->pattern);
     buf_deinit(&walk->found);
     buf_deinit(&walk->answer);
@@ -69,7 +69,7 @@ static void abandon(struct resp_task *base)
     free_walk(walk);
 }
 
-static void end(struct key_walk *walk, struct bytes printed)
+static void end_walk(struct key_walk *walk, struct bytes printed)
 {
     resp_task_ended(&walk->base, printed);
     free_walk(walk);
@@ -79,7 +79,7 @@ static void end_with_error(struct key_walk *walk, struct bytes error)
 {
     struct buf out = {0};
     resp_print_error(&out, error);
-    end(walk, buf_bytes(&out));
+    end_walk(walk, buf_bytes(&out));
     buf_deinit(&out);
 }
 
@@ -93,12 +93,12 @@ static void end_with_keys(struct key_walk *walk)
     }
     buf_append(&out, buf_bytes(&walk->found));
     buf_deinit(&walk->found);
-    end(walk, buf_bytes(&out));
+    end_walk(walk, buf_bytes(&out));
     buf_deinit(&out);
 }
 
 /* Reservoir sampling: the nth key replaces the pick with probability 1/n. */
-static void offer(struct prng *prng, struct buf *pick, size_t *count, struct bytes key)
+static void sample_key(struct prng *prng, struct buf *pick, size_t *count, struct bytes key)
 {
     if (prng_below(prng, ++*count) == 0) {
         buf_clear(pick);
@@ -113,10 +113,10 @@ static bool sample_page(struct key_walk *walk, struct reader *keys)
     struct reply_item item;
     while (reply_read(keys, &item)) {
         if (walk->count < SAMPLE_COUNT) {
-            offer(&walk->prng, &walk->found, &walk->count, item.bytes);
+            sample_key(&walk->prng, &walk->found, &walk->count, item.bytes);
         }
         if (!walk->begins_anew) {
-            offer(&walk->prng, &walk->lap_pick, &walk->lap_count, item.bytes);
+            sample_key(&walk->prng, &walk->lap_pick, &walk->lap_count, item.bytes);
         }
     }
     if (!walk->begins_anew && walk->cursor == 0) {
@@ -133,19 +133,19 @@ static bool sample_page(struct key_walk *walk, struct reader *keys)
 /* False: the walk waits for memory. One that is queued starts over, and holds nothing meanwhile. */
 static bool has_memory(struct key_walk *walk)
 {
-    const enum assembly_verdict verdict =
-        assembly_grow(walk->router, &walk->assembly, METER_REPLY_COPIES * buf_size(&walk->found),
-                      min_u64(walk->memory_max, METER_REPLY_COPIES * ALL_KEYS_SIZE_MAX));
-    if (verdict == ASSEMBLY_QUEUED) {
+    const enum gather_memory_verdict verdict = gather_memory_grow(
+        walk->router, &walk->assembly, METER_REPLY_COPIES * buf_size(&walk->found),
+        min_u64(walk->memory_max, METER_REPLY_COPIES * ALL_KEYS_SIZE_MAX));
+    if (verdict == GATHER_MEMORY_QUEUED) {
         buf_deinit(&walk->found);
         buf_deinit(&walk->answer);
         walk->count = 0;
         walk->cursor = 0;
     }
-    return verdict == ASSEMBLY_GOES_ON;
+    return verdict == GATHER_MEMORY_GOES_ON;
 }
 
-static void on_memory(struct assembly *assembly)
+static void on_memory(struct gather_memory *assembly)
 {
     resp_task_yield(&LIST_ITEM(assembly, struct key_walk, assembly)->base);
 }
@@ -208,7 +208,7 @@ static void ask_once(struct key_walk *walk)
 }
 
 /* A leaderless copy on this node answers at once: then others are served before the next page. */
-static void ask(struct key_walk *walk)
+static void scan_pages(struct key_walk *walk)
 {
     ask_once(walk);
     if (buf_size(&walk->answer) > 0 && take_page(walk)) {
@@ -218,7 +218,7 @@ static void ask(struct key_walk *walk)
 
 static void run(struct resp_task *base)
 {
-    ask(LIST_ITEM(base, struct key_walk, base));
+    scan_pages(LIST_ITEM(base, struct key_walk, base));
 }
 
 static void on_page(struct node_request *request, struct bytes reply)
@@ -227,11 +227,11 @@ static void on_page(struct node_request *request, struct bytes reply)
     request_times_add(&walk->base.slot->node_request.times, &request->times);
     buf_append(&walk->answer, reply);
     if (!walk->is_asking && take_page(walk)) {
-        ask(walk);
+        scan_pages(walk);
     }
 }
 
-static struct key_walk *begin(struct call *call)
+static struct key_walk *begin_walk(struct call *call)
 {
     struct key_walk *walk = heap_alloc(sizeof *walk);
     walk->base = (struct resp_task){.run = run, .abandon = abandon};
@@ -251,14 +251,14 @@ static struct key_walk *begin(struct call *call)
 
 struct resp_task *start_keys(struct call *call)
 {
-    struct key_walk *walk = begin(call);
+    struct key_walk *walk = begin_walk(call);
     buf_append(&walk->pattern, call->args[1]);
     return &walk->base;
 }
 
 struct resp_task *start_randomkey(struct call *call)
 {
-    struct key_walk *walk = begin(call);
+    struct key_walk *walk = begin_walk(call);
     walk->wants_one = true;
     walk->begins_anew = true;
     prng_init(&walk->prng, resp_session_random(call->resp));

@@ -41,7 +41,7 @@ struct outcome {
 
 /* ---- parsing; false after printing an error ---- */
 
-static bool refuse(struct call *call, const char *text)
+static bool refuse_call(struct call *call, const char *text)
 {
     resp_print_error_format(call->out, "ERR", "%s", text);
     return false;
@@ -79,7 +79,7 @@ static bool parse_list(struct call *call, struct order *order)
     for (size_t i = 0; i < order->id_count; i++) {
         int64_t id = 0;
         if (!bytes_to_int64(order->ids[i], &id)) {
-            return refuse(call, "Invalid client ID");
+            return refuse_call(call, "Invalid client ID");
         }
     }
     return true;
@@ -93,11 +93,11 @@ static bool parse_filter(struct call *call, const struct bytes *pair, struct ord
         order->ids = &pair[1];
         order->id_count = 1;
         return (bytes_to_int64(pair[1], &id) && id > 0) ||
-               refuse(call, "client-id should be greater than 0");
+               refuse_call(call, "client-id should be greater than 0");
     }
     if (bytes_equal_word(pair[0], "MAXAGE")) {
         return call_integer(call, pair[1], &order->age_s) &&
-               (order->age_s > 0 || refuse(call, "maxage should be greater than 0"));
+               (order->age_s > 0 || refuse_call(call, "maxage should be greater than 0"));
     }
     if (bytes_equal_word(pair[0], "TYPE")) {
         return parse_type(call, pair[1], &order->type);
@@ -145,7 +145,7 @@ static bool parse_unblock(struct call *call, struct order *order)
     }
     order->is_error = call->arg_count == 4 && bytes_equal_word(call->args[3], "ERROR");
     if (call->arg_count == 4 && !order->is_error && !bytes_equal_word(call->args[3], "TIMEOUT")) {
-        return refuse(call, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+        return refuse_call(call, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
     int64_t id = 0;
     order->ids = &call->args[2];
@@ -160,12 +160,12 @@ static bool parse_pause(struct call *call, struct order *order)
     }
     order->pauses_all = call->arg_count == 3 || bytes_equal_word(call->args[3], "ALL");
     if (!order->pauses_all && !bytes_equal_word(call->args[3], "WRITE")) {
-        return refuse(call, "CLIENT PAUSE mode must be WRITE or ALL");
+        return refuse_call(call, "CLIENT PAUSE mode must be WRITE or ALL");
     }
     if (!bytes_to_int64(call->args[2], &order->pause_ms) || order->pause_ms > INT64_MAX / 2) {
-        return refuse(call, "timeout is not an integer or out of range");
+        return refuse_call(call, "timeout is not an integer or out of range");
     }
-    return order->pause_ms >= 0 || refuse(call, "timeout is negative");
+    return order->pause_ms >= 0 || refuse_call(call, "timeout is negative");
 }
 
 /* The call is of the subcommand, and its arity fits. It need not have a session. */
@@ -248,10 +248,10 @@ static void visit(const struct order *order,
     }
 }
 
-static void carry_out(struct front *front,
-                      const struct order *order,
-                      size_t room,
-                      struct outcome *outcome)
+static void apply_order(struct front *front,
+                        const struct order *order,
+                        size_t room,
+                        struct outcome *outcome)
 {
     if (order->command == CMD_CLIENT_PAUSE) {
         pause_begin(front, (uint64_t)order->pause_ms, order->pauses_all);
@@ -296,7 +296,7 @@ void client_admin_receive(struct front *front,
     }
     if (reader_is_done(&r) && call_enter_subcommand(&call) && parse(&call, &order)) {
         struct outcome outcome = {0};
-        carry_out(front, &order, room, &outcome);
+        apply_order(front, &order, room, &outcome);
         buf_append_uint(answer, outcome.is_too_big, 1);
         buf_append_uint(answer, outcome.count, 8);
         buf_append(answer, outcome.is_too_big ? (struct bytes){0} : buf_bytes(&outcome.lines));
@@ -348,8 +348,8 @@ void answer_client_admin(struct call *call)
     const struct form form = form_of(call);
     struct outcome outcome = {0};
     /* Without a list of ids, which may repeat, the connections bound the reply. */
-    carry_out(call->resp->session->front, &order,
-              order.id_count > 0 ? BROADCAST_ANSWERS_MAX : SIZE_MAX, &outcome);
+    apply_order(call->resp->session->front, &order,
+                order.id_count > 0 ? BROADCAST_ANSWERS_MAX : SIZE_MAX, &outcome);
     print_outcome(&form, &outcome, call->out);
     buf_deinit(&outcome.lines);
 }

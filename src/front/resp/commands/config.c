@@ -343,7 +343,10 @@ static struct setting cluster_enabled(const struct call *call)
 /* ---- CONFIG GET ---- */
 
 /* Prints the pair if a pattern matches the name. Returns how many it has printed. */
-static size_t offer(const struct call *call, const char *name, struct bytes value, struct buf *out)
+static size_t print_if_matched(const struct call *call,
+                               const char *name,
+                               struct bytes value,
+                               struct buf *out)
 {
     for (size_t i = 2; name != NULL && i < call->arg_count; i++) {
         if (glob_matches(call->args[i], bytes_of_text(name), GLOB_IGNORE_CASE)) {
@@ -364,18 +367,18 @@ void answer_config_get(struct call *call)
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         buf_clear(&value);
         print_setting(front, &SETTINGS[i], &value);
-        count += offer(call, SETTINGS[i].name, buf_bytes(&value), &pairs);
+        count += print_if_matched(call, SETTINGS[i].name, buf_bytes(&value), &pairs);
     }
     for (size_t i = 0; i < REMEMBERED_COUNT; i++) {
         buf_clear(&value);
         print_remembered(&front->settings, i, &value);
-        count += offer(call, REMEMBERED[i].name, buf_bytes(&value), &pairs);
-        count += offer(call, REMEMBERED[i].alias, buf_bytes(&value), &pairs);
+        count += print_if_matched(call, REMEMBERED[i].name, buf_bytes(&value), &pairs);
+        count += print_if_matched(call, REMEMBERED[i].alias, buf_bytes(&value), &pairs);
     }
     const struct setting mode = cluster_enabled(call);
-    count += offer(call, mode.name, bytes_of_text(mode.value), &pairs);
+    count += print_if_matched(call, mode.name, bytes_of_text(mode.value), &pairs);
     for (const struct neutral_setting *row = neutral_settings; row->name != NULL; row++) {
-        count += offer(call, row->name, bytes_of_text(row->value), &pairs);
+        count += print_if_matched(call, row->name, bytes_of_text(row->value), &pairs);
     }
     resp_print_map(call->out, call->protocol, count);
     buf_append(call->out, buf_bytes(&pairs));
@@ -391,7 +394,7 @@ static bool is_named(struct bytes word, const char *name)
 }
 
 /* False after printing the error; NULL is none. */
-static bool judge(struct call *call, const char *name, const char *why)
+static bool report_setting_error(struct call *call, const char *name, const char *why)
 {
     if (why != NULL) {
         resp_print_error_format(call->out, "ERR",
@@ -409,8 +412,9 @@ static bool keep_fixed(struct call *call, const struct setting *setting, struct 
     buf_append_format(&why, "it stays '%.*s': %s%c", (int)buf_size(&value),
                       buf_size(&value) > 0 ? (const char *)buf_bytes(&value).data : "",
                       setting->why_fixed, '\0');
-    const bool is_same = bytes_equal(text, buf_bytes(&value)) ||
-                         judge(call, setting->name, (const char *)buf_bytes(&why).data);
+    const bool is_same =
+        bytes_equal(text, buf_bytes(&value)) ||
+        report_setting_error(call, setting->name, (const char *)buf_bytes(&why).data);
     buf_deinit(&why);
     buf_deinit(&value);
     return is_same;
@@ -434,16 +438,18 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         const struct setting *setting = &SETTINGS[i];
         if (is_named(name, setting->name)) {
-            return setting->set != NULL ? judge(call, setting->name, setting->set(draft, text))
-                                        : keep_fixed(call, setting, text);
+            return setting->set != NULL
+                       ? report_setting_error(call, setting->name, setting->set(draft, text))
+                       : keep_fixed(call, setting, text);
         }
     }
     for (size_t i = 0; i < REMEMBERED_COUNT; i++) {
         const struct remembered *row = &REMEMBERED[i];
         if (is_named(name, row->name) || is_named(name, row->alias)) {
             draft->settings.is_remembered[i] = true;
-            return judge(call, is_named(name, row->name) ? row->name : row->alias,
-                         parse_value(row->unit, row->least, text, &draft->settings.remembered[i]));
+            return report_setting_error(
+                call, is_named(name, row->name) ? row->name : row->alias,
+                parse_value(row->unit, row->least, text, &draft->settings.remembered[i]));
         }
     }
     const struct setting mode = cluster_enabled(call);
@@ -454,7 +460,7 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
         if (is_named(name, row->name)) {
             const struct setting fixed = {row->name, row->value,
                                           .why_fixed = "Quorate does not use this setting"};
-            return judge(call, row->name, security_refusal(row->name)) &&
+            return report_setting_error(call, row->name, security_refusal(row->name)) &&
                    keep_fixed(call, &fixed, text);
         }
     }

@@ -39,7 +39,7 @@ static void abandon(struct resp_task *base)
     free_flushing(flushing);
 }
 
-static void end(struct flushing *flushing, struct bytes error)
+static void end_flush(struct flushing *flushing, struct bytes error)
 {
     struct buf out = {0};
     if (error.size == 0) {
@@ -58,7 +58,7 @@ static void end(struct flushing *flushing, struct bytes error)
 
 static void on_answer(struct node_request *request, struct bytes reply);
 
-static void submit(struct flushing *flushing, struct request request)
+static void submit_request(struct flushing *flushing, struct request request)
 {
     request.keyspace = flushing->keyspaces[flushing->done];
     flushing->request = (struct node_request){
@@ -86,17 +86,18 @@ static bool delete_page(struct flushing *flushing, struct bytes page)
     while (count < count_max && reply_read(&r, &item)) {
         keys[count++] = item.bytes;
     }
-    submit(flushing,
-           (struct request){.op = OP_DEL, .level = LEVEL_ALL, .args = keys, .arg_count = count});
+    submit_request(
+        flushing,
+        (struct request){.op = OP_DEL, .level = LEVEL_ALL, .args = keys, .arg_count = count});
     heap_free(keys);
     return true;
 }
 
 /* Goes on after `answer`, which is empty at first. False: it has ended. */
-static bool step(struct flushing *flushing, struct bytes answer)
+static bool take_step(struct flushing *flushing, struct bytes answer)
 {
     if (reply_error_text(answer).size > 0) {
-        end(flushing, reply_error_text(answer));
+        end_flush(flushing, reply_error_text(answer));
         return false;
     }
     if (answer.size > 0) {
@@ -111,28 +112,29 @@ static bool step(struct flushing *flushing, struct bytes answer)
         const struct cluster_keyspace *keyspace =
             node_keyspace(flushing->node->ctx, flushing->keyspaces[flushing->done]);
         if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT) {
-            submit(flushing, (struct request){.op = flush_op()});
+            submit_request(flushing, (struct request){.op = flush_op()});
             return true;
         }
         if (keyspace != NULL) {
-            submit(flushing,
-                   (struct request){
-                       .op = OP_SCAN, .level = LEVEL_ALL, .a = flushing->cursor, .b = PAGE_COUNT});
+            submit_request(flushing, (struct request){.op = OP_SCAN,
+                                                      .level = LEVEL_ALL,
+                                                      .a = flushing->cursor,
+                                                      .b = PAGE_COUNT});
             return true;
         }
         flushing->cursor = 0; /* It was dropped. */
     }
-    end(flushing, (struct bytes){0});
+    end_flush(flushing, (struct bytes){0});
     return false;
 }
 
 /* Goes on as long as answers come at once. */
-static void go_on(struct flushing *flushing)
+static void advance_flush(struct flushing *flushing)
 {
     bool is_answered = true;
     while (is_answered) {
         struct buf answer = buf_take_spare(&flushing->answer);
-        is_answered = step(flushing, buf_bytes(&answer)) && buf_size(&flushing->answer) > 0;
+        is_answered = take_step(flushing, buf_bytes(&answer)) && buf_size(&flushing->answer) > 0;
         buf_deinit(&answer);
     }
 }
@@ -142,13 +144,13 @@ static void on_answer(struct node_request *request, struct bytes reply)
     struct flushing *flushing = request->owner;
     buf_append(&flushing->answer, reply);
     if (!flushing->is_asking) {
-        go_on(flushing);
+        advance_flush(flushing);
     }
 }
 
 static void run(struct resp_task *base)
 {
-    go_on(LIST_ITEM(base, struct flushing, base));
+    advance_flush(LIST_ITEM(base, struct flushing, base));
 }
 
 /* FLUSHALL is about those that SELECT can reach. Also provisional ones: this node's map may be
@@ -164,7 +166,7 @@ static bool is_wanted(const struct call *call,
 }
 
 /* `is_rest`: the selected keyspace has been emptied already. */
-static struct resp_task *start(struct call *call, bool is_rest)
+static struct resp_task *new_flush_task(struct call *call, bool is_rest)
 {
     if (!call_has_no_options(call)) {
         return NULL;
@@ -200,10 +202,10 @@ static struct resp_task *start(struct call *call, bool is_rest)
 
 struct resp_task *start_flush(struct call *call)
 {
-    return start(call, false);
+    return new_flush_task(call, false);
 }
 
 struct resp_task *start_flush_others(struct call *call)
 {
-    return start(call, true);
+    return new_flush_task(call, true);
 }

@@ -91,7 +91,8 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
                      map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
     }
     /* With too few nodes alive, a replica on a dead node is better than a refusal. The retry
-     * in ask() does not cover CLUSTER_RF_ALL, which would be accepted with fewer replicas. */
+     * in request_map_change() does not cover CLUSTER_RF_ALL, which would be accepted with fewer
+     * replicas. */
     if (processes < cluster_map_replication(map, first)) {
         command->dead_count = 0;
     }
@@ -146,7 +147,7 @@ static bool find_target_change(const struct node *node,
     return may_create;
 }
 
-static void changed(struct map_change *change)
+static void on_map_changed(struct map_change *change)
 {
     struct database_change *database = change->owner;
     database->is_under_way = false;
@@ -154,7 +155,8 @@ static void changed(struct map_change *change)
 }
 
 /* A change that is done is repeated, without effect, until this node's map shows it. */
-static enum access_verdict ask(struct resp_session *resp, struct cluster_command *command)
+static enum access_verdict request_map_change(struct resp_session *resp,
+                                              struct cluster_command *command)
 {
     const struct front *front = resp->session->front;
     const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
@@ -180,7 +182,7 @@ static enum access_verdict ask(struct resp_session *resp, struct cluster_command
     }
     database->is_under_way = true;
     database->avoids_dead_nodes = command->dead_count > 0;
-    database->change = (struct map_change){.done = changed, .owner = database};
+    database->change = (struct map_change){.done = on_map_changed, .owner = database};
     router_change_map(front->node->router, &database->change, command,
                       (uint32_t)(database->until_ms - now_ms));
     return ACCESS_HELD;
@@ -219,7 +221,8 @@ Q_NOINLINE static enum access_verdict set_up(struct call *call, struct needs nee
     for (size_t i = 0; i < needs.named_count && !has_change; i++) {
         has_change = find_target_change(resp->session->front->node, needs.named[i], &command);
     }
-    const enum access_verdict verdict = has_change ? ask(resp, &command) : ACCESS_GRANTED;
+    const enum access_verdict verdict =
+        has_change ? request_map_change(resp, &command) : ACCESS_GRANTED;
     if (verdict != ACCESS_HELD) {
         resp_select_free(resp);
     }

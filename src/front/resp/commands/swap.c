@@ -40,7 +40,7 @@ static uint64_t now_of(const struct swap *swap)
     return swap->front->env->monotonic_ms(swap->front->env->context);
 }
 
-static void fail(struct swap *swap, const char *prefix, const char *text)
+static void fail_swap(struct swap *swap, const char *prefix, const char *text)
 {
     if (buf_size(&swap->error) == 0) {
         resp_print_error_format(&swap->error, prefix, "%s", text);
@@ -68,9 +68,9 @@ static void on_changed(struct map_change *change)
     if (change->result == Q_OK) {
         swap->version = change->version;
     } else if (change->result == Q_EUNKNOWN) {
-        fail(swap, "OUTCOMEUNKNOWN", "- the databases may or may not be swapped");
+        fail_swap(swap, "OUTCOMEUNKNOWN", "- the databases may or may not be swapped");
     } else {
-        fail(swap, change->result == Q_EINVAL ? "ERR" : "TRYAGAIN", change->text);
+        fail_swap(swap, change->result == Q_EINVAL ? "ERR" : "TRYAGAIN", change->text);
     }
 }
 
@@ -90,7 +90,7 @@ static void ask_nodes(struct swap *swap)
     buf_deinit(&message);
 }
 
-static void enter(struct swap *swap, enum stage stage)
+static void enter_stage(struct swap *swap, enum stage stage)
 {
     swap->stage = stage;
     swap->until_ms = now_of(swap) + STAGE_MS;
@@ -104,8 +104,8 @@ static void change_map(struct swap *swap)
     const struct cluster_keyspace *second = node_keyspace(node->ctx, swap->ids[1]);
     if (first == NULL || second == NULL || first->number != swap->numbers[0] ||
         second->number != swap->numbers[1]) {
-        fail(swap, "TRYAGAIN", "a database has changed meanwhile; nothing was done");
-        enter(swap, STAGE_OPEN);
+        fail_swap(swap, "TRYAGAIN", "a database has changed meanwhile; nothing was done");
+        enter_stage(swap, STAGE_OPEN);
         return;
     }
     const struct cluster_command command = {
@@ -126,12 +126,13 @@ static void free_swap(struct swap *swap)
     heap_free(swap);
 }
 
-static void finish(struct swap *swap)
+static void finish_swap(struct swap *swap)
 {
     if (!swap->is_ready) {
-        fail(swap, "OUTCOMEUNKNOWN",
-             "- the databases are swapped, but a node has not confirmed it yet; do not repeat the "
-             "command");
+        fail_swap(
+            swap, "OUTCOMEUNKNOWN",
+            "- the databases are swapped, but a node has not confirmed it yet; do not repeat the "
+            "command");
     }
     if (swap->has_client) {
         resp_task_ended(&swap->base, buf_size(&swap->error) > 0 ? buf_bytes(&swap->error)
@@ -149,17 +150,17 @@ void swap_turn(struct front *front, uint64_t now_ms)
     }
     const bool is_late = now_ms >= swap->until_ms;
     if (swap->stage == STAGE_CHANGE) {
-        enter(swap, STAGE_OPEN);
+        enter_stage(swap, STAGE_OPEN);
     } else if (swap->stage == STAGE_OPEN) {
-        (swap->is_ready || is_late || swap->version == 0 ? finish : ask_nodes)(swap);
+        (swap->is_ready || is_late || swap->version == 0 ? finish_swap : ask_nodes)(swap);
     } else if (swap->is_ready && !is_late) { /* Else a gate might open before the change ends. */
         change_map(swap);
     } else if (swap->is_occupied || is_late) {
-        fail(swap, "TRYAGAIN",
-             swap->is_occupied
-                 ? "another SWAPDB is under way; nothing was done"
-                 : "a node does not answer, or its commands do not end; nothing was done");
-        enter(swap, STAGE_OPEN);
+        fail_swap(swap, "TRYAGAIN",
+                  swap->is_occupied
+                      ? "another SWAPDB is under way; nothing was done"
+                      : "a node does not answer, or its commands do not end; nothing was done");
+        enter_stage(swap, STAGE_OPEN);
     } else {
         ask_nodes(swap);
     }
@@ -197,7 +198,7 @@ static void run(struct resp_task *base)
 {
     struct swap *swap = LIST_ITEM(base, struct swap, base);
     swap->front->swapping.own = swap;
-    enter(swap, STAGE_CLOSE);
+    enter_stage(swap, STAGE_CLOSE);
 }
 
 static void abandon(struct resp_task *base)

@@ -96,7 +96,7 @@ static void abandon(struct resp_task *base)
 
 static void on_answer(struct node_request *request, struct bytes reply);
 
-static void submit(struct transfer *transfer, enum stage stage, struct request request)
+static void submit_stage(struct transfer *transfer, enum stage stage, struct request request)
 {
     const bool is_at_source = stage == STAGE_READ || stage == STAGE_DELETE;
     request.keyspace = is_at_source ? transfer->source : transfer->target;
@@ -122,8 +122,8 @@ static void read_source(struct transfer *transfer)
 {
     const struct bytes key = buf_bytes(&transfer->from);
     transfer->attempts++;
-    submit(transfer, STAGE_READ,
-           (struct request){.op = OP_KEY_EXPORT, .args = &key, .arg_count = 1});
+    submit_stage(transfer, STAGE_READ,
+                 (struct request){.op = OP_KEY_EXPORT, .args = &key, .arg_count = 1});
 }
 
 static void write_target(struct transfer *transfer)
@@ -134,23 +134,23 @@ static void write_target(struct transfer *transfer)
         buf_bytes(&transfer->to),
         bytes_of(time, bytes_from_int64(expires_ms > 0 ? expires_ms : 0, time)),
         buf_bytes(&transfer->payload), bytes_of_text("ABSTTL"), bytes_of_text("REPLACE")};
-    submit(transfer, STAGE_WRITE,
-           (struct request){.op = transfer->moves ? OP_MOVE_TO : OP_KEY_IMPORT,
-                            .a = (int64_t)transfer->value_size_max,
-                            .args = args,
-                            .arg_count = transfer->replaces ? 5 : 4});
+    submit_stage(transfer, STAGE_WRITE,
+                 (struct request){.op = transfer->moves ? OP_MOVE_TO : OP_KEY_IMPORT,
+                                  .a = (int64_t)transfer->value_size_max,
+                                  .args = args,
+                                  .arg_count = transfer->replaces ? 5 : 4});
 }
 
 /* MOVE keeps the name of the key, so this serves both databases. */
 static void delete_version(struct transfer *transfer, enum stage stage, int64_t version)
 {
     const struct bytes key = buf_bytes(&transfer->from);
-    submit(transfer, stage,
-           (struct request){.op = stage == STAGE_DELETE ? OP_MOVE_FROM : OP_DEL,
-                            .flags = REQUEST_IF_VERSION | REQUEST_SAY_VERSION,
-                            .b = version,
-                            .args = &key,
-                            .arg_count = 1});
+    submit_stage(transfer, stage,
+                 (struct request){.op = stage == STAGE_DELETE ? OP_MOVE_FROM : OP_DEL,
+                                  .flags = REQUEST_IF_VERSION | REQUEST_SAY_VERSION,
+                                  .b = version,
+                                  .args = &key,
+                                  .arg_count = 1});
 }
 
 /* ---- answers; each function either submits the next request or prints the reply ---- */
@@ -245,7 +245,7 @@ static void after_error(struct transfer *transfer, struct bytes answer, struct b
     }
 }
 
-static void step(struct transfer *transfer, struct bytes answer, struct buf *out)
+static void take_step(struct transfer *transfer, struct bytes answer, struct buf *out)
 {
     struct reader r = reader_of(answer);
     if (take_item(&r).kind != REPLY_ARRAY) {
@@ -261,12 +261,12 @@ static void step(struct transfer *transfer, struct bytes answer, struct buf *out
 }
 
 /* Goes on as long as answers come at once. */
-static void go_on(struct transfer *transfer)
+static void advance_transfer(struct transfer *transfer)
 {
     struct buf out = {0};
     while (buf_size(&transfer->answer) > 0) {
         struct buf answer = buf_take_spare(&transfer->answer);
-        step(transfer, buf_bytes(&answer), &out);
+        take_step(transfer, buf_bytes(&answer), &out);
         buf_deinit(&answer);
     }
     if (buf_size(&out) > 0 && transfer->has_client) {
@@ -283,7 +283,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     struct transfer *transfer = request->owner;
     buf_append(&transfer->answer, reply);
     if (!transfer->is_asking) {
-        go_on(transfer);
+        advance_transfer(transfer);
     }
 }
 
@@ -295,7 +295,7 @@ static void run(struct resp_task *base)
     }
     list_append(&transfer->front->transfers, &transfer->link);
     read_source(transfer);
-    go_on(transfer);
+    advance_transfer(transfer);
 }
 
 bool transfers_use(const struct front *front, keyspace_id keyspace)
@@ -335,7 +335,7 @@ static void repeat(struct transfer *transfer, uint64_t now_ms)
                        transfer->stage == STAGE_DELETE ? transfer->source_version
                                                        : transfer->target_version);
     }
-    go_on(transfer);
+    advance_transfer(transfer);
 }
 
 static struct transfer *next_to_repeat(const struct front *front)

@@ -82,7 +82,7 @@ static void abandon(struct resp_task *base)
     free_task(task);
 }
 
-static void end(struct wait_task *task)
+static void end_wait(struct wait_task *task)
 {
     struct buf out = {0};
     if (task->is_aof) {
@@ -105,7 +105,7 @@ static int64_t sure_of(const struct front *front, group_id group)
 static void on_answer(struct node_request *request, struct bytes reply);
 
 /* Asks one leader after the other, as long as they answer at once. */
-static void go_on(struct wait_task *task)
+static void advance_wait(struct wait_task *task)
 {
     const struct env *env = task->front->env;
     task->is_asking = true;
@@ -131,7 +131,7 @@ static void go_on(struct wait_task *task)
             return;
         }
     }
-    end(task);
+    end_wait(task);
 }
 
 static void on_answer(struct node_request *request, struct bytes reply)
@@ -146,13 +146,13 @@ static void on_answer(struct node_request *request, struct bytes reply)
     task->least = have < task->least ? have : task->least;
     task->is_answered = true;
     if (!task->is_asking) {
-        go_on(task);
+        advance_wait(task);
     }
 }
 
 static void run(struct resp_task *base)
 {
-    go_on(LIST_ITEM(base, struct wait_task, base));
+    advance_wait(LIST_ITEM(base, struct wait_task, base));
 }
 
 /* The shards that this connection has written to; all of its keyspace when they were too many, or
@@ -178,7 +178,7 @@ static void take_groups(struct wait_task *task, const struct written *written)
     }
 }
 
-static struct resp_task *start(struct call *call, size_t at, bool is_aof)
+static struct resp_task *new_wait_task(struct call *call, size_t at, bool is_aof)
 {
     int64_t wanted = 0;
     int64_t ms = 0;
@@ -207,7 +207,7 @@ static struct resp_task *start(struct call *call, size_t at, bool is_aof)
 
 struct resp_task *start_wait(struct call *call)
 {
-    return start(call, 1, false);
+    return new_wait_task(call, 1, false);
 }
 
 struct resp_task *start_waitaof(struct call *call)
@@ -220,5 +220,5 @@ struct resp_task *start_waitaof(struct call *call)
         resp_print_error_format(call->out, "ERR", "value is out of range, must be 0 or 1");
         return NULL;
     }
-    return start(call, 2, true);
+    return new_wait_task(call, 2, true);
 }

@@ -49,7 +49,7 @@ static void on_done(struct feed *feed, struct bytes error)
 
 static void run(struct resp_task *base)
 {
-    long_poll_go(base->slot->resp->session, &LIST_ITEM(base, struct feed_task, base)->feed);
+    long_poll_start(base->slot->resp->session, &LIST_ITEM(base, struct feed_task, base)->feed);
 }
 
 /* FROM position, COUNT count, WAIT ms; false after printing an error. */

@@ -109,7 +109,7 @@ static void on_answer(struct node_request *question, struct bytes reply)
     session_wake(script->resp->session);
 }
 
-static void ask(struct script_call *script, struct request request, uint32_t timeout_ms)
+static void submit_request(struct script_call *script, struct request request, uint32_t timeout_ms)
 {
     struct front *front = script->resp->session->front;
     script->has_asked = true;
@@ -127,12 +127,13 @@ static void ask(struct script_call *script, struct request request, uint32_t tim
 static void store(struct script_call *script, struct bytes body, enum script_queue queue)
 {
     const struct bytes args[] = {script_sha_bytes(&script->sha), body};
-    ask(script, (struct request){.op = OP_SCRIPT_STORE, .a = queue, .args = args, .arg_count = 2},
+    submit_request(
+        script, (struct request){.op = OP_SCRIPT_STORE, .a = queue, .args = args, .arg_count = 2},
         queue == SCRIPT_QUEUE_EVALUATED ? OPTIONAL_TIMEOUT_MS : 0);
 }
 
 /* Caches the script that the registry has just confirmed, unless it was flushed since. */
-static void remember(const struct script_call *script)
+static void cache_script(const struct script_call *script)
 {
     struct front_scripts *scripts = script_caches_of(script->resp->session->front);
     struct reader r;
@@ -152,12 +153,13 @@ static void ask_for_script(struct script_call *script, const struct call *call)
     struct bytes cached;
     if (script_cache_get(&scripts->bodies, &script->sha, &cached)) {
         if (!script->has_asked && now_ms(front) >= scripts->trusted_until_ms) {
-            ask(script, (struct request){.op = OP_SCRIPT_FETCH}, TRUST_MS);
+            submit_request(script, (struct request){.op = OP_SCRIPT_FETCH}, TRUST_MS);
         }
     } else if (script->has_asked && !script->only_checks) {
         return;
     } else if (names_sha(call->command)) {
-        ask(script, (struct request){.op = OP_SCRIPT_FETCH, .args = &sha, .arg_count = 1}, 0);
+        submit_request(script,
+                       (struct request){.op = OP_SCRIPT_FETCH, .args = &sha, .arg_count = 1}, 0);
     } else {
         store(script, call->args[1], SCRIPT_QUEUE_EVALUATED);
     }
@@ -178,7 +180,7 @@ static void find_body(struct script_call *script, const struct call *call)
         script->has_body = script_cache_get(&script_caches_of(call->resp->session->front)->bodies,
                                             &script->sha, &script->body);
     }
-    remember(script);
+    cache_script(script);
 }
 
 /* ---- finding a function ---- */
@@ -277,14 +279,14 @@ static void ask_for_subcommand(struct script_call *script,
         script->sha = script_sha_of(call->args[2]);
         store(script, call->args[2], SCRIPT_QUEUE_LOADED);
     } else if (id == CMD_SCRIPT_EXISTS) {
-        ask(script,
-            (struct request){.op = OP_SCRIPT_FETCH,
-                             .a = SCRIPT_ONLY_EXISTS,
-                             .args = call->args + 2,
-                             .arg_count = call->arg_count - 2},
-            0);
+        submit_request(script,
+                       (struct request){.op = OP_SCRIPT_FETCH,
+                                        .a = SCRIPT_ONLY_EXISTS,
+                                        .args = call->args + 2,
+                                        .arg_count = call->arg_count - 2},
+                       0);
     } else if (id == CMD_SCRIPT_FLUSH && is_flush_valid(call)) {
-        ask(script, (struct request){.op = OP_SCRIPT_FLUSH}, 0);
+        submit_request(script, (struct request){.op = OP_SCRIPT_FLUSH}, 0);
     }
 }
 
@@ -392,7 +394,7 @@ static void reply_subcommand(struct call *call, enum command_id id, struct buf *
     } else if (id == CMD_SCRIPT_LOAD) {
         script->body = call->args[2];
         script->has_body = true;
-        remember(script);
+        cache_script(script);
         reply_bulk(out, script_sha_bytes(&script->sha));
     } else if (id == CMD_SCRIPT_EXISTS) {
         reply_array(out, call->arg_count - 2);

@@ -12,28 +12,28 @@
 #include "node/control/backup/crdt_export.h"
 
 /* What one slice spends on a page: bytes read or copied, and keys looked at. */
-#define CUT_SLICE_BYTES ((size_t)256 * 1024)
-#define CUT_SLICE_KEYS  4000
+#define BACKUP_SLICE_BYTES ((size_t)256 * 1024)
+#define BACKUP_SLICE_KEYS  4000
 
 /* Which stored keys belong to a cut during a reshard. All zero: every one. */
-struct cut_share {
+struct backup_share {
     /* Owned: the shard's, with `received` as the cut counts it. Without tables the shard has not
      * heard of the reshard, so no key has left or arrived. */
-    struct handover handover;
+    struct slot_ownership ownership;
     bool is_of_target;
 };
 
 /* A run of pages. */
-struct cut_stream {
+struct backup_stream {
     struct engine *engine; /* Borrowed; its rows do not change. */
     group_id group;
     bool is_leaderless;
-    const struct cut_share *share;                           /* Borrowed; NULL = all keys. */
+    const struct backup_share *share;                        /* Borrowed; NULL = all keys. */
     bool (*includes)(const void *context, struct bytes key); /* A further filter; may be NULL. */
     const void *includes_context;
     struct sort_limits sort_limits;
     uint64_t spool_read_size; /* Out: grows with each slice. */
-    enum cut_content content;
+    enum backup_content content;
     unsigned format;
     uint64_t alive_ms;                /* As times are stored, ... */
     uint64_t lead_ms;                 /* ... which is so far ahead of what records say. */
@@ -46,7 +46,7 @@ struct cut_stream {
     struct dump dump;               /* Of that. */
     struct buf scratch;             /* Owned: for its dump_entry. */
     bool is_in_parts;               /* Of a value that merges: ... */
-    struct cut_merged merged;       /* ... this one, borrowed from `keys`. */
+    struct crdt_export merged;      /* ... this one, borrowed from `keys`. */
     struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
     bool is_over;      /* The END is written. */
     /* Of the key it is in. */
@@ -66,15 +66,15 @@ struct cut_stream {
 };
 
 /* `slot_from` is below `slot_to`. */
-void cut_stream_begin(struct cut_stream *stream, uint32_t slot_from, uint32_t slot_to);
+void backup_stream_begin(struct backup_stream *stream, uint32_t slot_from, uint32_t slot_to);
 /* Copies the ranges, of which there is at least one. */
-void cut_stream_begin_ranges(struct cut_stream *stream,
-                             const struct place_range *ranges,
-                             size_t count);
-void cut_stream_end(struct cut_stream *stream);
-/* Appends at most a slice, and stops at CUT_PAGE_SIZE. Q_OK or the engine's error. */
-int cut_stream_slice(struct cut_stream *stream, struct buf *out);
+void backup_stream_begin_ranges(struct backup_stream *stream,
+                                const struct place_range *ranges,
+                                size_t count);
+void backup_stream_end(struct backup_stream *stream);
+/* Appends at most a slice, and stops at BACKUP_PAGE_SIZE. Q_OK or the engine's error. */
+int backup_stream_slice(struct backup_stream *stream, struct buf *out);
 /* Frees the memory of the stream's sort, which must exist. It writes to the disk. */
-void cut_stream_suspend_sort(struct cut_stream *stream);
+void backup_stream_suspend_sort(struct backup_stream *stream);
 
 #endif

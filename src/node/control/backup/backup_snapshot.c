@@ -30,38 +30,38 @@
 #define SORT_MEMORY_MAX ((uint64_t)48 * 1024 * 1024)
 #define SORT_SIZE_MIN   ((uint64_t)2 * 1024 * 1024)
 
-struct cut {
+struct backup_snapshot {
     struct list link; /* In cuts->held, the one that was asked for longest ago first. */
-    struct node_cut about;
+    struct node_backup about;
     bool is_leaderless;
-    struct cut_share share;
+    struct backup_share share;
     bool is_of_rows;
     struct control *control;
     struct bulk_scan *scan; /* Owned. */
     struct engine *view;
     uint64_t until_ms; /* Dropped then, unless a page is being made. */
     bool has_stream;
-    uint64_t next_number;  /* Of the page that comes next in the stream. */
-    struct cut_page *page; /* Being made; NULL = none. */
+    uint64_t next_number;     /* Of the page that comes next in the stream. */
+    struct backup_page *page; /* Being made; NULL = none. */
     uint64_t page_until_ms;
     uint64_t sort_size; /* The memory granted to its sort; 0 = there is none, or it is suspended. */
     /* A running slice uses the rest. */
-    int (*work)(struct cut *cut); /* What the slice does, as begin_slice has chosen. */
-    struct cut_stream stream;
+    int (*work)(struct backup_snapshot *cut); /* What the slice does, as begin_slice has chosen. */
+    struct backup_stream stream;
     struct chunk_reader rows;
     struct buf bytes; /* Owned: of that page. */
 };
 
-struct cuts {
+struct backup_snapshots {
     struct list held;
     size_t count;
     struct list waiting;  /* Openings of leaderless shards. */
     uint64_t last_number; /* Of the cuts of this process. */
     uint64_t last_backup_ms;
-    struct cut *sorter; /* The only one whose stream may sort pages; NULL = none. */
+    struct backup_snapshot *sorter; /* The only one whose stream may sort pages; NULL = none. */
 };
 
-static struct cuts *cuts_of(struct control *control)
+static struct backup_snapshots *snapshots_of(struct control *control)
 {
     if (control->cuts == NULL) {
         control->cuts = heap_alloc(sizeof *control->cuts);
@@ -71,14 +71,14 @@ static struct cuts *cuts_of(struct control *control)
     return control->cuts;
 }
 
-static struct cut *find(const struct control *control, uint64_t id)
+static struct backup_snapshot *find_snapshot(const struct control *control, uint64_t id)
 {
     if (control->cuts == NULL) {
         return NULL;
     }
     for (struct list *link = control->cuts->held.next; link != &control->cuts->held;
          link = link->next) {
-        struct cut *cut = LIST_ITEM(link, struct cut, link);
+        struct backup_snapshot *cut = LIST_ITEM(link, struct backup_snapshot, link);
         if (cut->about.id == id) {
             return cut;
         }
@@ -88,11 +88,11 @@ static struct cut *find(const struct control *control, uint64_t id)
 
 /* ---- the end of a page, and of a cut ---- */
 
-static void stop_stream(struct cut *cut)
+static void stop_stream(struct backup_snapshot *cut)
 {
     if (cut->has_stream) {
         bulk_scan_cancel(cut->scan);
-        cut_stream_end(&cut->stream);
+        backup_stream_end(&cut->stream);
         bulk_scan_reserve(cut->scan, 0);
         cut->sort_size = 0;
         chunk_reader_deinit(&cut->rows);
@@ -104,14 +104,14 @@ static void stop_stream(struct cut *cut)
 }
 
 /* Somebody is there: the cut is held on, and is the last one to be dropped. */
-static void renew(struct control *control, struct cut *cut)
+static void renew_snapshot(struct control *control, struct backup_snapshot *cut)
 {
-    cut->until_ms = control->ctx->now_ms + CUT_LEASE_MS;
+    cut->until_ms = control->ctx->now_ms + BACKUP_LEASE_MS;
     list_remove(&cut->link);
     list_append(&control->cuts->held, &cut->link);
 }
 
-static void refuse_page(struct cut_page *page, int result)
+static void refuse_page(struct backup_page *page, int result)
 {
     page->result = result;
     page->bytes = bytes_of(NULL, 0);
@@ -119,17 +119,17 @@ static void refuse_page(struct cut_page *page, int result)
 }
 
 /* Takes the page from its cut. */
-static struct cut_page *detach(struct cut *cut)
+static struct backup_page *detach_page(struct backup_snapshot *cut)
 {
-    struct cut_page *page = cut->page;
+    struct backup_page *page = cut->page;
     page->of = NULL;
     cut->page = NULL;
     return page;
 }
 
-static void answer_page(struct control *control, struct cut *cut)
+static void answer_page(struct control *control, struct backup_snapshot *cut)
 {
-    struct cut_page *page = detach(cut);
+    struct backup_page *page = detach_page(cut);
     struct buf bytes = cut->bytes; /* Whoever is answered may close the cut, or ask for more. */
     cut->bytes = (struct buf){0};
     cut->next_number++;
@@ -143,22 +143,22 @@ static void answer_page(struct control *control, struct cut *cut)
     if (cut->stream.is_over) {
         stop_stream(cut); /* Its iterators keep files of the engine. */
     }
-    renew(control, cut);
+    renew_snapshot(control, cut);
     page->result = Q_OK;
     page->bytes = buf_bytes(&bytes);
     page->done(page);
     buf_deinit(&bytes);
 }
 
-static void drop(struct control *control, struct cut *cut, int why)
+static void drop_snapshot(struct control *control, struct backup_snapshot *cut, int why)
 {
     stop_stream(cut);
     bulk_scan_free(cut->scan);
     list_remove(&cut->link);
     control->cuts->count--;
-    struct cut_page *page = cut->page != NULL ? detach(cut) : NULL;
+    struct backup_page *page = cut->page != NULL ? detach_page(cut) : NULL;
     buf_deinit(&cut->bytes);
-    handover_deinit(&cut->share.handover);
+    slot_ownership_deinit(&cut->share.ownership);
     heap_free(cut);
     if (page != NULL) {
         refuse_page(page, why);
@@ -167,11 +167,11 @@ static void drop(struct control *control, struct cut *cut, int why)
 
 /* ---- slices ---- */
 
-static int read_rows(struct cut *cut)
+static int read_rows(struct backup_snapshot *cut)
 {
     struct buf chunk = {0};
     int err = Q_OK;
-    for (size_t size = 0; err == Q_OK && size < CUT_SLICE_BYTES && !cut->stream.is_over;) {
+    for (size_t size = 0; err == Q_OK && size < BACKUP_SLICE_BYTES && !cut->stream.is_over;) {
         uint32_t rows_size = 0;
         err = chunk_reader_next(&cut->rows, &chunk, &rows_size);
         if (err == Q_OK) {
@@ -184,22 +184,22 @@ static int read_rows(struct cut *cut)
     return err;
 }
 
-static int read_records(struct cut *cut)
+static int read_records(struct backup_snapshot *cut)
 {
-    return cut_stream_slice(&cut->stream, &cut->bytes);
+    return backup_stream_slice(&cut->stream, &cut->bytes);
 }
 
 /* It writes to the disk, so it takes a slice too. */
-static int suspend_sort(struct cut *cut)
+static int suspend_sort(struct backup_snapshot *cut)
 {
-    cut_stream_suspend_sort(&cut->stream);
+    backup_stream_suspend_sort(&cut->stream);
     return Q_OK;
 }
 
 static int read_slice(void *owner, struct engine *view)
 {
     (void)view; /* The stream and the chunk reader have it. */
-    struct cut *cut = owner;
+    struct backup_snapshot *cut = owner;
     return cut->work(cut);
 }
 
@@ -217,13 +217,13 @@ static bool may_sort_with(const struct memory_ledger *ledger, uint64_t size)
     return ledger_limit(ledger, LEDGER_BULK, size) >= (ledger->terms.is_urgent ? size : size / 2);
 }
 
-static bool must_suspend(const struct cut *cut)
+static bool must_suspend(const struct backup_snapshot *cut)
 {
     return !may_sort_with(cut->control->ctx->ledger, cut->sort_size);
 }
 
 /* A collection that fits into a third of the block cache is read from there. */
-static void set_sort_limits(struct cut *cut)
+static void set_sort_limits(struct backup_snapshot *cut)
 {
     const struct node_context *ctx = cut->control->ctx;
     const uint64_t limit = ledger_limit(ctx->ledger, LEDGER_BULK, SORT_MEMORY_MAX);
@@ -240,7 +240,7 @@ static void set_sort_limits(struct cut *cut)
 
 static bool begin_slice(void *owner)
 {
-    struct cut *cut = owner;
+    struct backup_snapshot *cut = owner;
     if (must_suspend(cut)) {
         cut->work = suspend_sort;
         return true;
@@ -257,7 +257,7 @@ static bool begin_slice(void *owner)
 
 static void on_slice_read(void *owner, int err)
 {
-    struct cut *cut = owner;
+    struct backup_snapshot *cut = owner;
     struct control *control = cut->control;
     const struct replica *replica = groups_replica(control->groups, cut->about.group);
     bulk_scan_count_file_bytes(cut->scan, cut->stream.spool_read_size);
@@ -266,12 +266,13 @@ static void on_slice_read(void *owner, int err)
     cut->sort_size = memory.held == memory.wanted ? memory.held : 0;
     bulk_scan_reserve(cut->scan, memory.held);
     if (err != Q_OK) {
-        drop(control, cut, err);
+        drop_snapshot(control, cut, err);
     } else if (replica != NULL && replica->fence.is_up) {
-        drop(control, cut, Q_ENOTFOUND); /* The replica has diverged, so its cut may be wrong. */
+        drop_snapshot(control, cut,
+                      Q_ENOTFOUND); /* The replica has diverged, so its cut may be wrong. */
     } else if (cut->page == NULL) {
         Q_CHECK(cut->work == suspend_sort);
-    } else if (cut->stream.is_over || buf_size(&cut->bytes) >= CUT_PAGE_SIZE ||
+    } else if (cut->stream.is_over || buf_size(&cut->bytes) >= BACKUP_PAGE_SIZE ||
                control->ctx->now_ms >= cut->page_until_ms) {
         answer_page(control, cut);
     } else {
@@ -282,13 +283,13 @@ static void on_slice_read(void *owner, int err)
 /* ---- opening ---- */
 
 /* Everything that was acknowledged before it was asked for is in the state. */
-static struct cut *take(struct control *control,
-                        const struct node_cut *about,
-                        struct cut_opening *opening)
+static struct backup_snapshot *take_snapshot(struct control *control,
+                                             const struct node_backup *about,
+                                             struct backup_opening *opening)
 {
     static const struct bulk_scan_ops ops = {begin_slice, read_slice, on_slice_read};
-    struct cuts *cuts = cuts_of(control);
-    struct cut *cut = heap_alloc(sizeof *cut);
+    struct backup_snapshots *cuts = snapshots_of(control);
+    struct backup_snapshot *cut = heap_alloc(sizeof *cut);
     const uint64_t salt = control->ctx->identity.incarnation;
     const uint64_t number = ++cuts->last_number;
     const uint64_t id = hash_bytes_seeded(bytes_of(&number, sizeof number), salt) >> (64 - ID_BITS);
@@ -301,7 +302,7 @@ static struct cut *take(struct control *control,
     cut->view = bulk_scan_pin(cut->scan);
     list_init(&cut->link);
     cuts->count++;
-    renew(control, cut);
+    renew_snapshot(control, cut);
     log_event(LOG_INFO, "cut", "group=%u index=%llu", about->group,
               (unsigned long long)about->index);
     opening->cut = cut->about;
@@ -309,7 +310,7 @@ static struct cut *take(struct control *control,
     return cut;
 }
 
-static void refuse(struct cut_opening *opening, int result, node_id leader)
+static void refuse_opening(struct backup_opening *opening, int result, node_id leader)
 {
     opening->result = result;
     opening->leader = leader;
@@ -323,37 +324,38 @@ static bool is_resharded(const struct replica *replica)
     const struct view *view = &replica->ctx->view;
     const struct cluster_shard *shard = cluster_map_shard(view->map, replica->group);
     return shard == NULL || view_is_resharded(view, shard->keyspace) ||
-           handover_job(&replica->machine.handover) > view->map->version;
+           migration_job(&replica->machine.ownership) > view->map->version;
 }
 
-static void take_of_leader(const struct replica *replica, struct cut_opening *opening)
+static void take_of_leader(const struct replica *replica, struct backup_opening *opening)
 {
-    const struct handover *handover = &replica->machine.handover;
-    const bool is_in_reshard = opening->reshard != 0 && opening->reshard == handover_job(handover);
-    const size_t source_count = is_in_reshard ? handover->tables->before.shard_count : 0;
+    const struct slot_ownership *ownership = &replica->machine.ownership;
+    const bool is_in_reshard =
+        opening->reshard != 0 && opening->reshard == migration_job(ownership);
+    const size_t source_count = is_in_reshard ? ownership->tables->before.shard_count : 0;
     if (is_in_reshard && opening->passed != NULL && opening->passed_count != source_count) {
-        refuse(opening, Q_EINVAL, NODE_NONE);
+        refuse_opening(opening, Q_EINVAL, NODE_NONE);
         return;
     }
-    const struct node_cut about = {.group = replica->group,
-                                   .index = replica->machine.meta.applied_index,
-                                   .term = replica->machine.meta.applied_term,
-                                   .time_ms = machine_ms(&replica->machine),
-                                   .reshard = handover_job(handover),
-                                   .passed = handover->passed,
-                                   .frozen = handover->frozen};
-    struct cut_share *share = &take(opening->control, &about, opening)->share;
+    const struct node_backup about = {.group = replica->group,
+                                      .index = replica->machine.meta.applied_index,
+                                      .term = replica->machine.meta.applied_term,
+                                      .time_ms = machine_ms(&replica->machine),
+                                      .reshard = migration_job(ownership),
+                                      .passed = ownership->passed,
+                                      .frozen = ownership->frozen};
+    struct backup_share *share = &take_snapshot(opening->control, &about, opening)->share;
     share->is_of_target = opening->passed != NULL;
     if (is_in_reshard) {
-        handover_copy(&share->handover, handover);
+        slot_ownership_copy(&share->ownership, ownership);
     }
     for (size_t i = 0; i < source_count; i++) {
-        share->handover.received[i] = opening->passed != NULL ? opening->passed[i] : 0;
+        share->ownership.received[i] = opening->passed != NULL ? opening->passed[i] : 0;
     }
 }
 
 /* `is_confirmed`: a majority has said so since the cut was asked for. */
-static void decide(struct cut_opening *opening, bool is_confirmed)
+static void decide_opening(struct backup_opening *opening, bool is_confirmed)
 {
     struct control *control = opening->control;
     struct replica *replica = groups_replica(control->groups, opening->group);
@@ -361,15 +363,15 @@ static void decide(struct cut_opening *opening, bool is_confirmed)
     const bool is_sound =
         replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
     if (route == NULL) {
-        refuse(opening, Q_ENOTFOUND, NODE_NONE);
+        refuse_opening(opening, Q_ENOTFOUND, NODE_NONE);
     } else if (!is_sound || replica->raft.role != RAFT_LEADER) {
         const node_id known = is_sound ? replica->raft.leader : NODE_NONE;
-        refuse(opening, Q_ENOTLEADER, known != NODE_NONE ? known : route->hint);
+        refuse_opening(opening, Q_ENOTLEADER, known != NODE_NONE ? known : route->hint);
     } else if (!is_confirmed ||
                (opening->reshard == 0 && !opening->is_of_rows && is_resharded(replica))) {
-        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
-    } else if (cuts_of(control)->count >= CUTS_MAX) {
-        refuse(opening, Q_EBUSY, NODE_NONE);
+        refuse_opening(opening, Q_EUNAVAILABLE, NODE_NONE);
+    } else if (snapshots_of(control)->count >= BACKUP_SNAPSHOTS_MAX) {
+        refuse_opening(opening, Q_EBUSY, NODE_NONE);
     } else {
         take_of_leader(replica, opening);
     }
@@ -377,21 +379,21 @@ static void decide(struct cut_opening *opening, bool is_confirmed)
 
 static void on_confirmed(struct node_request *question, struct bytes reply)
 {
-    struct cut_opening *opening = question->owner;
+    struct backup_opening *opening = question->owner;
     struct reader r = reader_of(reply);
     struct reply_item item;
     /* What another node was asked says nothing of this one. */
     const bool is_confirmed =
         reply_read(&r, &item) && item.kind == REPLY_STATUS && question->forwarded_to == NODE_NONE;
     Q_MARK_IF(CUT_NOT_CONFIRMED, !is_confirmed);
-    decide(opening, is_confirmed);
+    decide_opening(opening, is_confirmed);
     opening->control = NULL;
     opening->done(opening);
 }
 
 /* ---- opening: leaderless shards ---- */
 
-static void end_opening(struct cut_opening *opening)
+static void end_opening(struct backup_opening *opening)
 {
     opening->control = NULL;
     list_remove(&opening->link);
@@ -399,7 +401,7 @@ static void end_opening(struct cut_opening *opening)
 }
 
 /* Whoever has more sends it, even when nothing happens otherwise. */
-static void ask_for_more(struct leaderless_replica *replica, struct cut_opening *opening)
+static void ask_for_more(struct leaderless_replica *replica, struct backup_opening *opening)
 {
     const struct node_context *ctx = replica->ctx;
     if (ctx->now_ms < opening->ask_at_ms) {
@@ -412,56 +414,57 @@ static void ask_for_more(struct leaderless_replica *replica, struct cut_opening 
 }
 
 /* True when it is over: the replica here has everything, or does not get it in time. */
-static bool look_at_leaderless(struct control *control, struct cut_opening *opening)
+static bool poll_leaderless_opening(struct control *control, struct backup_opening *opening)
 {
     struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
     if (replica == NULL || control->ctx->now_ms >= opening->until_ms) {
-        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+        refuse_opening(opening, Q_EUNAVAILABLE, NODE_NONE);
         opening->reason = bytes_of_text("this node has not caught up with the other replicas");
     } else if (!vector_dominates(&replica->core.applied, &opening->seen)) {
         ask_for_more(replica, opening);
         return false;
-    } else if (cuts_of(control)->count >= CUTS_MAX) {
-        refuse(opening, Q_EBUSY, NODE_NONE);
+    } else if (snapshots_of(control)->count >= BACKUP_SNAPSHOTS_MAX) {
+        refuse_opening(opening, Q_EBUSY, NODE_NONE);
     } else {
         const uint64_t lead_ms = leaderless_time_lead_ms(control->leaderless);
-        const struct node_cut about = {.group = replica->group,
-                                       .index = replica->machine.meta.applied_index,
-                                       .time_ms = leaderless_time_to_real(
-                                           leaderless_clock_peek_ms(control->leaderless), lead_ms),
-                                       .lead_ms = lead_ms};
-        (void)take(control, &about, opening);
+        const struct node_backup about = {
+            .group = replica->group,
+            .index = replica->machine.meta.applied_index,
+            .time_ms =
+                leaderless_time_to_real(leaderless_clock_peek_ms(control->leaderless), lead_ms),
+            .lead_ms = lead_ms};
+        (void)take_snapshot(control, &about, opening);
     }
     return true;
 }
 
 static void on_seen(struct node_request *question, struct bytes reply)
 {
-    struct cut_opening *opening = question->owner;
+    struct backup_opening *opening = question->owner;
     struct reader r = reader_of(reply);
     struct reply_item item = {0};
     if (!reply_read(&r, &item) || item.kind == REPLY_ERROR || question->forwarded_to != NODE_NONE) {
-        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+        refuse_opening(opening, Q_EUNAVAILABLE, NODE_NONE);
         opening->reason = item.kind == REPLY_ERROR
                               ? item.bytes
                               : bytes_of_text("this node's replica cannot serve reads");
         end_opening(opening);
-    } else if (look_at_leaderless(opening->control, opening)) {
+    } else if (poll_leaderless_opening(opening->control, opening)) {
         end_opening(opening);
     } else {
-        list_append(&cuts_of(opening->control)->waiting, &opening->link);
+        list_append(&snapshots_of(opening->control)->waiting, &opening->link);
     }
 }
 
 /* There is no leader who has everything. But a read hears what the replicas have: all of them, or
  * a majority when one cannot be reached. Once that is here, a cut of the replica here has it. */
-static void open_leaderless(struct control *control, struct cut_opening *opening)
+static void open_leaderless(struct control *control, struct backup_opening *opening)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any, and of any type. */
     const struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
     if (replica == NULL || !leaderless_replica_may_serve(replica)) {
-        refuse(opening, Q_ENOTLEADER,
-               groups_guess_leader(control->groups, opening->group, control->ctx->now_ms));
+        refuse_opening(opening, Q_ENOTLEADER,
+                       groups_guess_leader(control->groups, opening->group, control->ctx->now_ms));
         end_opening(opening);
         return;
     }
@@ -481,13 +484,13 @@ static void open_leaderless(struct control *control, struct cut_opening *opening
     request_submit(control->router, &opening->question, opening->group);
 }
 
-static void look_at_waiting(struct control *control)
+static void poll_openings(struct control *control)
 {
     struct list *link = control->cuts->waiting.next;
     while (link != &control->cuts->waiting) {
-        struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
+        struct backup_opening *opening = LIST_ITEM(link, struct backup_opening, link);
         link = link->next;
-        if (look_at_leaderless(control, opening)) {
+        if (poll_leaderless_opening(control, opening)) {
             end_opening(opening);
         }
     }
@@ -495,7 +498,7 @@ static void look_at_waiting(struct control *control)
 
 /* ---- opening: who may ---- */
 
-void node_cut_open(struct control *control, struct cut_opening *opening)
+void node_backup_open(struct control *control, struct backup_opening *opening)
 {
     const struct replica *replica = groups_replica(control->groups, opening->group);
     const bool is_leaderless =
@@ -522,15 +525,15 @@ void node_cut_open(struct control *control, struct cut_opening *opening)
         return;
     }
     if (control->ctx->booted && has_content) {
-        decide(opening, false);
+        decide_opening(opening, false);
     } else {
-        refuse(opening, control->ctx->booted ? Q_ENOTFOUND : Q_EUNAVAILABLE, NODE_NONE);
+        refuse_opening(opening, control->ctx->booted ? Q_ENOTFOUND : Q_EUNAVAILABLE, NODE_NONE);
     }
     opening->control = NULL;
     opening->done(opening);
 }
 
-void node_cut_open_cancel(struct cut_opening *opening)
+void node_backup_open_cancel(struct backup_opening *opening)
 {
     if (opening->control != NULL) {
         router_cancel(opening->control->router, &opening->question);
@@ -541,10 +544,12 @@ void node_cut_open_cancel(struct cut_opening *opening)
 
 /* ---- reading ---- */
 
-static void begin_stream(struct node_context *ctx, struct cut *cut, const struct cut_page *page)
+static void begin_stream(struct node_context *ctx,
+                         struct backup_snapshot *cut,
+                         const struct backup_page *page)
 {
     stop_stream(cut);
-    cut->stream = (struct cut_stream){
+    cut->stream = (struct backup_stream){
         .engine = cut->view,
         .group = cut->about.group,
         .is_leaderless = cut->is_leaderless,
@@ -562,18 +567,18 @@ static void begin_stream(struct node_context *ctx, struct cut *cut, const struct
     if (cut->is_of_rows) {
         chunk_reader_init(&cut->rows, ctx, cut->view, cut->about.group, true);
     } else if (page->range_count > 0) {
-        cut_stream_begin_ranges(&cut->stream, page->ranges, page->range_count);
+        backup_stream_begin_ranges(&cut->stream, page->ranges, page->range_count);
     } else {
-        cut_stream_begin(&cut->stream, page->slot_from, page->slot_to);
+        backup_stream_begin(&cut->stream, page->slot_from, page->slot_to);
     }
     cut->has_stream = true;
     cut->next_number = 0;
 }
 
-void node_cut_read(struct control *control, struct cut_page *page)
+void node_backup_read(struct control *control, struct backup_page *page)
 {
-    Q_CHECK(page->slot_from < page->slot_to && page->slot_to <= CUT_SLOT_END);
-    struct cut *cut = find(control, page->cut);
+    Q_CHECK(page->slot_from < page->slot_to && page->slot_to <= BACKUP_SLOT_END);
+    struct backup_snapshot *cut = find_snapshot(control, page->cut);
     control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     page->of = NULL;
     if (cut == NULL || control->ctx->failure != Q_OK) {
@@ -584,7 +589,7 @@ void node_cut_read(struct control *control, struct cut_page *page)
         refuse_page(page, Q_EBUSY);
         return;
     }
-    if ((page->content == CUT_ROWS) != cut->is_of_rows) {
+    if ((page->content == BACKUP_ROWS) != cut->is_of_rows) {
         refuse_page(page, Q_EINVAL);
         return;
     }
@@ -595,52 +600,52 @@ void node_cut_read(struct control *control, struct cut_page *page)
         return;
     }
     cut->page = page;
-    cut->page_until_ms = control->ctx->now_ms + CUT_PAGE_MS;
+    cut->page_until_ms = control->ctx->now_ms + BACKUP_PAGE_MS;
     page->of = cut;
-    bulk_scan_request(cut->scan, CUT_PAGE_MS);
+    bulk_scan_request(cut->scan, BACKUP_PAGE_MS);
 }
 
-void node_cut_read_cancel(struct cut_page *page)
+void node_backup_read_cancel(struct backup_page *page)
 {
-    struct cut *cut = page->of;
+    struct backup_snapshot *cut = page->of;
     if (cut != NULL) {
         /* What was made of it is lost: the run begins anew. */
-        (void)detach(cut);
+        (void)detach_page(cut);
         stop_stream(cut);
         buf_clear(&cut->bytes);
     }
 }
 
-bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut)
+bool node_backup_renew(struct control *control, uint64_t id, struct node_backup *out_cut)
 {
-    struct cut *cut = find(control, id);
+    struct backup_snapshot *cut = find_snapshot(control, id);
     if (cut == NULL) {
         return false;
     }
     control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
-    renew(control, cut);
+    renew_snapshot(control, cut);
     *out_cut = cut->about;
     return true;
 }
 
-bool node_cut_close(struct control *control, uint64_t id)
+bool node_backup_close(struct control *control, uint64_t id)
 {
-    struct cut *cut = find(control, id);
+    struct backup_snapshot *cut = find_snapshot(control, id);
     if (cut == NULL) {
         return false;
     }
-    drop(control, cut, Q_ENOTFOUND);
+    drop_snapshot(control, cut, Q_ENOTFOUND);
     return true;
 }
 
-size_t node_cut_count(const struct control *control)
+size_t node_backup_count(const struct control *control)
 {
     return control->cuts != NULL ? control->cuts->count : 0;
 }
 
 void node_note_backup(struct control *control)
 {
-    cuts_of(control)->last_backup_ms = control->ctx->env->wall_ms(control->ctx->env->context);
+    snapshots_of(control)->last_backup_ms = control->ctx->env->wall_ms(control->ctx->env->context);
 }
 
 uint64_t node_last_backup_ms(const struct control *control)
@@ -651,34 +656,34 @@ uint64_t node_last_backup_ms(const struct control *control)
 /* ---- the turn ---- */
 
 /* The first one is the one whose time is up first: pages put their cuts to the end. */
-static void expire(struct control *control)
+static void expire_snapshots(struct control *control)
 {
     struct list *link = list_first(&control->cuts->held);
     while (link != NULL) {
-        struct cut *cut = LIST_ITEM(link, struct cut, link);
+        struct backup_snapshot *cut = LIST_ITEM(link, struct backup_snapshot, link);
         if (cut->until_ms > control->ctx->now_ms) {
             return;
         }
         if (cut->page != NULL) {
-            renew(control, cut);
+            renew_snapshot(control, cut);
         } else {
             Q_MARK(CUT_EXPIRED);
-            drop(control, cut, Q_ENOTFOUND);
+            drop_snapshot(control, cut, Q_ENOTFOUND);
         }
         link = list_first(&control->cuts->held);
     }
 }
 
-void cuts_turn(struct control *control)
+void backup_snapshots_turn(struct control *control)
 {
     if (control->cuts == NULL) {
         return;
     }
-    look_at_waiting(control);
-    expire(control);
+    poll_openings(control);
+    expire_snapshots(control);
 }
 
-uint64_t cuts_deadline(const struct control *control)
+uint64_t backup_snapshots_deadline(const struct control *control)
 {
     if (control->cuts != NULL && !list_is_empty(&control->cuts->waiting)) {
         return control->ctx->now_ms + WAIT_MS;
@@ -686,12 +691,12 @@ uint64_t cuts_deadline(const struct control *control)
     if (control->cuts == NULL || list_is_empty(&control->cuts->held)) {
         return UINT64_MAX;
     }
-    return LIST_ITEM(control->cuts->held.next, struct cut, link)->until_ms;
+    return LIST_ITEM(control->cuts->held.next, struct backup_snapshot, link)->until_ms;
 }
 
-bool cuts_follow_ledger(struct control *control)
+bool backup_snapshots_follow_ledger(struct control *control)
 {
-    struct cut *sorter = control->cuts != NULL ? control->cuts->sorter : NULL;
+    struct backup_snapshot *sorter = control->cuts != NULL ? control->cuts->sorter : NULL;
     if (sorter == NULL || sorter->sort_size == 0) {
         return false;
     }
@@ -704,21 +709,21 @@ bool cuts_follow_ledger(struct control *control)
     return ledger->draining_for == 0 || ledger->accounts[LEDGER_COMPACTION].is_draining;
 }
 
-void cuts_stop(struct control *control)
+void backup_snapshots_stop(struct control *control)
 {
     if (control->cuts == NULL) {
         return;
     }
     struct list *link = list_first(&control->cuts->waiting);
     while (link != NULL) {
-        struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
-        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+        struct backup_opening *opening = LIST_ITEM(link, struct backup_opening, link);
+        refuse_opening(opening, Q_EUNAVAILABLE, NODE_NONE);
         end_opening(opening);
         link = list_first(&control->cuts->waiting);
     }
     link = list_first(&control->cuts->held);
     while (link != NULL) {
-        drop(control, LIST_ITEM(link, struct cut, link), Q_ENOTFOUND);
+        drop_snapshot(control, LIST_ITEM(link, struct backup_snapshot, link), Q_ENOTFOUND);
         link = list_first(&control->cuts->held);
     }
     heap_free(control->cuts);

@@ -23,17 +23,17 @@
 #include "node/router/router.h"
 
 /* As many as a cluster has shards: a copy of all of them begins with a cut of each. */
-#define CUTS_MAX 4096
+#define BACKUP_SNAPSHOTS_MAX 4096
 /* Without being asked for anything. */
-#define CUT_LEASE_MS 60000
+#define BACKUP_LEASE_MS 60000
 /* A page has hardly more bytes, ... */
-#define CUT_PAGE_SIZE ((size_t)1024 * 1024)
+#define BACKUP_PAGE_SIZE ((size_t)1024 * 1024)
 /* ... and is answered after so long, however little it has: whoever waits knows that it goes on. */
-#define CUT_PAGE_MS 1000
+#define BACKUP_PAGE_MS 1000
 /* Hash slots, whatever the keyspace's placement. */
-#define CUT_SLOT_END 16384
+#define BACKUP_SLOT_END 16384
 
-struct node_cut {
+struct node_backup {
     uint64_t id; /* Never 0, below 2^53; another process of this node has others. */
     group_id group;
     raft_index index; /* It holds the effects of all entries up to here, ... */
@@ -48,17 +48,18 @@ struct node_cut {
     unsigned record_format; /* The newest that a key has needed, in the pages so far. */
 };
 
-/* Asking for a cut. The caller owns it and keeps it until `done` or node_cut_open_cancel. */
-struct cut_opening {
-    group_id group;                            /* In. */
-    void (*done)(struct cut_opening *opening); /* In: called once, maybe at once. */
-    void *owner;                               /* In: for the caller. */
+/* Asking for a cut. The caller owns it and keeps it until `done` or node_backup_open_cancel. */
+struct backup_opening {
+    group_id group;                               /* In. */
+    void (*done)(struct backup_opening *opening); /* In: called once, maybe at once. */
+    void *owner;                                  /* In: for the caller. */
     /* In: the reshard that the caller knows to be under way; 0 = none, and one refuses the cut. */
     uint64_t reshard;
     /* In, borrowed: NULL for a source. For a target, `passed` of each source's cut, by index. */
     const uint16_t *passed;
     size_t passed_count;
-    /* In: for CUT_ROWS only. Any Raft group has such a cut, also group 0, and during a reshard. */
+    /* In: for BACKUP_ROWS only. Any Raft group has such a cut, also group 0, and during a reshard.
+     */
     bool is_of_rows;
     /* Out. Q_OK; Q_ENOTFOUND: there is no such shard; Q_ENOTLEADER: `leader` may lead it, NODE_NONE
      * = nobody is known to; Q_EUNAVAILABLE: no majority has confirmed that this node leads;
@@ -68,7 +69,7 @@ struct cut_opening {
     /* With Q_EUNAVAILABLE, why a leaderless shard gave no cut; else empty. Borrowed during `done`.
      */
     struct bytes reason;
-    struct node_cut cut;
+    struct node_backup cut;
     /* Private. */
     struct control *control; /* NULL = it is over. */
     struct node_request question;
@@ -78,23 +79,23 @@ struct cut_opening {
     uint64_t ask_at_ms;
 };
 
-void node_cut_open(struct control *control, struct cut_opening *opening);
+void node_backup_open(struct control *control, struct backup_opening *opening);
 /* `done` will not be called, and no cut is held. */
-void node_cut_open_cancel(struct cut_opening *opening);
+void node_backup_open_cancel(struct backup_opening *opening);
 
-enum cut_content {
-    CUT_RECORDS, /* All keys, and an END. */
-    CUT_ROWS,    /* The stored rows (db/archive/row_page.h), whatever the slots and times. */
-    CUT_DIGESTS, /* The short digest of each range, and an END. */
-    CUT_SLOTS    /* A SLOT for each hash slot that has keys, and an END. */
+enum backup_content {
+    BACKUP_RECORDS, /* All keys, and an END. */
+    BACKUP_ROWS,    /* The stored rows (db/archive/row_page.h), whatever the slots and times. */
+    BACKUP_DIGESTS, /* The short digest of each range, and an END. */
+    BACKUP_SLOTS    /* A SLOT for each hash slot that has keys, and an END. */
 };
 
 /* Asking for a page. As above. */
-struct cut_page {
+struct backup_page {
     uint64_t cut; /* In: its id. */
-    enum cut_content content;
-    /* In, the same for all pages of a run: slots [slot_from, slot_to), at most CUT_SLOT_END, and no
-     * keys that expire up to `alive_ms`. */
+    enum backup_content content;
+    /* In, the same for all pages of a run: slots [slot_from, slot_to), at most BACKUP_SLOT_END, and
+     * no keys that expire up to `alive_ms`. */
     uint32_t slot_from;
     uint32_t slot_to;
     uint64_t alive_ms;
@@ -103,7 +104,7 @@ struct cut_page {
     const struct place_range *ranges;
     size_t range_count;
     uint64_t number; /* In: 0 begins a run; else the one behind the last page read. */
-    void (*done)(struct cut_page *page);
+    void (*done)(struct backup_page *page);
     void *owner;
     /* Out. Q_OK; Q_ENOTFOUND: the cut is gone; Q_ESTALE: the run is not there yet, or is beyond it;
      * Q_EBUSY: another page of the cut is being made; Q_EINVAL: it lacks that content; or the
@@ -111,18 +112,18 @@ struct cut_page {
     int result;
     struct bytes bytes; /* Out: borrowed during `done`. The last page of a run ends with its END. */
     /* Private. */
-    struct cut *of;
+    struct backup_snapshot *of;
 };
 
-void node_cut_read(struct control *control, struct cut_page *page);
-void node_cut_read_cancel(struct cut_page *page);
+void node_backup_read(struct control *control, struct backup_page *page);
+void node_backup_read_cancel(struct backup_page *page);
 
 /* The cut goes on being held. False: it is not there. */
-bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut);
+bool node_backup_renew(struct control *control, uint64_t id, struct node_backup *out_cut);
 /* False: it is not there. */
-bool node_cut_close(struct control *control, uint64_t id);
+bool node_backup_close(struct control *control, uint64_t id);
 /* Held now. */
-size_t node_cut_count(const struct control *control);
+size_t node_backup_count(const struct control *control);
 
 /* A client reports that it has completed a backup of the whole cluster. The time, since 1970, is
  * kept until the node stops; 0 = none was reported. */
@@ -132,12 +133,12 @@ uint64_t node_last_backup_ms(const struct control *control);
 /* ---- the node's own ---- */
 
 /* Ends openings that have waited, and drops cuts that nobody wants any more. */
-void cuts_turn(struct control *control);
-uint64_t cuts_deadline(const struct control *control);
+void backup_snapshots_turn(struct control *control);
+uint64_t backup_snapshots_deadline(const struct control *control);
 /* Call before each tick of the memory ledger. It suspends a sort whose memory is wanted, even if
  * nobody reads its cut. True: a claim that does not fit should wait for that. */
-bool cuts_follow_ledger(struct control *control);
+bool backup_snapshots_follow_ledger(struct control *control);
 /* Answers whoever waits for a page. */
-void cuts_stop(struct control *control);
+void backup_snapshots_stop(struct control *control);
 
 #endif

@@ -23,14 +23,14 @@ struct budget {
     size_t keys;
 };
 
-static void spend(struct budget *budget, size_t bytes)
+static void spend_budget(struct budget *budget, size_t bytes)
 {
     budget->bytes -= bytes < budget->bytes ? bytes : budget->bytes;
 }
 
-static struct engine_iterator *iterate(const struct cut_stream *stream,
-                                       const struct storage_key *from,
-                                       const struct storage_key *to)
+static struct engine_iterator *open_iterator(const struct backup_stream *stream,
+                                             const struct storage_key *from,
+                                             const struct storage_key *to)
 {
     return stream->engine->ops->iterator_new(stream->engine, NULL, storage_key_bytes(from),
                                              storage_key_bytes(to));
@@ -45,7 +45,7 @@ static void key_at(struct storage_key *out, group_id group, uint64_t place)
     }
 }
 
-static void open_ranges(struct cut_stream *stream)
+static void open_ranges(struct backup_stream *stream)
 {
     const struct place_range *ranges = stream->ranges;
     size_t end = stream->range_at + 1;
@@ -56,27 +56,27 @@ static void open_ranges(struct cut_stream *stream)
     struct storage_key to;
     key_at(&from, stream->group, ranges[stream->range_at].from);
     key_at(&to, stream->group, ranges[end - 1].to);
-    stream->keys = iterate(stream, &from, &to);
+    stream->keys = open_iterator(stream, &from, &to);
     stream->range_end = end;
 }
 
-void cut_stream_begin(struct cut_stream *stream, uint32_t slot_from, uint32_t slot_to)
+void backup_stream_begin(struct backup_stream *stream, uint32_t slot_from, uint32_t slot_to)
 {
     const struct place_range range = {.from = (uint64_t)slot_from << KEY_PLACE_HASH_BITS,
                                       .to = (uint64_t)slot_to << KEY_PLACE_HASH_BITS};
-    cut_stream_begin_ranges(stream, &range, 1);
+    backup_stream_begin_ranges(stream, &range, 1);
 }
 
-void cut_stream_begin_ranges(struct cut_stream *stream,
-                             const struct place_range *ranges,
-                             size_t count)
+void backup_stream_begin_ranges(struct backup_stream *stream,
+                                const struct place_range *ranges,
+                                size_t count)
 {
     Q_CHECK(count > 0 && ranges[count - 1].to <= KEY_PLACE_END);
     stream->ranges = memcpy(heap_alloc_raw(count * sizeof *ranges), ranges, count * sizeof *ranges);
     stream->range_count = count;
 }
 
-void cut_stream_end(struct cut_stream *stream)
+void backup_stream_end(struct backup_stream *stream)
 {
     heap_free(stream->ranges);
     stream->ranges = NULL;
@@ -95,9 +95,9 @@ void cut_stream_end(struct cut_stream *stream)
 
 /* ---- sums ---- */
 
-static void end_slot(struct cut_stream *stream, struct buf *out)
+static void end_slot(struct backup_stream *stream, struct buf *out)
 {
-    if (stream->content == CUT_SLOTS && stream->slot.keys > 0) {
+    if (stream->content == BACKUP_SLOTS && stream->slot.keys > 0) {
         struct writer w = writer_of(buf_reserve(out, RECORD_SLOT_SIZE), RECORD_SLOT_SIZE);
         record_write_slot(&w, &stream->slot);
         Q_CHECK(!w.failed);
@@ -105,7 +105,7 @@ static void end_slot(struct cut_stream *stream, struct buf *out)
     }
 }
 
-static void end_key(struct cut_stream *stream)
+static void end_key(struct backup_stream *stream)
 {
     stream->slot.keys++;
     stream->slot.size += stream->key_size;
@@ -114,7 +114,7 @@ static void end_key(struct cut_stream *stream)
     stream->total_digest += stream->key_digest;
 }
 
-static void end_run(struct cut_stream *stream, struct buf *out)
+static void end_run(struct backup_stream *stream, struct buf *out)
 {
     end_slot(stream, out);
     const struct record end = {.keys = stream->total_keys, .digest = stream->total_digest};
@@ -126,10 +126,10 @@ static void end_run(struct cut_stream *stream, struct buf *out)
 }
 
 /* Ends the ranges of the iterator that lie before `place`. */
-static void end_ranges(struct cut_stream *stream, uint64_t place, struct buf *out)
+static void end_ranges(struct backup_stream *stream, uint64_t place, struct buf *out)
 {
     while (stream->range_at < stream->range_end && stream->ranges[stream->range_at].to <= place) {
-        if (stream->content == CUT_DIGESTS) {
+        if (stream->content == BACKUP_DIGESTS) {
             buf_append_uint(out, (uint32_t)(stream->total_digest - stream->digest_before_range),
                             PLACE_RANGE_DIGEST_SIZE);
         }
@@ -138,7 +138,7 @@ static void end_ranges(struct cut_stream *stream, uint64_t place, struct buf *ou
     }
 }
 
-static void end_iterator(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static void end_iterator(struct backup_stream *stream, struct buf *out, struct budget *budget)
 {
     end_ranges(stream, KEY_PLACE_END, out);
     if (stream->range_at == stream->range_count) {
@@ -147,38 +147,38 @@ static void end_iterator(struct cut_stream *stream, struct buf *out, struct budg
     }
     stream->engine->ops->iterator_free(stream->keys);
     open_ranges(stream);
-    spend(budget, SEEK_BYTES);
+    spend_budget(budget, SEEK_BYTES);
 }
 
 /* ---- keys and values ---- */
 
 /* A value of the present key; its bytes follow by copy_rest. */
-static void begin_value(struct cut_stream *stream,
+static void begin_value(struct backup_stream *stream,
                         struct bytes value,
                         struct buf *out,
                         struct budget *budget)
 {
     stream->key_digest = record_digest_value(stream->key_digest, value);
     stream->key_size += 4 + value.size;
-    if (stream->content == CUT_RECORDS) {
+    if (stream->content == BACKUP_RECORDS) {
         buf_append_uint(out, value.size, 4);
         stream->rest = value;
     } else {
-        spend(budget, value.size);
+        spend_budget(budget, value.size);
     }
 }
 
-static void copy_rest(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static void copy_rest(struct backup_stream *stream, struct buf *out, struct budget *budget)
 {
-    const size_t room = CUT_PAGE_SIZE - buf_size(out);
+    const size_t room = BACKUP_PAGE_SIZE - buf_size(out);
     size_t size = stream->rest.size < room ? stream->rest.size : room;
     size = size < budget->bytes ? size : budget->bytes;
     buf_append(out, bytes_of(stream->rest.data, size));
     stream->rest = bytes_of(stream->rest.data + size, stream->rest.size - size);
-    spend(budget, size);
+    spend_budget(budget, size);
 }
 
-static void begin_key(struct cut_stream *stream, const struct record *record, struct buf *out)
+static void begin_key(struct backup_stream *stream, const struct record *record, struct buf *out)
 {
     uint8_t head[RECORD_HEAD_SIZE_MAX];
     struct writer w = writer_of(head, sizeof head);
@@ -189,13 +189,13 @@ static void begin_key(struct cut_stream *stream, const struct record *record, st
     stream->key_size = written.size;
     const unsigned format = record_format_of(record->kind);
     stream->needed_format = format > stream->needed_format ? format : stream->needed_format;
-    if (stream->content == CUT_RECORDS) {
+    if (stream->content == BACKUP_RECORDS) {
         buf_append(out, written);
     }
 }
 
 /* A collection; its elements follow by next_element. Q_OK or Q_ECORRUPT. */
-static int begin_elements(struct cut_stream *stream,
+static int begin_elements(struct backup_stream *stream,
                           uint8_t tag,
                           struct record *record,
                           struct reader *contents,
@@ -213,7 +213,7 @@ static int begin_elements(struct cut_stream *stream,
     struct storage_key to;
     storage_key_element(&from, stream->group, record->key, extent.from);
     storage_key_element(&to, stream->group, record->key, extent.end);
-    stream->elements = iterate(stream, &from, &to);
+    stream->elements = open_iterator(stream, &from, &to);
     stream->elements_left = record->count;
     stream->holds = type;
     stream->members = (struct reader){0};
@@ -221,7 +221,7 @@ static int begin_elements(struct cut_stream *stream,
 }
 
 /* A collection that is a tree; its values follow by next_entry. Q_OK or Q_ECORRUPT. */
-static int begin_tree(struct cut_stream *stream,
+static int begin_tree(struct backup_stream *stream,
                       uint8_t tag,
                       struct record *record,
                       struct reader *contents,
@@ -242,7 +242,7 @@ static int begin_tree(struct cut_stream *stream,
     return Q_OK;
 }
 
-static int next_entry(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static int next_entry(struct backup_stream *stream, struct buf *out, struct budget *budget)
 {
     if (stream->elements_left == 0) {
         end_key(stream);
@@ -258,13 +258,13 @@ static int next_entry(struct cut_stream *stream, struct buf *out, struct budget 
         stream->elements_left--;
         begin_value(stream, value, out, budget);
     }
-    spend(budget, step.wants_memory ? budget->bytes : step.size);
+    spend_budget(budget, step.wants_memory ? budget->bytes : step.size);
     stream->spool_read_size += step.spool_size;
     return collection_reader_collection(stream->tree)->err;
 }
 
 /* A string in chunks is an ordinary string record. Q_OK, Q_ECORRUPT or the engine's error. */
-static int begin_chunked(struct cut_stream *stream,
+static int begin_chunked(struct backup_stream *stream,
                          const struct record *record,
                          struct reader *contents,
                          struct buf *out,
@@ -283,27 +283,27 @@ static int begin_chunked(struct cut_stream *stream,
 }
 
 /* A value that merges; its contents follow by next_part. Q_OK or Q_ECORRUPT. */
-static int begin_merged(struct cut_stream *stream,
+static int begin_merged(struct backup_stream *stream,
                         struct record *record,
                         struct reader *contents,
                         struct buf *out)
 {
-    struct cells cells;
-    if (!cells_read(read_bytes(contents, reader_left(contents)), &cells)) {
+    struct crdt crdt;
+    if (!crdt_read(read_bytes(contents, reader_left(contents)), &crdt)) {
         return Q_ECORRUPT;
     }
-    stream->is_in_parts = cut_merged_begin(&stream->merged, &cells, hlc_from_ms(stream->alive_ms),
-                                           stream->lead_ms, stream->format, record);
+    stream->is_in_parts = crdt_export_begin(&stream->merged, &crdt, hlc_from_ms(stream->alive_ms),
+                                            stream->lead_ms, stream->format, record);
     if (stream->is_in_parts) {
         begin_key(stream, record, out);
     }
     return Q_OK;
 }
 
-static void next_part(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static void next_part(struct backup_stream *stream, struct buf *out, struct budget *budget)
 {
     struct bytes part;
-    if (cut_merged_next(&stream->merged, &part)) {
+    if (crdt_export_next(&stream->merged, &part)) {
         budget->keys--;
         begin_value(stream, part, out, budget);
         return;
@@ -313,25 +313,25 @@ static void next_part(struct cut_stream *stream, struct buf *out, struct budget 
 }
 
 /* A merged value is judged by its cells: in a row of 0.1.0 a sibling may outlive the header. */
-static bool is_gone(const struct cut_stream *stream, const struct value_header *header)
+static bool is_gone(const struct backup_stream *stream, const struct value_header *header)
 {
     return !value_is_merged(header->type) && header->expires_ms != 0 &&
            header->expires_ms <= stream->alive_ms;
 }
 
-static bool is_in_share(const struct cut_share *share, struct bytes key)
+static bool is_in_share(const struct backup_share *share, struct bytes key)
 {
-    if (share == NULL || share->handover.tables == NULL) {
+    if (share == NULL || share->ownership.tables == NULL) {
         return share == NULL || !share->is_of_target;
     }
-    const struct handover *handover = &share->handover;
+    const struct slot_ownership *ownership = &share->ownership;
     const bool has_arrived =
-        placement_index_of_key(&handover->tables->before, key) != handover->index;
-    return has_arrived == share->is_of_target && handover_has(handover, key);
+        placement_index_of_key(&ownership->tables->before, key) != ownership->index;
+    return has_arrived == share->is_of_target && slot_ownership_has(ownership, key);
 }
 
 /* Q_OK or the engine's error. */
-static int next_key(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static int next_key(struct backup_stream *stream, struct buf *out, struct budget *budget)
 {
     const struct engine_ops *ops = stream->engine->ops;
     if (!ops->iterator_next(stream->keys)) {
@@ -389,7 +389,7 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
     return Q_OK;
 }
 
-static int next_element(struct cut_stream *stream, struct buf *out, struct budget *budget)
+static int next_element(struct backup_stream *stream, struct buf *out, struct budget *budget)
 {
     const struct engine_ops *ops = stream->engine->ops;
     if (stream->elements_left == 0) {
@@ -416,15 +416,15 @@ static int next_element(struct cut_stream *stream, struct buf *out, struct budge
     return Q_OK;
 }
 
-int cut_stream_slice(struct cut_stream *stream, struct buf *out)
+int backup_stream_slice(struct backup_stream *stream, struct buf *out)
 {
-    struct budget budget = {.bytes = CUT_SLICE_BYTES, .keys = CUT_SLICE_KEYS};
+    struct budget budget = {.bytes = BACKUP_SLICE_BYTES, .keys = BACKUP_SLICE_KEYS};
     if (stream->keys == NULL) {
         open_ranges(stream);
     }
     int err = Q_OK;
-    while (err == Q_OK && !stream->is_over && buf_size(out) < CUT_PAGE_SIZE && budget.bytes > 0 &&
-           budget.keys > 0) {
+    while (err == Q_OK && !stream->is_over && buf_size(out) < BACKUP_PAGE_SIZE &&
+           budget.bytes > 0 && budget.keys > 0) {
         if (stream->rest.size > 0) {
             copy_rest(stream, out, &budget);
         } else if (stream->elements != NULL) {
@@ -440,7 +440,7 @@ int cut_stream_slice(struct cut_stream *stream, struct buf *out)
     return err;
 }
 
-void cut_stream_suspend_sort(struct cut_stream *stream)
+void backup_stream_suspend_sort(struct backup_stream *stream)
 {
     /* The unsent part of a value is borrowed from the reader's pages, or from `scratch`. */
     struct buf rest = {0};

@@ -101,7 +101,7 @@ static int get_page(struct engine *engine, struct bytes key, struct engine_value
     return err;
 }
 
-static void reopen(struct collection_reader *reader)
+static void reopen_collection(struct collection_reader *reader)
 {
     if (reader->collection.err == Q_OK) {
         (void)collection_close(&reader->collection); /* It has no error. */
@@ -145,7 +145,7 @@ static void stop_sorting(struct collection_reader *reader)
     reader->phase = PHASE_DIRECT;
 }
 
-static void judge_sample(struct collection_reader *reader, uint64_t rank)
+static void evaluate_sample(struct collection_reader *reader, uint64_t rank)
 {
     struct tree *trees = reader->collection.trees;
     const struct sample sample = reader->sample;
@@ -259,7 +259,7 @@ static size_t spool_page(struct collection_reader *reader)
 /* Returns the bytes that it has read. */
 static size_t load_bucket(struct collection_reader *reader, uint64_t rank)
 {
-    reopen(reader); /* Its pages borrow from the last bucket. */
+    reopen_collection(reader); /* Its pages borrow from the last bucket. */
     while (reader->next_bucket < reader->bucket_count &&
            reader->end_ranks[reader->next_bucket] <= rank) {
         reader->next_bucket++;
@@ -289,7 +289,7 @@ struct collection_reader *collection_reader_new(struct engine *engine,
     /* Streams and strings are not read by the ranks of their first tree. */
     const bool may_sort = limits->files != NULL && type_of(tag)->dump_entry != NULL;
     reader->phase = may_sort ? PHASE_SAMPLING : PHASE_DIRECT;
-    reopen(reader);
+    reopen_collection(reader);
     return reader;
 }
 
@@ -317,7 +317,7 @@ struct sort_memory collection_reader_memory(const struct collection_reader *read
 void collection_reader_suspend(struct collection_reader *reader)
 {
     if (reader->spool != NULL) {
-        reopen(reader); /* Its pages borrow from the loaded bucket. */
+        reopen_collection(reader); /* Its pages borrow from the loaded bucket. */
         page_spool_shrink(reader->spool);
         reader->next_bucket = 0;
     }
@@ -331,7 +331,7 @@ bool collection_reader_prepare(struct collection_reader *reader,
 {
     *out_step = (struct sort_step){0};
     if (reader->opened_pages >= (reader->phase == PHASE_LISTING ? SAMPLE_PAGES : REOPEN_PAGES)) {
-        reopen(reader);
+        reopen_collection(reader);
     }
     if (reader->collection.err != Q_OK) {
         return true;
@@ -346,7 +346,7 @@ bool collection_reader_prepare(struct collection_reader *reader,
     switch (reader->phase) {
     case PHASE_SAMPLING:
         if (reader->sample.page_count >= SAMPLE_PAGES) {
-            judge_sample(reader, rank);
+            evaluate_sample(reader, rank);
         }
         out_step->wants_memory = reader->phase == PHASE_RESERVING;
         return !out_step->wants_memory;

@@ -4,74 +4,75 @@
 #include "node/leaderless/time/time_lead.h"
 
 /* The order of parts in a record. */
-static const enum cell_kind PASSES[] = {CELL_SIBLING, CELL_FIELD, CELL_MEMBER};
+static const enum crdt_entry_kind PASSES[] = {CRDT_ENTRY_SIBLING, CRDT_ENTRY_FIELD,
+                                              CRDT_ENTRY_MEMBER};
 #define PASS_COUNT (sizeof PASSES / sizeof PASSES[0])
 
-static void rewind_parts(struct cut_merged *merged)
+static void rewind_parts(struct crdt_export *merged)
 {
     merged->pass = 0;
-    merged->rest = reader_of(merged->cells.bytes);
+    merged->rest = reader_of(merged->crdt.bytes);
     merged->strings_seen = 0;
 }
 
-static uint64_t real_ms(const struct cut_merged *merged, hlc_time expires)
+static uint64_t real_ms(const struct crdt_export *merged, hlc_time expires)
 {
     return leaderless_time_to_real(hlc_to_ms(expires), merged->lead_ms);
 }
 
 /* What GET returns: the text or the newest sibling, with all counts added. */
-static struct record_part shown_string(struct cut_merged *merged)
+static struct record_part shown_string(struct crdt_export *merged)
 {
     return (struct record_part){.kind = RECORD_STRING,
                                 .expires_ms = real_ms(merged, merged->view.expires),
-                                .value = cells_text(&merged->view, merged->number)};
+                                .value = crdt_text(&merged->view, merged->number)};
 }
 
-static struct record_part part_of(struct cut_merged *merged, const struct cell *cell)
+static struct record_part part_of(struct crdt_export *merged, const struct crdt_entry *entry)
 {
-    if (cell->kind == CELL_FIELD) {
-        return (struct record_part){.kind = RECORD_HASH, .name = cell->name, .value = cell->text};
+    if (entry->kind == CRDT_ENTRY_FIELD) {
+        return (struct record_part){.kind = RECORD_HASH, .name = entry->name, .value = entry->text};
     }
-    if (cell->kind == CELL_MEMBER) {
-        return (struct record_part){.kind = RECORD_SET, .value = cell->name};
+    if (entry->kind == CRDT_ENTRY_MEMBER) {
+        return (struct record_part){.kind = RECORD_SET, .value = entry->name};
     }
     if (++merged->strings_seen == merged->view.sibling_count) {
         return shown_string(merged);
     }
     return (struct record_part){
-        .kind = RECORD_STRING, .expires_ms = real_ms(merged, cell->expires), .value = cell->text};
+        .kind = RECORD_STRING, .expires_ms = real_ms(merged, entry->expires), .value = entry->text};
 }
 
-static bool next_part(struct cut_merged *merged, struct record_part *out_part)
+static bool next_part(struct crdt_export *merged, struct record_part *out_part)
 {
-    const struct cells_view *view = &merged->view;
-    if (view->kind == CELLS_STRING && view->sibling_count == 0 && merged->strings_seen == 0) {
+    const struct crdt_view *view = &merged->view;
+    if (view->kind == CRDT_STRING && view->sibling_count == 0 && merged->strings_seen == 0) {
         merged->strings_seen = 1;
         *out_part = shown_string(merged);
         return true;
     }
     while (merged->pass < PASS_COUNT) {
-        struct cell cell;
-        if (!cells_next(&merged->rest, &cell)) {
+        struct crdt_entry entry;
+        if (!crdt_next(&merged->rest, &entry)) {
             merged->pass++;
-            merged->rest = reader_of(merged->cells.bytes);
-        } else if (cell.kind == PASSES[merged->pass] && cells_is_element(&cell, merged->now)) {
-            *out_part = part_of(merged, &cell);
+            merged->rest = reader_of(merged->crdt.bytes);
+        } else if (entry.kind == PASSES[merged->pass] && crdt_is_element(&entry, merged->now)) {
+            *out_part = part_of(merged, &entry);
             return true;
         }
     }
     return false;
 }
 
-bool cut_merged_begin(struct cut_merged *merged,
-                      const struct cells *cells,
-                      hlc_time now,
-                      uint64_t lead_ms,
-                      unsigned format,
-                      struct record *head)
+bool crdt_export_begin(struct crdt_export *merged,
+                       const struct crdt *crdt,
+                       hlc_time now,
+                       uint64_t lead_ms,
+                       unsigned format,
+                       struct record *head)
 {
-    *merged = (struct cut_merged){.cells = *cells, .now = now, .lead_ms = lead_ms};
-    cells_view(cells, now, &merged->view);
+    *merged = (struct crdt_export){.crdt = *crdt, .now = now, .lead_ms = lead_ms};
+    crdt_view(crdt, now, &merged->view);
     rewind_parts(merged);
     struct record_part part;
     while (next_part(merged, &part)) {
@@ -83,7 +84,7 @@ bool cut_merged_begin(struct cut_merged *merged,
     return has_parts;
 }
 
-bool cut_merged_next(struct cut_merged *merged, struct bytes *out_element)
+bool crdt_export_next(struct crdt_export *merged, struct bytes *out_element)
 {
     while (merged->element_at == merged->element_count) {
         struct record_part part;

@@ -10,9 +10,9 @@
 #include "core/leaderless/crdt/crdt.h"
 
 /* Private; borrows from the value. */
-struct cut_merged {
-    struct cells cells;
-    struct cells_view view;
+struct crdt_export {
+    struct crdt crdt;
+    struct crdt_view view;
     hlc_time now;
     uint64_t lead_ms; /* Taken off expiry times (leaderless/time/time_lead.h). */
     struct record_shape shape;
@@ -30,14 +30,14 @@ struct cut_merged {
 };
 
 /* Sets kind, count and expiry time of `head`. False when nothing of the value is left at `now`. */
-bool cut_merged_begin(struct cut_merged *merged,
-                      const struct cells *cells,
-                      hlc_time now,
-                      uint64_t lead_ms,
-                      unsigned format,
-                      struct record *head);
+bool crdt_export_begin(struct crdt_export *merged,
+                       const struct crdt *crdt,
+                       hlc_time now,
+                       uint64_t lead_ms,
+                       unsigned format,
+                       struct record *head);
 /* The next element, or the value of a string record; borrowed until the next call. False at the
  * end. */
-bool cut_merged_next(struct cut_merged *merged, struct bytes *out_element);
+bool crdt_export_next(struct crdt_export *merged, struct bytes *out_element);
 
 #endif

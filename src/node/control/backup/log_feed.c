@@ -233,7 +233,7 @@ static uint64_t answer_at_ms(const struct control *control, const struct job *jo
                                           : control->ctx->now_ms;
 }
 
-static void answer(const struct control *control, struct job *job)
+static void answer_read(const struct control *control, struct job *job)
 {
     struct buf page = {0};
     feed_page_write(control, &job->page, &page);
@@ -258,7 +258,7 @@ void log_feed_turn(struct control *control)
     }
     for (size_t i = 0; i < LOG_READS_MAX; i++) {
         if (control->ctx->now_ms >= answer_at_ms(control, &feed->jobs[i])) {
-            answer(control, &feed->jobs[i]);
+            answer_read(control, &feed->jobs[i]);
         }
     }
 }

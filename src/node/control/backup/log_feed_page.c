@@ -59,7 +59,7 @@ static struct holding holding_of(const struct control *control,
     return holding;
 }
 
-static bool seek(const struct control *control, struct feed_item *item, raft_index last)
+static bool seek_cursor(const struct control *control, struct feed_item *item, raft_index last)
 {
     return !item->has_failed && control->ctx->env->log_read_start != NULL &&
            wal_cursor_seek(control->ctx->wal, &item->cursor, item->position.group,
@@ -70,7 +70,7 @@ bool feed_item_aim(const struct control *control, struct feed_item *item)
 {
     const struct holding holding = holding_of(control, &item->position);
     return !holding.is_diverged && item->disk_end < holding.disk_last &&
-           seek(control, item, holding.disk_last);
+           seek_cursor(control, item, holding.disk_last);
 }
 
 /* The group that is served first. Large entries fill a page before the last groups have their turn,
@@ -154,7 +154,8 @@ static void describe_removed(const struct control *control,
     section->members = tail->state.members;
     if (section->problem == LOG_PROBLEM_NONE && !section->has_more &&
         item->disk_end < section->end_index &&
-        !(has_last_entry(control->ctx->wal, tail) && seek(control, item, section->end_index))) {
+        !(has_last_entry(control->ctx->wal, tail) &&
+          seek_cursor(control, item, section->end_index))) {
         section->problem = LOG_PROBLEM_GONE;
     }
 }
@@ -174,7 +175,8 @@ static void write_section(const struct control *control,
     write_entries(item, &holding, data);
     if (holding.is_diverged) {
         section.problem = LOG_PROBLEM_DIVERGED;
-    } else if (item->disk_end < holding.disk_last && !seek(control, item, holding.disk_last)) {
+    } else if (item->disk_end < holding.disk_last &&
+               !seek_cursor(control, item, holding.disk_last)) {
         section.problem = LOG_PROBLEM_GONE;
     } else {
         section.has_more = item->memory_end < holding.last;
@@ -204,10 +206,10 @@ static void write_checksum(const struct control *control, group_id group, struct
     if (replica == NULL || replica->checks.comparison.index == 0) {
         return;
     }
-    const struct comparison *comparison = &replica->checks.comparison;
+    const struct checksum_compare *comparison = &replica->checks.comparison;
     struct log_checksum checksum = {
         .group = group, .index = comparison->index, .term = comparison->term};
-    if (comparison_judge(comparison, &replica->raft.configuration, &checksum.hash) ==
+    if (checksum_compare_decide(comparison, &replica->raft.configuration, &checksum.hash) ==
         COMPARISON_DECIDED) {
         log_checksum_write(out, &checksum);
     }

@@ -90,7 +90,7 @@ static void index_pages(struct page_spool *spool, struct bytes bytes, size_t cou
     }
 }
 
-static void unload(struct page_spool *spool)
+static void unload_bucket(struct page_spool *spool)
 {
     heap_free(spool->loaded);
     heap_free(spool->pages);
@@ -125,7 +125,7 @@ void page_spool_free(struct page_spool *spool)
     if (spool != NULL) {
         spool->files->close(spool->files->context, spool->file);
         heap_free(spool->buffers);
-        unload(spool);
+        unload_bucket(spool);
         heap_free(spool);
     }
 }
@@ -161,7 +161,7 @@ size_t page_spool_load(struct page_spool *spool, size_t bucket)
     const size_t link_size = sizeof(struct chunk_link);
     Q_CHECK(bucket < spool->bucket_count);
     const struct bucket *from = &spool->buckets[bucket];
-    unload(spool);
+    unload_bucket(spool);
     spool->loaded = heap_alloc_raw(link_size + from->size);
     uint8_t *pages = spool->loaded + link_size;
     size_t start = from->size - from->buffer_size;
@@ -194,7 +194,7 @@ void page_spool_shrink(struct page_spool *spool)
     }
     heap_free(spool->buffers);
     spool->buffers = NULL;
-    unload(spool);
+    unload_bucket(spool);
 }
 
 bool page_spool_find(const struct page_spool *spool, uint64_t number, struct bytes *out_page)

@@ -29,10 +29,10 @@ static const struct raft *raft_in_term(const struct control *control,
     return takes_part && term > 0 && replica->raft.hard.term == term ? &replica->raft : NULL;
 }
 
-static void agree(struct term_check *check,
-                  const struct control *control,
-                  struct term_claim *claim,
-                  node_id id)
+static void record_agreement(struct term_check *check,
+                             const struct control *control,
+                             struct term_claim *claim,
+                             node_id id)
 {
     const struct raft *raft = raft_in_term(control, claim->group, claim->term);
     if (raft == NULL || claim->is_confirmed || claim->agreed_count == REPLICAS_MAX) {
@@ -60,7 +60,7 @@ static void begin_message(struct buf *out, bool is_answer, uint64_t incarnation,
     buf_append_uint(out, id, 8);
 }
 
-static void ask(const struct term_check *check, struct control *control, node_id peer)
+static void ask_voters(const struct term_check *check, struct control *control, node_id peer)
 {
     struct buf *items = &control->ctx->scratch;
     buf_clear(items);
@@ -97,11 +97,11 @@ void term_check_begin(struct term_check *check,
         if (replica != NULL && replica->raft.role == RAFT_LEADER) {
             claim->term = replica->raft.hard.term;
             check->open_count++;
-            agree(check, control, claim, control->ctx->self);
+            record_agreement(check, control, claim, control->ctx->self);
         }
     }
     for (size_t i = 0; i < links_peer_count(control->links) && check->open_count > 0; i++) {
-        ask(check, control, links_peer_at(control->links, i)->id);
+        ask_voters(check, control, links_peer_at(control->links, i)->id);
     }
 }
 
@@ -156,7 +156,7 @@ void term_check_count(struct term_check *check,
             place++;
         }
         if (place < check->count && check->claims[place].group == group) {
-            agree(check, control, &check->claims[place], from);
+            record_agreement(check, control, &check->claims[place], from);
         }
     }
 }

@@ -23,7 +23,7 @@
 #define TELL_AGAIN_MS 1000
 
 /* A node that was left behind. */
-struct lost {
+struct excluded_node {
     uint64_t cluster_id; /* That it belongs to, and belongs to still. */
     node_id id;
     uint64_t nonce;
@@ -31,26 +31,26 @@ struct lost {
     uint64_t told_at_ms; /* Not stored. */
 };
 
-struct rescued {
-    struct lost lost[LOST_MAX];
+struct excluded_nodes {
+    struct excluded_node lost[LOST_MAX];
     size_t count;
 };
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'F', 'T', 'E', 'R'};
 
-static const struct whole_file kind = {.path = RESCUED_PATH,
-                                       .path_new = RESCUED_PATH_NEW,
+static const struct whole_file kind = {.path = EXCLUDED_NODES_PATH,
+                                       .path_new = EXCLUDED_NODES_PATH_NEW,
                                        .magic = magic,
                                        .version = 1,
                                        .body_max = 1 + LOST_MAX * LOST_SIZE_MAX};
 
 /* ---- the file ---- */
 
-static void write_all(struct writer *w, const struct rescued *rescued)
+static void write_all(struct writer *w, const struct excluded_nodes *rescued)
 {
     write_u8(w, (uint8_t)rescued->count);
     for (size_t i = 0; i < rescued->count; i++) {
-        const struct lost *lost = &rescued->lost[i];
+        const struct excluded_node *lost = &rescued->lost[i];
         const struct bytes address = cluster_address_bytes(&lost->address);
         write_u64(w, lost->cluster_id);
         write_u32(w, lost->id);
@@ -60,14 +60,14 @@ static void write_all(struct writer *w, const struct rescued *rescued)
     }
 }
 
-static bool read_all(struct reader *r, struct rescued *out)
+static bool read_all(struct reader *r, struct excluded_nodes *out)
 {
     const uint8_t count = read_u8(r);
     if (count > LOST_MAX) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        struct lost *lost = &out->lost[out->count++];
+        struct excluded_node *lost = &out->lost[out->count++];
         lost->cluster_id = read_u64(r);
         lost->id = read_u32(r);
         lost->nonce = read_u64(r);
@@ -80,7 +80,7 @@ static bool read_all(struct reader *r, struct rescued *out)
 }
 
 /* Q_ENOTFOUND when there is no file. */
-static int load(struct files *files, struct rescued *out)
+static int load_file(struct files *files, struct excluded_nodes *out)
 {
     struct buf body = {0};
     uint16_t version = 0;
@@ -93,7 +93,7 @@ static int load(struct files *files, struct rescued *out)
     return err;
 }
 
-static void add(struct rescued *rescued, const struct lost *lost)
+static void add_node(struct excluded_nodes *rescued, const struct excluded_node *lost)
 {
     for (size_t i = 0; i < rescued->count; i++) {
         if (rescued->lost[i].nonce == lost->nonce) {
@@ -107,12 +107,12 @@ static void add(struct rescued *rescued, const struct lost *lost)
     rescued->lost[rescued->count++] = *lost;
 }
 
-int rescued_store(struct files *files, const struct rescue_plan *plan)
+int excluded_nodes_store(struct files *files, const struct recover_plan *plan)
 {
-    struct rescued *rescued = heap_alloc(sizeof *rescued);
-    int err = load(files, rescued);
+    struct excluded_nodes *rescued = heap_alloc(sizeof *rescued);
+    int err = load_file(files, rescued);
     if (err == Q_ECORRUPT) {
-        *rescued = (struct rescued){0}; /* Nothing that matters now. */
+        *rescued = (struct excluded_nodes){0}; /* Nothing that matters now. */
     }
     /* The cluster that removed this node lives on, and its members must not be told to stop. */
     struct removal removal;
@@ -120,11 +120,11 @@ int rescued_store(struct files *files, const struct rescue_plan *plan)
     for (size_t i = 0; i < plan->old_map->node_count && !was_removed; i++) {
         const struct cluster_node *node = &plan->old_map->nodes[i];
         if (cluster_map_node(plan->map, node->id) == NULL) {
-            const struct lost lost = {.cluster_id = plan->former_id,
-                                      .id = node->id,
-                                      .nonce = node->nonce,
-                                      .address = node->peer};
-            add(rescued, &lost);
+            const struct excluded_node lost = {.cluster_id = plan->former_id,
+                                               .id = node->id,
+                                               .nonce = node->nonce,
+                                               .address = node->peer};
+            add_node(rescued, &lost);
         }
     }
     if (err != Q_EIO) {
@@ -145,13 +145,13 @@ int rescued_store(struct files *files, const struct rescue_plan *plan)
 static int expect_no_order(struct files *files, char *error, size_t error_size)
 {
     struct file *file = NULL;
-    const int err = files->open(files->context, RESCUE_ORDER_PATH, false, &file);
+    const int err = files->open(files->context, RECOVER_ORDER_PATH, false, &file);
     if (err == Q_ENOTFOUND) {
         return Q_OK;
     }
     if (err != Q_OK) {
         (void)snprintf(error, error_size, "the file %s of the data directory cannot be opened: %s",
-                       RESCUE_ORDER_PATH, err_text(err));
+                       RECOVER_ORDER_PATH, err_text(err));
         return err;
     }
     files->close(files->context, file);
@@ -161,7 +161,7 @@ static int expect_no_order(struct files *files, char *error, size_t error_size)
     return Q_EINVAL;
 }
 
-int rescued_load(struct control *control, char *error, size_t error_size)
+int excluded_nodes_load(struct control *control, char *error, size_t error_size)
 {
     if (control->ctx->options.is_in_jar) {
         return Q_OK; /* It is a recovery that has started it. */
@@ -173,13 +173,13 @@ int rescued_load(struct control *control, char *error, size_t error_size)
     if (refused != Q_OK) {
         return refused;
     }
-    struct rescued *rescued = heap_alloc(sizeof *rescued);
-    const int err = load(control->ctx->files, rescued);
+    struct excluded_nodes *rescued = heap_alloc(sizeof *rescued);
+    const int err = load_file(control->ctx->files, rescued);
     if (err != Q_OK) {
         heap_free(rescued); /* It is for others: this node can do without. */
         if (err != Q_ENOTFOUND) {
-            log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", RESCUED_PATH,
-                      err_text(err));
+            log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"",
+                      EXCLUDED_NODES_PATH, err_text(err));
         }
         return Q_OK;
     }
@@ -187,7 +187,7 @@ int rescued_load(struct control *control, char *error, size_t error_size)
     return Q_OK;
 }
 
-void rescued_free(struct control *control)
+void excluded_nodes_free(struct control *control)
 {
     heap_free(control->rescued);
     control->rescued = NULL;
@@ -195,7 +195,7 @@ void rescued_free(struct control *control)
 
 /* ---- those who come back ---- */
 
-static void tell(struct control *control, const struct lost *lost)
+static void send_notice(struct control *control, const struct excluded_node *lost)
 {
     struct join_answer answer = {.nonce = lost->nonce};
     (void)snprintf(answer.text, sizeof answer.text,
@@ -211,38 +211,38 @@ static void tell(struct control *control, const struct lost *lost)
     Q_CHECK(!w.failed);
     log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
               lost->address.text, (unsigned long long)lost->cluster_id);
-    nonmembers_tell(control->links, &lost->address, PEER_JOIN_ANSWER,
+    nonmembers_send(control->links, &lost->address, PEER_JOIN_ANSWER,
                     bytes_of(body, writer_size(&w)));
 }
 
-void rescued_hear(struct control *control, node_id from, uint64_t cluster_id)
+void excluded_nodes_on_message(struct control *control, node_id from, uint64_t cluster_id)
 {
     for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
-        struct lost *lost = &control->rescued->lost[i];
+        struct excluded_node *lost = &control->rescued->lost[i];
         if (lost->id == from && lost->cluster_id == cluster_id &&
             (lost->told_at_ms == 0 || control->ctx->now_ms >= lost->told_at_ms + TELL_AGAIN_MS)) {
             lost->told_at_ms = control->ctx->now_ms;
-            tell(control, lost);
+            send_notice(control, lost);
         }
     }
 }
 
-void rescued_dismiss(struct control *control,
-                     node_id from,
-                     uint64_t nonce,
-                     const struct known_cluster *former)
+void excluded_nodes_dismiss(struct control *control,
+                            node_id from,
+                            uint64_t nonce,
+                            const struct known_cluster *former)
 {
     for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
         if (control->rescued->lost[i].nonce == nonce) {
-            return; /* rescued_hear tells it. */
+            return; /* excluded_nodes_on_message tells it. */
         }
     }
-    const struct lost lost = {
+    const struct excluded_node lost = {
         .cluster_id = former->cluster_id, .id = from, .nonce = nonce, .address = former->member};
-    tell(control, &lost);
+    send_notice(control, &lost);
 }
 
-uint64_t rescued_former_cluster_at(const struct control *control, size_t place)
+uint64_t excluded_nodes_cluster_at(const struct control *control, size_t place)
 {
     const bool has = control->rescued != NULL && place < control->rescued->count;
     return has ? control->rescued->lost[place].cluster_id : 0;
@@ -255,7 +255,7 @@ uint64_t node_former_cluster(const struct control *control)
     return has_former ? control->rescued->lost[control->rescued->count - 1].cluster_id : 0;
 }
 
-void rescued_told(struct node_context *ctx, uint64_t cluster_id, struct reader *r)
+void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id, struct reader *r)
 {
     struct join_answer answer;
     join_answer_read(r, &answer);

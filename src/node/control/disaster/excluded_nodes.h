@@ -13,30 +13,30 @@
 #include "node/control/disaster/recover.h"
 #include "node/parts.h"
 
-#define RESCUED_PATH     "recovered"
-#define RESCUED_PATH_NEW "recovered.new"
+#define EXCLUDED_NODES_PATH     "recovered"
+#define EXCLUDED_NODES_PATH_NEW "recovered.new"
 
-struct rescued; /* Owned by the node; NULL = its directory has never been recovered. */
+struct excluded_nodes; /* Owned by the node; NULL = its directory has never been recovered. */
 
 /* Adds the nodes that the plan leaves behind to those that the directory knows. Durable when it
  * returns Q_OK. */
-int rescued_store(struct files *files, const struct rescue_plan *plan);
+int excluded_nodes_store(struct files *files, const struct recover_plan *plan);
 /* At a start: Q_EINVAL with a text when a recovery has begun here and not ended; Q_EGONE likewise
  * when the directory was abandoned (node/control/disaster/abandoned.h). */
-int rescued_load(struct control *control, char *error, size_t error_size);
-void rescued_free(struct control *control);
+int excluded_nodes_load(struct control *control, char *error, size_t error_size);
+void excluded_nodes_free(struct control *control);
 
 /* A message came from a node of another cluster. */
-void rescued_hear(struct control *control, node_id from, uint64_t cluster_id);
+void excluded_nodes_on_message(struct control *control, node_id from, uint64_t cluster_id);
 /* Tells the directory with that nonce, a member of a cluster that this one was recovered from, that
  * it was abandoned. For nodes that this directory has no record of. */
-void rescued_dismiss(struct control *control,
-                     node_id from,
-                     uint64_t nonce,
-                     const struct known_cluster *former);
+void excluded_nodes_dismiss(struct control *control,
+                            node_id from,
+                            uint64_t nonce,
+                            const struct known_cluster *former);
 /* The cluster of each node that was left behind, by place from 0; then 0. */
-uint64_t rescued_former_cluster_at(const struct control *control, size_t place);
+uint64_t excluded_nodes_cluster_at(const struct control *control, size_t place);
 /* The other side: a node of another cluster says something to this one, which is a member. */
-void rescued_told(struct node_context *ctx, uint64_t cluster_id, struct reader *r);
+void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id, struct reader *r);
 
 #endif

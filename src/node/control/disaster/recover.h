@@ -28,20 +28,20 @@
 #include "store/file.h"
 
 /* While it is there a plan is being applied, and no node starts on the directory. */
-#define RESCUE_ORDER_PATH     "recovering"
-#define RESCUE_ORDER_PATH_NEW "recovering.new"
+#define RECOVER_ORDER_PATH     "recovering"
+#define RECOVER_ORDER_PATH_NEW "recovering.new"
 /* The identity and the map of before are kept below it; the old cluster's id is the rest of it. */
-#define RESCUE_KEPT_FORMAT "before-%016llx"
+#define RECOVER_KEPT_FORMAT "before-%016llx"
 
 /* A data directory that no node runs on. Borrowed. */
-struct rescue_disk {
+struct recover_disk {
     struct files *files;
     struct engine *engine;
     uint64_t wal_segment_size; /* Of what is appended; 0 = the default. */
 };
 
 /* What a directory holds of a group. */
-struct rescue_row {
+struct recover_row {
     group_id group;
     raft_term term;
     raft_term last_term; /* Of the last entry ... */
@@ -56,7 +56,7 @@ struct rescue_row {
 };
 
 /* What it holds of a leaderless shard. */
-struct rescue_leaderless {
+struct recover_leaderless {
     group_id group;
     bool is_whole;         /* It has had all there was once, ... */
     uint64_t filled;       /* ... or before that seal: cluster_keyspace.filled. */
@@ -64,7 +64,7 @@ struct rescue_leaderless {
     uint64_t last_ms;      /* The newest write in it, in ms since 1970; 0 = none. */
 };
 
-struct rescue_survey {
+struct recover_survey {
     node_id self;
     bool is_removed; /* It holds data set aside (map/removal.h), and is recovered alone. */
     uint64_t nonce;
@@ -72,42 +72,42 @@ struct rescue_survey {
     struct cluster_map *map; /* Owned. The newest that the node has acted on: it was committed. */
     /* Owned. What all of its log of group 0 leads to, committed or not; NULL = it has none. */
     struct cluster_map *root_map;
-    struct rescue_row *rows; /* Owned. Sorted by group. */
+    struct recover_row *rows; /* Owned. Sorted by group. */
     size_t row_count;
-    struct rescue_leaderless *leaderless; /* Owned. Sorted by group. */
+    struct recover_leaderless *leaderless; /* Owned. Sorted by group. */
     size_t leaderless_count;
 };
 
 /* Looks at a directory and writes nothing into its files. The engine must be one that nobody else
  * needs, such as a branch, or one that was opened for reading. Q_OK; Q_ENOTFOUND: it belongs to no
  * cluster; or why no node would start on it, with its text. */
-int rescue_survey_take(const struct rescue_disk *disk,
-                       struct rescue_survey *out_survey,
-                       char *error,
-                       size_t error_size);
-void rescue_survey_deinit(struct rescue_survey *survey);
+int recover_survey_take(const struct recover_disk *disk,
+                        struct recover_survey *out_survey,
+                        char *error,
+                        size_t error_size);
+void recover_survey_deinit(struct recover_survey *survey);
 /* NULL when the directory has no replica of the group. */
-const struct rescue_row *rescue_survey_row(const struct rescue_survey *survey, group_id group);
+const struct recover_row *recover_survey_row(const struct recover_survey *survey, group_id group);
 /* NULL when it has no replica of the leaderless shard. */
-const struct rescue_leaderless *rescue_survey_leaderless(const struct rescue_survey *survey,
-                                                         group_id group);
+const struct recover_leaderless *recover_survey_leaderless(const struct recover_survey *survey,
+                                                           group_id group);
 
 /* docs/formats/recover.md has the bytes. */
-void rescue_survey_write(const struct rescue_survey *survey, struct buf *out);
+void recover_survey_write(const struct recover_survey *survey, struct buf *out);
 /* Q_OK; Q_ECORRUPT, and nothing is owned. */
-int rescue_survey_read(struct bytes in, struct rescue_survey *out_survey);
+int recover_survey_read(struct bytes in, struct recover_survey *out_survey);
 
-enum rescue_fate {
+enum recover_fate {
     /* The survivors can elect a leader: all that was acknowledged is there. Of a leaderless shard:
      * they are a quorum, and have all that was acknowledged by one. */
-    RESCUE_WHOLE,
-    RESCUE_FORCED, /* They cannot: it goes on from `source`. */
-    RESCUE_EMPTY   /* No survivor has it: all of it is lost, and it begins empty at `source`. */
+    RECOVER_WHOLE,
+    RECOVER_FORCED, /* They cannot: it goes on from `source`. */
+    RECOVER_EMPTY   /* No survivor has it: all of it is lost, and it begins empty at `source`. */
 };
 
-struct rescue_group {
+struct recover_group {
     group_id group;
-    enum rescue_fate fate;
+    enum recover_fate fate;
     node_id source;
     raft_term term; /* FORCED: of the entry that makes the source its only voter. */
     /* Committed for certain, by what all survivors know; later entries are there as far as the
@@ -118,36 +118,36 @@ struct rescue_group {
     struct cluster_members leaderless; /* LEADERLESS: who goes on, each with what it has. */
 };
 
-struct rescue_plan {
-    const struct rescue_survey *surveys; /* Borrowed; sorted by node. */
+struct recover_plan {
+    const struct recover_survey *surveys; /* Borrowed; sorted by node. */
     size_t survey_count;
-    uint64_t former_id;          /* The old cluster's. */
-    struct cluster_map *old_map; /* Owned. As of the end of the old cluster. */
-    struct cluster_map *map;     /* Owned. The new cluster's. */
-    struct rescue_group *groups; /* Owned. Group 0 first, then as in the map. */
+    uint64_t former_id;           /* The old cluster's. */
+    struct cluster_map *old_map;  /* Owned. As of the end of the old cluster. */
+    struct cluster_map *map;      /* Owned. The new cluster's. */
+    struct recover_group *groups; /* Owned. Group 0 first, then as in the map. */
     size_t group_count;
     uint64_t hash; /* Of all that is decided: equal plans have equal ones. */
 };
 
 /* Sorts the surveys, which must outlive the plan. Q_OK; Q_EINVAL with a text when they do not
  * belong together. */
-int rescue_plan_make(struct rescue_survey *surveys,
-                     size_t count,
-                     struct rescue_plan *out_plan,
-                     char *error,
-                     size_t error_size);
-void rescue_plan_deinit(struct rescue_plan *plan);
+int recover_plan_make(struct recover_survey *surveys,
+                      size_t count,
+                      struct recover_plan *out_plan,
+                      char *error,
+                      size_t error_size);
+void recover_plan_deinit(struct recover_plan *plan);
 /* <0, 0, >0 by Raft's order: who is behind gets no vote of who is ahead. */
-int rescue_compare_logs(const struct rescue_row *a, const struct rescue_row *b);
+int recover_compare_logs(const struct recover_row *a, const struct recover_row *b);
 
 /* Makes the directory a member of the plan's cluster. Whatever it ends with, and wherever it is
  * interrupted, the directory is as before, or no node starts on it until the same plan is applied
  * to its end. Q_OK, also when that was done already; Q_EINVAL: the plan does not know this
  * directory; Q_ESTALE: the directory has changed since it was surveyed, or another plan has begun;
  * or the error of the disk. */
-int rescue_apply(const struct rescue_disk *disk,
-                 const struct rescue_plan *plan,
-                 char *error,
-                 size_t error_size);
+int recover_apply(const struct recover_disk *disk,
+                  const struct recover_plan *plan,
+                  char *error,
+                  size_t error_size);
 
 #endif

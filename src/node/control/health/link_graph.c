@@ -8,7 +8,7 @@ bool link_graph_is_broken(const struct link_graph *graph, size_t from, size_t to
 
 /* Broken links decide. Then failed connections to it, and last its silence: a member that others
  * cannot connect to finds them silent, but they are not at fault. */
-static uint32_t blame(const struct link_graph *graph, const bool *is_excluded, size_t member)
+static uint32_t blame_score(const struct link_graph *graph, const bool *is_excluded, size_t member)
 {
     uint32_t links = 0;
     uint32_t unconnected = 0;
@@ -33,7 +33,7 @@ void link_graph_exclude(const struct link_graph *graph, bool *out_is_excluded)
         uint32_t most = 0;
         size_t worst = 0;
         for (size_t i = 0; i < graph->count; i++) {
-            const uint32_t own = out_is_excluded[i] ? 0 : blame(graph, out_is_excluded, i);
+            const uint32_t own = out_is_excluded[i] ? 0 : blame_score(graph, out_is_excluded, i);
             worst = own >= most ? i : worst;
             most = own >= most ? own : most;
         }

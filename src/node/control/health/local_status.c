@@ -49,7 +49,7 @@ static void ask_silent_for(struct control *control, uint64_t ms)
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         const node_id id = links_peer_at(control->links, i)->id;
         if (links_silent_ms(control->links, id) >= ms) {
-            liveness_ask(control->groups, id);
+            liveness_probe(control->groups, id);
         }
     }
 }
@@ -121,7 +121,7 @@ static const struct raft_entry *first_command(const struct raft_log *log, raft_i
     return NULL;
 }
 
-static uint64_t since(uint64_t then_ms, uint64_t now_ms)
+static uint64_t elapsed_since(uint64_t then_ms, uint64_t now_ms)
 {
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
@@ -137,15 +137,15 @@ uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id 
     if (progress->match_index == 0) {
         lacked = progress->session != 0 ? progress->session : raft->term_start_index;
     }
-    const uint64_t led_ms = since(raft->elected_at_ms, control->ctx->now_ms);
+    const uint64_t led_ms = elapsed_since(raft->elected_at_ms, control->ctx->now_ms);
     const uint64_t least_ms = lacked <= raft->term_start_index ? led_ms : 0;
     const struct raft_entry *command = first_command(&raft->log, lacked);
     uint64_t age_ms = 0;
     if (command != NULL) {
-        age_ms = since(shard_time_at(&replica->machine.time, command->hlc),
-                       cluster_clock_peek(control->links));
+        age_ms = elapsed_since(shard_time_at(&replica->machine.time, command->hlc),
+                               cluster_clock_peek(control->links));
     } else if (progress->heard_at_ms > raft->elected_at_ms) {
-        age_ms = since(progress->heard_at_ms, control->ctx->now_ms);
+        age_ms = elapsed_since(progress->heard_at_ms, control->ctx->now_ms);
     }
     return age_ms > least_ms ? age_ms : least_ms;
 }

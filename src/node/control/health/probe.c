@@ -69,7 +69,9 @@ static node_id find_unreached(const struct probe_run *run, const struct cluster_
     return running >= replicas_needed(run, shard) ? unreached : NODE_NONE;
 }
 
-static void judge_error(struct probe_run *run, const struct node_request *read, struct bytes reply)
+static void classify_error(struct probe_run *run,
+                           const struct node_request *read,
+                           struct bytes reply)
 {
     const struct cluster_shard *shard = cluster_map_shard(run->control->ctx->view.map, read->group);
     if (shard == NULL || buf_size(&run->failure) > 0) {
@@ -93,17 +95,17 @@ static void judge_error(struct probe_run *run, const struct node_request *read, 
 
 /* ---- reading ---- */
 
-static void advance(struct probe_run *run);
+static void advance_probe(struct probe_run *run);
 
 static void on_read(struct node_request *request, struct bytes reply)
 {
     struct probe_run *run = request->owner;
     if (reply.size > 0 && reply.data[0] == REPLY_ERROR) {
-        judge_error(run, request, reply);
+        classify_error(run, request, reply);
     }
     run->open_count--;
     if (!run->is_submitting) {
-        advance(run);
+        advance_probe(run);
     }
 }
 
@@ -134,7 +136,7 @@ static void submit_reads(struct probe_run *run)
     run->is_submitting = false;
 }
 
-static void advance(struct probe_run *run)
+static void advance_probe(struct probe_run *run)
 {
     submit_reads(run);
     if (run->open_count == 0 && run->needs_map) {
@@ -199,7 +201,7 @@ void node_probe_start(struct control *control, struct node_probe *probe)
             plan_for_keyspace(run, shard);
         }
     }
-    advance(run);
+    advance_probe(run);
 }
 
 void node_probe_cancel(struct control *control, struct node_probe *probe)

@@ -60,7 +60,7 @@ struct reachability {
 
 /* ---- members ---- */
 
-static struct member *find(const struct reachability *watch, node_id id)
+static struct member *find_member(const struct reachability *watch, node_id id)
 {
     for (size_t i = 0; watch != NULL && watch->members != NULL && i < watch->member_count; i++) {
         if (watch->members[i].id == id) {
@@ -87,7 +87,7 @@ static void follow_peers(struct control *control)
                               links_peer_at(control->links, place)->id > control->ctx->self);
         const node_id id =
             is_self ? control->ctx->self : links_peer_at(control->links, place++)->id;
-        const struct member *known = find(watch, id);
+        const struct member *known = find_member(watch, id);
         members[i] = known != NULL ? *known : (struct member){.id = id};
     }
     heap_free(watch->members);
@@ -165,10 +165,10 @@ static uint8_t check_link(struct control *control, struct member *member, struct
     /* Before it takes part nobody may hear of this node's start (docs/decisions/0013). */
     if (links_silent_ms(control->links, peer->id) >= REPEAT_MS &&
         control->ctx->now_ms >= member->asked_at_ms + REPEAT_MS &&
-        node_takes_part(control->groups)) {
+        node_is_active(control->groups)) {
         member->asked_at_ms = control->ctx->now_ms;
         member->unanswered += member->unanswered < UNANSWERED_MAX;
-        liveness_ask(control->groups, peer->id);
+        liveness_probe(control->groups, peer->id);
     }
     redial_if_stuck(control, member, peer);
     const bool is_unheard =
@@ -226,7 +226,7 @@ static void send_reports(struct control *control, const struct member *self, boo
 {
     struct reachability *watch = control->health->reachability;
     if ((!has_changed && control->ctx->now_ms < watch->report_at_ms) ||
-        !node_has_version(control->ctx, CLUSTER_VERSION_2) || !node_takes_part(control->groups)) {
+        !node_has_version(control->ctx, CLUSTER_VERSION_2) || !node_is_active(control->groups)) {
         return;
     }
     watch->report_at_ms = control->ctx->now_ms + REPEAT_MS;
@@ -264,7 +264,7 @@ static void fill_graph(const struct control *control, struct link_graph *graph)
     }
 }
 
-static void judge(struct control *control)
+static void update_reachability(struct control *control)
 {
     struct reachability *watch = control->health->reachability;
     struct link_graph graph;
@@ -336,7 +336,7 @@ void node_watch_links(struct control *control, send_back_fn send_back, reset_lin
 
 bool node_is_up(const struct control *control, node_id id)
 {
-    const struct member *member = find(control->health->reachability, id);
+    const struct member *member = find_member(control->health->reachability, id);
     if (member == NULL) {
         return node_is_alive(control, id);
     }
@@ -345,13 +345,13 @@ bool node_is_up(const struct control *control, node_id id)
 
 bool node_is_cut_off(const struct control *control, node_id id)
 {
-    const struct member *member = find(control->health->reachability, id);
+    const struct member *member = find_member(control->health->reachability, id);
     return member != NULL && member->is_cut_off;
 }
 
 bool node_is_reached_by_others_only(const struct control *control, node_id id)
 {
-    const struct member *member = find(control->health->reachability, id);
+    const struct member *member = find_member(control->health->reachability, id);
     return member != NULL && member->witnessed_ticks == WITNESS_TICKS;
 }
 
@@ -368,7 +368,7 @@ bool reachability_cannot_connect(const struct control *control, node_id id)
     if (peer == NULL || peer->connected) {
         return false;
     }
-    const struct member *member = find(control->health->reachability, id);
+    const struct member *member = find_member(control->health->reachability, id);
     return member != NULL && member->unconnected_ticks == CONNECT_TICKS;
 }
 
@@ -377,7 +377,7 @@ void reachability_receive(struct control *control,
                           const struct peer_header *header,
                           struct reader *r)
 {
-    struct member *member = find(control->health->reachability, from);
+    struct member *member = find_member(control->health->reachability, from);
     struct link_report report;
     link_report_read(r, &report);
     if (member != NULL && !r->failed && header->from_incarnation >= member->incarnation) {
@@ -393,10 +393,10 @@ void reachability_tick(struct control *control)
     }
     control->health->reachability->tick_at_ms = control->ctx->now_ms + TICK_MS;
     follow_peers(control);
-    struct member *self = find(control->health->reachability, control->ctx->self);
+    struct member *self = find_member(control->health->reachability, control->ctx->self);
     if (self != NULL) {
         send_reports(control, self, check_links(control, self));
-        judge(control);
+        update_reachability(control);
         count_witnesses(control, self);
     }
 }

@@ -50,7 +50,7 @@ static void send_report(struct control *control, node_id to)
 {
     const struct health_report *report = &control->health->report;
     const bool may_send = supports_reports(control, control->ctx->self) &&
-                          supports_reports(control, to) && node_takes_part(control->groups);
+                          supports_reports(control, to) && node_is_active(control->groups);
     struct buf *out = may_send ? links_send_begin(control->links, to, PEER_HEALTH) : NULL;
     if (out == NULL) {
         return;
@@ -109,7 +109,7 @@ static uint32_t larger(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
-static void merge(struct replica_health *health, const struct health_report *report)
+static void merge_report(struct replica_health *health, const struct health_report *report)
 {
     const struct replica_health *row =
         report != NULL && report->count > 0
@@ -163,11 +163,11 @@ struct replica_health node_replica_health(const struct control *control,
         return health;
     }
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        merge(&health, report_of(control, shard->replicas.nodes[i]));
+        merge_report(&health, report_of(control, shard->replicas.nodes[i]));
     }
     for (size_t i = 0; i < shard->target.count; i++) {
         if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
-            merge(&health, report_of(control, shard->target.nodes[i]));
+            merge_report(&health, report_of(control, shard->target.nodes[i]));
         }
     }
     if (health.state == REPLICA_CURRENT && !has_reported(control, shard, id) &&
@@ -194,7 +194,7 @@ bool replica_health_may_be_filling(const struct control *control,
         return false;
     }
     struct replica_health own = {.group = shard->group, .node = id};
-    merge(&own, report_of(control, id));
+    merge_report(&own, report_of(control, id));
     return !has_reported(control, shard, id) || own.state == REPLICA_WAITING ||
            own.state == REPLICA_TRANSFER;
 }
@@ -207,7 +207,7 @@ bool replica_health_may_be_applying(const struct control *control, group_id grou
         return false;
     }
     struct replica_health own = {.group = group, .node = id};
-    merge(&own, report_of(control, id));
+    merge_report(&own, report_of(control, id));
     return report_of(control, id) == NULL || own.state == REPLICA_LOG ||
            own.state == REPLICA_WAITING;
 }

@@ -41,7 +41,7 @@ static struct survey_row previous_row(const struct update *update, const struct 
     return row != NULL ? *row : (struct survey_row){0};
 }
 
-static void estimate(struct survey_row *row, uint64_t now_ms, uint64_t lacked)
+static void estimate_backlog(struct survey_row *row, uint64_t now_ms, uint64_t lacked)
 {
     struct replica_health *health = &row->health;
     health->seconds = (uint32_t)((now_ms - row->since_ms) / 1000);
@@ -55,7 +55,7 @@ static void estimate(struct survey_row *row, uint64_t now_ms, uint64_t lacked)
     }
 }
 
-static void record(struct update *update, const struct observation *seen)
+static void record_observation(struct update *update, const struct observation *seen)
 {
     if (seen->health.state == REPLICA_CURRENT && seen->position >= seen->head &&
         !seen->is_unready) {
@@ -78,7 +78,7 @@ static void record(struct update *update, const struct observation *seen)
     if (restarts || row.health.state != state_before) {
         row.backlog = (struct backlog){0};
     }
-    estimate(&row, now_ms, seen->left);
+    estimate_backlog(&row, now_ms, seen->left);
     struct survey *after = &update->after;
     if (after->count == after->capacity) {
         after->capacity = 2 * after->capacity + 8;
@@ -155,7 +155,7 @@ static void observe_follower(struct update *update,
     } else if (!raft_configuration_keeps_voter(&raft->configuration, progress->id)) {
         seen.health.state = seen.left > 0 ? REPLICA_LOG : REPLICA_WAITING;
     }
-    record(update, &seen);
+    record_observation(update, &seen);
 }
 
 static void observe_raft(struct update *update, const struct cluster_shard *shard)
@@ -167,7 +167,7 @@ static void observe_raft(struct update *update, const struct cluster_shard *shar
                                          .state = own_state(update, replica)}};
     if (own.health.state != REPLICA_CURRENT) {
         add_snapshot(control->groups, &own.health);
-        record(update, &own);
+        record_observation(update, &own);
     }
     if (replica == NULL || replica->raft.role != RAFT_LEADER ||
         (replica->raft.quiet && !cluster_shard_is_moving(shard))) {
@@ -182,9 +182,9 @@ static void observe_raft(struct update *update, const struct cluster_shard *shar
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
         if (id != control->ctx->self && raft_progress_of(&replica->raft, id) == NULL) {
-            record(update,
-                   &(struct observation){
-                       .health = {.group = shard->group, .node = id, .state = REPLICA_WAITING}});
+            record_observation(update, &(struct observation){.health = {.group = shard->group,
+                                                                        .node = id,
+                                                                        .state = REPLICA_WAITING}});
         }
     }
 }
@@ -244,7 +244,7 @@ static void observe_streams(struct update *update, const struct leaderless_repli
                                       : stream->start,
             .left = count_after(stream, core->peers[i].has),
         };
-        record(update, &seen);
+        record_observation(update, &seen);
     }
 }
 
@@ -261,7 +261,7 @@ static void observe_leaderless(struct update *update, const struct cluster_shard
     } else if (replica == NULL || !leaderless_replica_may_serve(replica)) {
         own.health.state = REPLICA_WAITING;
     }
-    record(update, &own);
+    record_observation(update, &own);
     if (replica != NULL && leaderless_has_state(replica)) {
         observe_streams(update, replica);
     }

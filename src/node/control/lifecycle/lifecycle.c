@@ -182,31 +182,31 @@ void groups_follow_map(struct control *control)
     note_skipped_shards(control);
     follow_replicas(control);
     leaderless_shards_follow_map(control->leaderless);
-    resume_driver_follow_map(control->groups);
-    maintenance_follow_map(control->groups);
+    rollback_driver_follow_map(control->groups);
+    layout_migration_follow_map(control->groups);
 }
 
 void groups_forget_guess(struct control *control)
 {
     Q_CHECK(groups_replica_count(control->groups) == 0);
-    requests_turn_away(control->router,
-                       "this node has just joined its cluster and forgets what it guessed of it; "
-                       "nothing was done");
+    requests_refuse_all(control->router,
+                        "this node has just joined its cluster and forgets what it guessed of it; "
+                        "nothing was done");
     groups_free_routes(control->groups);
 }
 
 void groups_remove(struct control *control, struct replica *replica)
 {
-    placing_leave(control, replica);
+    reconfig_leave(control, replica);
     resharding_leave(control, replica);
-    groups_take_out(control->groups, replica);
-    outcomes_leave(replica);
+    groups_detach_replica(control->groups, replica);
+    reply_cache_leave(replica);
     requests_leave(control->router, replica);
     replica_free(replica);
 }
 
 /* As before the stop, which came before the log said so. */
-static void retire_again(struct control *control, group_id group)
+static void redo_retirement(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
     struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
@@ -217,7 +217,7 @@ static void retire_again(struct control *control, group_id group)
     }
 }
 
-int groups_start(struct control *control, struct recovery *recovery, char *error, size_t error_size)
+int groups_start(struct control *control, struct startup *recovery, char *error, size_t error_size)
 {
     int err = Q_OK;
     if (control->ctx->view.map->cluster_id != control->ctx->identity.cluster_id) {
@@ -234,18 +234,18 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
     for (size_t i = 0; i < groups_route_count(control->groups) && err == Q_OK; i++) {
         const group_id group = groups_route_at(control->groups, i)->group;
         const bool is_wanted = groups_wants_replica(control->ctx, group);
-        const bool has_any = is_wanted || recovery_has_replica(recovery, group);
+        const bool has_any = is_wanted || startup_has_replica(recovery, group);
         if (has_any && groups_route_at(control->groups, i)->is_leaderless) {
-            err = recovery_start_leaderless(control, group, recovery, error, error_size);
+            err = startup_start_leaderless(control, group, recovery, error, error_size);
         } else if (has_any) {
-            err = recovery_start_replica(control, group, recovery, error, error_size);
+            err = startup_start_replica(control, group, recovery, error, error_size);
         }
         if (err == Q_OK && !groups_keeps_replica(control->ctx, group)) {
-            retire_again(control, group);
+            redo_retirement(control, group);
         }
     }
     if (err == Q_OK) {
-        err = recovery_expect_known(control, recovery, error, error_size);
+        err = startup_expect_known(control, recovery, error, error_size);
     }
     if (err == Q_OK) {
         err = retire_find_rows(control, error, error_size);

@@ -4,7 +4,7 @@
 
 #include "node/raft/replica.h"
 
-struct recovery; /* What the log said, between opening it and starting the replicas. */
+struct startup; /* What the log said, between opening it and starting the replicas. */
 
 /* lifecycle.c */
 /* The groups that the list, the cluster's genesis or the stored map tells of, whichever is known.
@@ -21,10 +21,7 @@ void groups_take_map(struct control *control);
 void lifecycle_init(struct control *control);
 void lifecycle_deinit(struct control *control);
 /* Starts the Raft and leaderless replicas that this node should have, from what was recovered. */
-int groups_start(struct control *control,
-                 struct recovery *recovery,
-                 char *error,
-                 size_t error_size);
+int groups_start(struct control *control, struct startup *recovery, char *error, size_t error_size);
 
 /* retire.c */
 /* This node is to have a replica of the group, which is in the map: one is started with an empty
@@ -38,25 +35,22 @@ int groups_start_replica_now(struct control *control, group_id group);
 void groups_retire(struct control *control, struct replica *replica);
 /* Deletes the replica at once with all that it has promised, because its group has begun anew with
  * terms from `term` on. If the map wants one here, an empty one is started soon. */
-void groups_begin_anew(struct control *control, struct replica *replica, raft_term term);
+void replica_reset(struct control *control, struct replica *replica, raft_term term);
 void retire_tick(struct control *control);
 uint64_t retire_deadline(const struct control *control);
 
 /* startup.c */
-int recovery_open_log(struct control *control,
-                      struct recovery **out,
-                      char *error,
-                      size_t error_size);
+int startup_open_log(struct control *control, struct startup **out, char *error, size_t error_size);
 /* Q_OK when the log holds nothing, as it must before there is a map; Q_ECORRUPT with a text. */
-int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size);
+int startup_expect_nothing(const struct startup *recovery, char *error, size_t error_size);
 /* Of a node that has no log yet. */
-struct recovery *recovery_empty(void);
-void recovery_free(struct recovery *recovery);
+struct startup *startup_empty(void);
+void startup_free(struct startup *recovery);
 
 /* log_compaction.c */
-void compaction_tick(struct control *control);
-uint64_t compaction_deadline(const struct control *control);
+void log_compaction_tick(struct control *control);
+uint64_t log_compaction_deadline(const struct control *control);
 /* Cuts the logs toward a limit that the memory ledger has lowered. No shard waits for that. */
-void compaction_follow_ledger(struct control *control);
+void log_compaction_follow_ledger(struct control *control);
 
 #endif

@@ -131,11 +131,11 @@ static bool read_persisted(struct replica *replica, uint64_t *out_index)
 }
 
 /* Cuts the log of one group to about `level` bytes, and up to `wanted`, but not beyond `bound`. */
-static void compact(struct control *control,
-                    struct replica *replica,
-                    uint64_t level,
-                    raft_index wanted,
-                    raft_index bound)
+static void compact_log(struct control *control,
+                        struct replica *replica,
+                        uint64_t level,
+                        raft_index wanted,
+                        raft_index bound)
 {
     const struct raft_log *log = &replica->raft.log;
     uint64_t persisted = 0;
@@ -191,7 +191,7 @@ static bool memory_is_over(const struct control *control)
 }
 
 /* Segments on disk beyond what there should be; spares are there whatever is kept. */
-static size_t segments_over(const struct node_context *ctx)
+static size_t excess_segments(const struct node_context *ctx)
 {
     const struct wal_stats stats = wal_stats(ctx->wal);
     const uint64_t segment_size = wal_segment_size(ctx->wal);
@@ -211,7 +211,7 @@ static void compact_all(struct control *control, uint64_t keep)
          i++) {
         struct replica *replica = groups_replica_at(control->groups, i);
         if (replica->raft.log.bytes > level) {
-            compact(control, replica, level, 0, replica->raft.applied_index);
+            compact_log(control, replica, level, 0, replica->raft.applied_index);
         }
     }
 }
@@ -344,12 +344,13 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
             hint_store_rewrite(hints_store(control->leaderless), control->ctx->wal);
         }
         if (leaderless != NULL) {
-            leaderless_log_let_go(leaderless, holders[i].index);
+            leaderless_log_release(leaderless, holders[i].index);
         }
         if (replica != NULL) {
             Q_MARK(COMPACT_OLDEST_SEGMENT);
-            compact(control, replica, UINT64_MAX / 2, holders[i].index,
-                    is_shrinking ? shrinking_bound(control, replica) : replica->raft.applied_index);
+            compact_log(control, replica, UINT64_MAX / 2, holders[i].index,
+                        is_shrinking ? shrinking_bound(control, replica)
+                                     : replica->raft.applied_index);
         }
     }
 }
@@ -368,7 +369,7 @@ static void shrink_log(struct control *control, uint64_t target)
     rewrite_uncommitted(control, stats.disk_bytes - target);
 }
 
-void compaction_follow_ledger(struct control *control)
+void log_compaction_follow_ledger(struct control *control)
 {
     struct node_context *ctx = control->ctx;
     struct lifecycle *lifecycle = control->lifecycle;
@@ -383,8 +384,8 @@ void compaction_follow_ledger(struct control *control)
         struct replica *replica = groups_replica_at(control->groups, i);
         uint64_t persisted = 0;
         if (replica->raft.log.bytes > level && read_persisted(replica, &persisted)) {
-            compact(control, replica, level, 0,
-                    min_u64(persisted, shrinking_bound(control, replica)));
+            compact_log(control, replica, level, 0,
+                        min_u64(persisted, shrinking_bound(control, replica)));
         }
     }
     /* A leaderless replica that lacks more than its peers keep needs a whole transfer. */
@@ -395,7 +396,7 @@ void compaction_follow_ledger(struct control *control)
     }
 }
 
-uint64_t compaction_deadline(const struct control *control)
+uint64_t log_compaction_deadline(const struct control *control)
 {
     if (control->ctx->log_awaits_flush) {
         return control->lifecycle->flush_poll_at_ms;
@@ -403,7 +404,7 @@ uint64_t compaction_deadline(const struct control *control)
     return memory_is_over(control) ? control->lifecycle->compact_at_ms : UINT64_MAX;
 }
 
-void compaction_tick(struct control *control)
+void log_compaction_tick(struct control *control)
 {
     if (!control->ctx->booted) {
         return;
@@ -417,7 +418,7 @@ void compaction_tick(struct control *control)
         compact_all(control, control->ctx->options.log_keep_bytes / 2);
         control->lifecycle->log_bytes_left = groups_log_bytes(control->groups);
     }
-    const size_t over = segments_over(control->ctx);
+    const size_t over = excess_segments(control->ctx);
     if (control->ctx->failure == Q_OK && over > 0) {
         free_segments(control, over, false);
         rewrite_uncommitted(control, over * wal_segment_size(control->ctx->wal));

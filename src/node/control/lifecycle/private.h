@@ -58,31 +58,31 @@ void retire_deinit(struct control *control);
 
 /* startup.c */
 /* Starts a group's replica from engine and log, and adds it. */
-int recovery_start_replica(struct control *control,
-                           group_id group,
-                           struct recovery *recovery,
-                           char *error,
-                           size_t error_size);
-/* The same for a replica of a leaderless shard. */
-int recovery_start_leaderless(struct control *control,
-                              group_id group,
-                              struct recovery *recovery,
-                              char *error,
-                              size_t error_size);
-/* At run time: starts a replica with an empty log, bound by what an earlier one promised (`left`, a
- * retired state; NULL = none), and adds it. */
-int recovery_start_anew(struct control *control,
-                        group_id group,
-                        const struct group_state *left,
-                        char *error,
-                        size_t error_size);
-/* The log holds a replica of the group, whether the map says so or not. */
-bool recovery_has_replica(const struct recovery *recovery, group_id group);
-/* What the log holds of groups that have no replica here: retired ones are remembered, those gone
- * from the cluster forgotten. Q_OK; Q_ECORRUPT with a text when it holds anything else. */
-int recovery_expect_known(struct control *control,
-                          const struct recovery *recovery,
+int startup_start_replica(struct control *control,
+                          group_id group,
+                          struct startup *recovery,
                           char *error,
                           size_t error_size);
+/* The same for a replica of a leaderless shard. */
+int startup_start_leaderless(struct control *control,
+                             group_id group,
+                             struct startup *recovery,
+                             char *error,
+                             size_t error_size);
+/* At run time: starts a replica with an empty log, bound by what an earlier one promised (`left`, a
+ * retired state; NULL = none), and adds it. */
+int startup_start_empty_replica(struct control *control,
+                                group_id group,
+                                const struct group_state *left,
+                                char *error,
+                                size_t error_size);
+/* The log holds a replica of the group, whether the map says so or not. */
+bool startup_has_replica(const struct startup *recovery, group_id group);
+/* What the log holds of groups that have no replica here: retired ones are remembered, those gone
+ * from the cluster forgotten. Q_OK; Q_ECORRUPT with a text when it holds anything else. */
+int startup_expect_known(struct control *control,
+                         const struct startup *recovery,
+                         char *error,
+                         size_t error_size);
 
 #endif

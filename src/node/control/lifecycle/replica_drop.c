@@ -28,7 +28,7 @@ static bool is_droppable(const struct route *route)
 }
 
 /* The shard that has waited longest for its turn, and of those the one that frees the most. */
-static struct route *choose(const struct control *control)
+static struct route *choose_shard(const struct control *control)
 {
     struct route *best = NULL;
     uint64_t best_gain = 0;
@@ -39,7 +39,7 @@ static struct route *choose(const struct control *control)
             continue;
         }
         const uint64_t gain = minus_u64(disk_space_shard_size(control->groups, route->group),
-                                        disk_intake_live_size(control->groups, route));
+                                        disk_admission_live_size(control->groups, route));
         if (best == NULL || at_ms < best->space.free_at_ms ||
             (at_ms == best->space.free_at_ms && gain > best_gain)) {
             best = route;
@@ -49,7 +49,7 @@ static struct route *choose(const struct control *control)
     return best;
 }
 
-static void ask(struct control *control, const struct replica *replica)
+static void request_demotion(struct control *control, const struct replica *replica)
 {
     const struct drop_message request = {.group = replica->group,
                                          .term = replica->raft.hard.term,
@@ -66,7 +66,7 @@ static void ask_for_snapshots(const struct control *control)
         if (route->space.awaits_snapshot && route->replica != NULL &&
             route->replica->raft.applied_index == 0 &&
             node_disk_status(control->groups).level != DISK_EXHAUSTED) {
-            (void)fence_ask_for_snapshot(route->replica); /* The next tick asks again. */
+            (void)quarantine_ask_for_snapshot(route->replica); /* The next tick asks again. */
         }
     }
 }
@@ -89,13 +89,13 @@ void replica_drop_tick(struct control *control)
         return;
     }
     ask_for_snapshots(control);
-    const bool is_stuck = disk_intake_is_stuck(control->groups);
+    const bool is_stuck = disk_admission_is_stuck(control->groups);
     struct route *route = groups_route(control->groups, drop->group);
     if (!is_stuck || ctx->now_ms >= drop->until_ms || !is_droppable(route)) {
         if (route != NULL) {
             route->space.asks_to_drop = false;
         }
-        route = is_stuck && control->lifecycle->unclean_count == 0 ? choose(control) : NULL;
+        route = is_stuck && control->lifecycle->unclean_count == 0 ? choose_shard(control) : NULL;
         if (route == NULL) {
             drop->until_ms = 0;
             return;
@@ -105,7 +105,7 @@ void replica_drop_tick(struct control *control)
         route->space.asks_to_drop = true;
         route->space.free_at_ms = ctx->now_ms;
     }
-    ask(control, route->replica);
+    request_demotion(control, route->replica);
 }
 
 uint64_t replica_drop_deadline(const struct control *control)
@@ -136,7 +136,7 @@ static void take_grant(struct control *control, node_id from, const struct drop_
     if (raft->leader != from || raft->hard.term != grant->term || has_held_entry(raft, grant)) {
         return;
     }
-    route->space.live_size = disk_intake_live_size(control->groups, route);
+    route->space.live_size = disk_admission_live_size(control->groups, route);
     log_event(LOG_WARN, "replica_dropped", "group=%u bytes=%llu live_bytes=%llu", route->group,
               (unsigned long long)disk_space_shard_size(control->groups, route->group),
               (unsigned long long)route->space.live_size);
@@ -145,7 +145,7 @@ static void take_grant(struct control *control, node_id from, const struct drop_
     route->space.wanted_size = route->space.live_size;
     route->space.free_at_ms = ctx->now_ms + DROP_AGAIN_MS;
     retire_and_restart(control, route->replica);
-    disk_intake_note_freed(control->groups);
+    disk_admission_note_freed(control->groups);
 }
 
 void replica_drop_receive(struct control *control, node_id from, struct reader *r)
@@ -157,7 +157,7 @@ void replica_drop_receive(struct control *control, node_id from, struct reader *
         return;
     }
     if (message.index == 0) {
-        placing_ask_to_drop(control, replica, from, &message);
+        reconfig_ask_to_drop(control, replica, from, &message);
     } else {
         take_grant(control, from, &message);
     }

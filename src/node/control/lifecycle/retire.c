@@ -42,7 +42,7 @@
 struct retired {
     group_id group;
     struct group_state state;
-    wal_ticket ticket;    /* Once it is durable the rows may go. */
+    wal_lsn ticket;       /* Once it is durable the rows may go. */
     bool is_deleted;      /* They are, as long as nothing crashes ... */
     bool is_clean;        /* ... and for good. */
     uint64_t flush_at_ms; /* The engine is asked to make it so, again if need be. */
@@ -54,7 +54,7 @@ struct retired {
 
 /* ---- the table ---- */
 
-static struct retired *find(const struct control *control, group_id group)
+static struct retired *find_retired(const struct control *control, group_id group)
 {
     for (size_t i = 0; i < control->lifecycle->retired_count; i++) {
         if (control->lifecycle->retired[i].group == group) {
@@ -64,18 +64,18 @@ static struct retired *find(const struct control *control, group_id group)
     return NULL;
 }
 
-static void drop(struct control *control, struct retired *retired)
+static void drop_retired(struct control *control, struct retired *retired)
 {
     control->lifecycle->unclean_count -= !retired->is_clean;
     *retired = control->lifecycle->retired[--control->lifecycle->retired_count];
 }
 
 /* Its rows, if there are any, go when the log is durable up to here. */
-static struct retired *add(struct control *control, group_id group)
+static struct retired *add_retired(struct control *control, group_id group)
 {
-    struct retired *known = find(control, group);
+    struct retired *known = find_retired(control, group);
     if (known != NULL) {
-        drop(control, known);
+        drop_retired(control, known);
     }
     control->lifecycle->retired =
         heap_realloc(control->lifecycle->retired,
@@ -88,7 +88,7 @@ static struct retired *add(struct control *control, group_id group)
 
 void retire_remember(struct control *control, group_id group, const struct group_state *state)
 {
-    add(control, group)->state = *state;
+    add_retired(control, group)->state = *state;
 }
 
 void retire_deinit(struct control *control)
@@ -100,7 +100,7 @@ void retire_deinit(struct control *control)
 
 /* ---- going ---- */
 
-static void stay(struct control *control, struct replica *replica)
+static void cancel_leaving(struct control *control, struct replica *replica)
 {
     if (replica->is_leaving) {
         replica->is_leaving = false;
@@ -167,12 +167,12 @@ static void keep_tail_of(struct control *control,
                      &(struct log_tail){replica->group, *state, replica->machine.time.offset_ms});
 }
 
-static void leave(struct control *control, struct replica *replica, struct group_state state)
+static void leave_group(struct control *control, struct replica *replica, struct group_state state)
 {
     const group_id group = replica->group;
     log_event(LOG_INFO, "replica_retired", "group=%u term=%llu last=%llu", group,
               (unsigned long long)state.hard.term, (unsigned long long)state.promised_index);
-    stay(control, replica);
+    cancel_leaving(control, replica);
     if (state.promised_index > 0 && log_tails_want(control->groups, group)) {
         keep_tail_of(control, replica, &state);
         groups_remove(control, replica);
@@ -185,21 +185,21 @@ static void leave(struct control *control, struct replica *replica, struct group
     retire_remember(control, group, &state);
 }
 
-void groups_begin_anew(struct control *control, struct replica *replica, raft_term term)
+void replica_reset(struct control *control, struct replica *replica, raft_term term)
 {
     const group_id group = replica->group;
     const struct raft_hard_state hard = replica->raft.hard;
     const struct raft_hard_state first = {.term = term};
-    leave(control, replica,
-          (struct group_state){.hard = hard.term >= term ? hard : first, .is_retired = true});
-    find(control, group)->is_wanted = true;
+    leave_group(control, replica,
+                (struct group_state){.hard = hard.term >= term ? hard : first, .is_retired = true});
+    find_retired(control, group)->is_wanted = true;
 }
 
 void retire_and_restart(struct control *control, struct replica *replica)
 {
     const group_id group = replica->group;
-    leave(control, replica, retire_state_left(replica));
-    find(control, group)->is_wanted = true;
+    leave_group(control, replica, retire_state_left(replica));
+    find_retired(control, group)->is_wanted = true;
 }
 
 void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica)
@@ -219,7 +219,7 @@ void groups_retire_leaderless(struct control *control, struct leaderless_replica
 
 void retire_remember_leaderless(struct control *control, group_id group)
 {
-    struct retired *retired = add(control, group);
+    struct retired *retired = add_retired(control, group);
     struct writer w = writer_of(retired->mark, sizeof retired->mark);
     retired->is_leaderless = true;
     write_u64(&w, control->ctx->identity.incarnation);
@@ -229,7 +229,7 @@ void retire_remember_leaderless(struct control *control, group_id group)
 
 bool retire_is_busy(const struct control *control, group_id group)
 {
-    return find(control, group) != NULL;
+    return find_retired(control, group) != NULL;
 }
 
 /* Half of the room for tails is left to those with entries. */
@@ -245,7 +245,7 @@ void groups_forget(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
     struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
-    const struct retired *retired = find(control, group);
+    const struct retired *retired = find_retired(control, group);
     if (replica == NULL && leaderless == NULL && retired == NULL) {
         return;
     }
@@ -257,7 +257,7 @@ void groups_forget(struct control *control, group_id group)
         keep_tail_of(control, replica, &state);
     }
     if (replica != NULL) {
-        stay(control, replica);
+        cancel_leaving(control, replica);
         groups_remove(control, replica);
     } else if (retired != NULL && retired->state.is_retired && retired->state.promised_index == 0) {
         retire_keep_empty_tail(control, group);
@@ -266,7 +266,7 @@ void groups_forget(struct control *control, group_id group)
     if (log_tails_find(control->groups, group) == NULL) {
         (void)wal_append_forget(control->ctx->wal, group);
     }
-    add(control, group)->is_gone = true;
+    add_retired(control, group)->is_gone = true;
 }
 
 static uint64_t leave_at_ms(const struct replica *replica)
@@ -289,18 +289,18 @@ static bool may_leave(const struct replica *replica)
 
 /* ---- coming ---- */
 
-static int start(struct control *control, group_id group, struct retired *retired)
+static int restart_replica(struct control *control, group_id group, struct retired *retired)
 {
     char error[512] = "";
-    const int err = recovery_start_anew(control, group, retired != NULL ? &retired->state : NULL,
-                                        error, sizeof error);
+    const int err = startup_start_empty_replica(
+        control, group, retired != NULL ? &retired->state : NULL, error, sizeof error);
     if (err != Q_OK) {
         node_fail(control->ctx, err, "%s", error);
         return err;
     }
     log_event(LOG_INFO, "replica_started", "group=%u", group);
     if (retired != NULL) {
-        drop(control, retired);
+        drop_retired(control, retired);
     }
     return Q_OK;
 }
@@ -309,15 +309,15 @@ int groups_start_replica_now(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
     if (replica != NULL) {
-        stay(control, replica);
+        cancel_leaving(control, replica);
         return Q_OK;
     }
-    struct retired *retired = find(control, group);
+    struct retired *retired = find_retired(control, group);
     if (retired != NULL && !retired->is_clean) {
         retired->is_wanted = true;
         return Q_OK;
     }
-    return start(control, group, retired);
+    return restart_replica(control, group, retired);
 }
 
 /* ---- a turn ---- */
@@ -390,7 +390,7 @@ static bool may_delete(struct node_context *ctx, const struct retired *retired)
     if (err == Q_OK) {
         engine_value_release(ctx->engine, &value);
     }
-    node_judge_read(ctx, err);
+    node_check_read(ctx, err);
     return err == Q_ENOTFOUND;
 }
 
@@ -425,7 +425,7 @@ static bool delete_rows(struct control *control, struct retired *retired)
 }
 
 /* The log says that the replica is gone: now its rows may go. */
-static void clean(struct control *control, struct retired *retired)
+static void clean_retired(struct control *control, struct retired *retired)
 {
     if (!delete_rows(control, retired)) {
         return;
@@ -436,10 +436,10 @@ static void clean(struct control *control, struct retired *retired)
         (void)wal_append_forget(control->ctx->wal, retired->group);
     }
     if (retired->is_gone || retired->is_leaderless) {
-        drop(control, retired);
+        drop_retired(control, retired);
         groups_start_leaderless(control);
     } else if (retired->is_wanted && groups_wants_replica(control->ctx, retired->group)) {
-        (void)start(control, retired->group, retired);
+        (void)restart_replica(control, retired->group, retired);
     }
 }
 
@@ -448,11 +448,11 @@ void retire_tick(struct control *control)
     for (size_t i = groups_replica_count(control->groups);
          i > 0 && control->lifecycle->leaving_count > 0; i--) {
         if (may_leave(groups_replica_at(control->groups, i - 1))) {
-            leave(control, groups_replica_at(control->groups, i - 1),
-                  retire_state_left(groups_replica_at(control->groups, i - 1)));
+            leave_group(control, groups_replica_at(control->groups, i - 1),
+                        retire_state_left(groups_replica_at(control->groups, i - 1)));
         }
     }
-    const wal_ticket durable = wal_durable(control->ctx->wal);
+    const wal_lsn durable = wal_durable(control->ctx->wal);
     if (control->lifecycle->unclean_count == 0 ||
         control->ctx->now_ms < control->lifecycle->retire_at_ms) {
         return;
@@ -462,7 +462,7 @@ void retire_tick(struct control *control)
          i > 0 && control->lifecycle->unclean_count > 0; i--) {
         struct retired *retired = &control->lifecycle->retired[i - 1];
         if (control->ctx->failure == Q_OK && !retired->is_clean && durable >= retired->ticket) {
-            clean(control, retired);
+            clean_retired(control, retired);
         }
     }
 }
@@ -512,8 +512,8 @@ int retire_find_rows(struct control *control, char *error, size_t error_size)
     int err = Q_OK;
     while (next_group(control->ctx, group, &group, &err)) {
         const bool is_gone = cluster_map_is_gone(control->ctx->view.map, CLUSTER_GONE_SHARD, group);
-        if (is_gone && find(control, group) == NULL) {
-            add(control, group)->is_gone = true;
+        if (is_gone && find_retired(control, group) == NULL) {
+            add_retired(control, group)->is_gone = true;
         }
         if (group == UINT32_MAX) {
             break;

@@ -26,7 +26,7 @@
 #define PACING_PERIOD_MS 500
 #define WINDOW_BYTES_MIN ((size_t)512 * 1024)
 
-int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size)
+int startup_expect_nothing(const struct startup *recovery, char *error, size_t error_size)
 {
     if (recovery->stream_count == 0) {
         return Q_OK;
@@ -37,20 +37,20 @@ int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t
     return Q_ECORRUPT;
 }
 
-static bool is_forgotten(const struct stream *stream)
+static bool is_forgotten(const struct startup_stream *stream)
 {
     return !stream->has_state && !stream->has_leaderless && stream->disk_count == 0;
 }
 
-bool recovery_has_replica(const struct recovery *recovery, group_id group)
+bool startup_has_replica(const struct startup *recovery, group_id group)
 {
-    const struct stream *stream = recovery_find(recovery, group);
+    const struct startup_stream *stream = startup_find(recovery, group);
     return stream != NULL && !is_forgotten(stream) && !stream->state.is_retired &&
            !stream->leaderless.is_retired;
 }
 
 /* The node stopped between storing the map that removed the shard and retiring its replica. */
-static void keep_tail_of_stream(struct control *control, const struct stream *stream)
+static void keep_tail_of_stream(struct control *control, const struct startup_stream *stream)
 {
     struct group_state state = stream->state;
     raft_index index = state.start_index;
@@ -65,13 +65,13 @@ static void keep_tail_of_stream(struct control *control, const struct stream *st
     retire_keep_tail(control, &(struct log_tail){.group = stream->group, .state = state});
 }
 
-int recovery_expect_known(struct control *control,
-                          const struct recovery *recovery,
-                          char *error,
-                          size_t error_size)
+int startup_expect_known(struct control *control,
+                         const struct startup *recovery,
+                         char *error,
+                         size_t error_size)
 {
     for (size_t i = 0; i < recovery->stream_count; i++) {
-        const struct stream *stream = recovery->streams[i];
+        const struct startup_stream *stream = recovery->streams[i];
         const group_id group = stream->group;
         if (is_forgotten(stream) || groups_replica(control->groups, group) != NULL ||
             groups_leaderless(control->groups, group) != NULL || retire_is_busy(control, group)) {
@@ -104,7 +104,7 @@ int recovery_expect_known(struct control *control,
 }
 
 /* Whether the log, from its start on, agrees with the applied state. */
-static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
+static bool log_fits(const struct startup_stream *stream, const struct shard_meta *meta)
 {
     const raft_index start = stream->state.start_index;
     const raft_index applied = meta->applied_index;
@@ -154,7 +154,7 @@ static struct raft_config raft_config_of(struct node_context *ctx, group_id grou
 }
 
 /* Moves the recovered entries into raft's ring. */
-static void fill_log(struct replica *replica, struct stream *stream)
+static void fill_log(struct replica *replica, struct startup_stream *stream)
 {
     replica_make_room(replica, stream->count);
     for (size_t i = 0; i < stream->count; i++) {
@@ -170,10 +170,10 @@ static void fill_log(struct replica *replica, struct stream *stream)
 }
 
 /* Q_OK, or Q_ECORRUPT with a text when what is left of db/ and wal/ cannot belong together. */
-static int judge(const struct stream *stream,
-                 const struct shard_meta *meta,
-                 char *error,
-                 size_t error_size)
+static int check_log_against_state(const struct startup_stream *stream,
+                                   const struct shard_meta *meta,
+                                   char *error,
+                                   size_t error_size)
 {
     const unsigned long long start = stream->state.start_index;
     if (meta->applied_index > 0 && !stream->has_state) {
@@ -203,7 +203,7 @@ static int judge(const struct stream *stream,
     return Q_OK;
 }
 
-static void discard_log(struct replica *replica, const struct stream *stream)
+static void discard_log(struct replica *replica, const struct startup_stream *stream)
 {
     const struct shard_meta *meta = &replica->machine.meta;
     log_event(LOG_WARN, "log_discarded", "group=%u applied=%llu log_start=%llu", replica->group,
@@ -240,7 +240,7 @@ static struct raft_configuration first_members(const struct node_context *ctx, g
  * entry, which is where a log begins that does not fit. A state without any is that of no entry, or
  * older than members in states; then nothing has changed since the group began. */
 static struct raft_configuration members_at_start(struct replica *replica,
-                                                  const struct stream *stream,
+                                                  const struct startup_stream *stream,
                                                   bool fits)
 {
     const bool known = stream->has_state && stream->state.knows_members;
@@ -254,7 +254,7 @@ static struct raft_configuration members_at_start(struct replica *replica,
 }
 
 /* Gives raft what the log and the engine hold, which fit together. */
-static void fill_replica(struct replica *replica, struct stream *stream)
+static void fill_replica(struct replica *replica, struct startup_stream *stream)
 {
     struct node_context *ctx = replica->ctx;
     const struct shard_meta *meta = &replica->machine.meta;
@@ -282,7 +282,7 @@ static void fill_replica(struct replica *replica, struct stream *stream)
     }
     raft_recovered(&replica->raft, ctx->now_ms, meta->applied_index);
     wal_release(ctx->wal, replica->group, replica->raft.log.start_index);
-    fence_recover(replica, stream->state.fenced_at);
+    quarantine_recover(replica, stream->state.fenced_at);
     replica->noted_commit = stream->state.committed;
     retention_update(replica);
     replica->role = replica->raft.role;
@@ -290,14 +290,14 @@ static void fill_replica(struct replica *replica, struct stream *stream)
 }
 
 static int start(struct control *control,
-                 struct stream *stream,
+                 struct startup_stream *stream,
                  struct replica **out_replica,
                  char *error,
                  size_t error_size)
 {
     const group_id group = stream->group;
     struct replica *replica = replica_new(control->groups, group);
-    placing_enter(replica);
+    reconfig_enter(replica);
     int err =
         machine_recover(&replica->machine, control->ctx->engine, group, &control->ctx->shared);
     replica->machine.purge_max = control->ctx->options.purge_max;
@@ -306,10 +306,10 @@ static int start(struct control *control,
                        "the state of group %u in db/ cannot be read: %s (%s); " START_ADVICE, group,
                        err_text(err), control->ctx->engine->ops->error_text(control->ctx->engine));
     } else {
-        err = judge(stream, &replica->machine.meta, error, error_size);
+        err = check_log_against_state(stream, &replica->machine.meta, error, error_size);
     }
     if (err != Q_OK) {
-        placing_leave(control, replica);
+        reconfig_leave(control, replica);
         replica_free(replica);
         return err;
     }
@@ -327,29 +327,29 @@ static int start(struct control *control,
     return Q_OK;
 }
 
-int recovery_start_replica(struct control *control,
-                           group_id group,
-                           struct recovery *recovery,
-                           char *error,
-                           size_t error_size)
+int startup_start_replica(struct control *control,
+                          group_id group,
+                          struct startup *recovery,
+                          char *error,
+                          size_t error_size)
 {
-    struct stream nothing = {.group = group};
-    struct stream *found = recovery_find(recovery, group);
+    struct startup_stream nothing = {.group = group};
+    struct startup_stream *found = startup_find(recovery, group);
     struct replica *replica = NULL;
     const int err = start(control, found != NULL ? found : &nothing, &replica, error, error_size);
     if (err == Q_OK) {
-        resume_driver_start(replica);
+        rollback_driver_start(replica);
     }
     return err;
 }
 
-int recovery_start_leaderless(struct control *control,
-                              group_id group,
-                              struct recovery *recovery,
-                              char *error,
-                              size_t error_size)
+int startup_start_leaderless(struct control *control,
+                             group_id group,
+                             struct startup *recovery,
+                             char *error,
+                             size_t error_size)
 {
-    struct stream *stream = recovery_find(recovery, group);
+    struct startup_stream *stream = startup_find(recovery, group);
     struct leaderless_log_found found = {.state = NULL};
     if (stream != NULL && stream->has_leaderless && stream->leaderless.is_retired) {
         retire_remember_leaderless(control, group); /* It is started anew when its rows are gone. */
@@ -366,20 +366,20 @@ int recovery_start_leaderless(struct control *control,
     return leaderless_replica_start(control->leaderless, group, &found, error, error_size);
 }
 
-int recovery_start_anew(struct control *control,
-                        group_id group,
-                        const struct group_state *left,
-                        char *error,
-                        size_t error_size)
+int startup_start_empty_replica(struct control *control,
+                                group_id group,
+                                const struct group_state *left,
+                                char *error,
+                                size_t error_size)
 {
-    struct stream stream = {.group = group, .has_state = left != NULL};
+    struct startup_stream stream = {.group = group, .has_state = left != NULL};
     if (left != NULL) {
         stream.state = *left;
     }
     struct replica *replica = NULL;
     const int err = start(control, &stream, &replica, error, error_size);
     if (err == Q_OK) {
-        resume_driver_start(replica);
+        rollback_driver_start(replica);
     }
     return err;
 }

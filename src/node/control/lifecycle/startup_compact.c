@@ -9,7 +9,7 @@
 
 /* ---- batches: one machine at a time has one ---- */
 
-static void end_batch(struct recovery *recovery)
+static void end_batch(struct startup *recovery)
 {
     struct machine *machine = recovery->applying;
     recovery->applying = NULL;
@@ -23,7 +23,7 @@ static void end_batch(struct recovery *recovery)
 }
 
 /* False after a failure. */
-static bool begin_batch(struct recovery *recovery, struct machine *machine)
+static bool begin_batch(struct startup *recovery, struct machine *machine)
 {
     if (recovery->applying != machine || machine->overlay.bytes > APPLY_BYTES_MAX) {
         end_batch(recovery);
@@ -38,7 +38,7 @@ static bool begin_batch(struct recovery *recovery, struct machine *machine)
 /* ---- Raft groups ---- */
 
 /* Anything that is wrong with the log or the state is left for the start of the replica to find. */
-static enum stream_mode begin_raft(struct node_context *ctx, struct stream *stream)
+static enum startup_stream_mode begin_raft(struct node_context *ctx, struct startup_stream *stream)
 {
     const struct group_state *state = &stream->state;
     stream->machine = heap_alloc(sizeof *stream->machine);
@@ -58,7 +58,7 @@ static enum stream_mode begin_raft(struct node_context *ctx, struct stream *stre
     return raft_configuration_is_none(&meta->members) ? STREAM_LOADING : STREAM_COMPACTING;
 }
 
-static bool may_apply(const struct stream *stream, raft_index index)
+static bool may_apply(const struct startup_stream *stream, raft_index index)
 {
     const raft_index fenced_at = stream->state.fenced_at;
     const bool is_fenced = fenced_at != 0 && stream->machine->meta.applied_index <= fenced_at;
@@ -66,8 +66,8 @@ static bool may_apply(const struct stream *stream, raft_index index)
 }
 
 /* False when this program cannot decode the entry: the replica will say so. */
-static bool apply_raft(struct recovery *recovery,
-                       struct stream *stream,
+static bool apply_raft(struct startup *recovery,
+                       struct startup_stream *stream,
                        const struct wal_entry *entry)
 {
     struct buf *replies = &recovery->replies;
@@ -89,8 +89,8 @@ static bool apply_raft(struct recovery *recovery,
 
 /* The members of a group are known only as of the applied index, so the log cannot start earlier:
  * once one entry is dropped, all are up to there. */
-static bool compact_raft(struct recovery *recovery,
-                         struct stream *stream,
+static bool compact_raft(struct startup *recovery,
+                         struct startup_stream *stream,
                          const struct wal_entry *entry,
                          bool is_old)
 {
@@ -116,7 +116,8 @@ static bool compact_raft(struct recovery *recovery,
 
 /* ---- leaderless shards ---- */
 
-static enum stream_mode begin_replica(struct leaderless_shards *leaderless, struct stream *stream)
+static enum startup_stream_mode begin_replica(struct leaderless_shards *leaderless,
+                                              struct startup_stream *stream)
 {
     stream->shadow = leaderless_replica_new_shadow(leaderless, stream->group, &stream->leaderless);
     if (stream->shadow == NULL) {
@@ -128,8 +129,8 @@ static enum stream_mode begin_replica(struct leaderless_shards *leaderless, stru
     return fits ? STREAM_COMPACTING : STREAM_LOADING;
 }
 
-static bool compact_leaderless(struct recovery *recovery,
-                               struct stream *stream,
+static bool compact_leaderless(struct startup *recovery,
+                               struct startup_stream *stream,
                                const struct wal_entry *entry)
 {
     struct leaderless_replica *shadow = stream->shadow;
@@ -145,7 +146,9 @@ static bool compact_leaderless(struct recovery *recovery,
 
 /* ---- both ---- */
 
-static enum stream_mode begin(struct control *control, struct stream *stream, raft_index first)
+static enum startup_stream_mode begin_compaction(struct control *control,
+                                                 struct startup_stream *stream,
+                                                 raft_index first)
 {
     const struct route *route = groups_route(control->groups, stream->group);
     if (route == NULL) {
@@ -161,13 +164,14 @@ static enum stream_mode begin(struct control *control, struct stream *stream, ra
     return is_whole ? begin_raft(control->ctx, stream) : STREAM_LOADING;
 }
 
-bool recovery_compact_entry(struct recovery *recovery,
-                            struct stream *stream,
-                            const struct wal_entry *entry,
-                            bool is_old)
+bool startup_compact_entry(struct startup *recovery,
+                           struct startup_stream *stream,
+                           const struct wal_entry *entry,
+                           bool is_old)
 {
     if (stream->mode == STREAM_UNSEEN) {
-        stream->mode = is_old ? begin(recovery->control, stream, entry->index) : STREAM_LOADING;
+        stream->mode =
+            is_old ? begin_compaction(recovery->control, stream, entry->index) : STREAM_LOADING;
     }
     if (stream->mode != STREAM_COMPACTING) {
         return stream->mode == STREAM_SKIPPING;
@@ -182,12 +186,12 @@ bool recovery_compact_entry(struct recovery *recovery,
     return is_done;
 }
 
-void recovery_compact_finish(struct recovery *recovery)
+void startup_compact_finish(struct startup *recovery)
 {
     end_batch(recovery);
     buf_deinit(&recovery->replies);
     for (size_t i = 0; i < recovery->stream_count; i++) {
-        struct stream *stream = recovery->streams[i];
+        struct startup_stream *stream = recovery->streams[i];
         if (stream->machine != NULL) {
             machine_deinit(stream->machine);
             heap_free(stream->machine);

@@ -14,7 +14,7 @@
 #define ENTRIES_FIRST 16
 
 /* The place of the group, or where it would be. */
-static size_t stream_place(const struct recovery *recovery, group_id group)
+static size_t stream_place(const struct startup *recovery, group_id group)
 {
     size_t low = 0;
     size_t high = recovery->stream_count;
@@ -30,19 +30,19 @@ static size_t stream_place(const struct recovery *recovery, group_id group)
 }
 
 /* Made when there is none. */
-static struct stream *stream_of(struct recovery *recovery, group_id group)
+static struct startup_stream *stream_of(struct startup *recovery, group_id group)
 {
     if (recovery->last != NULL && recovery->last->group == group) {
         return recovery->last;
     }
     const size_t place = stream_place(recovery, group);
     if (place == recovery->stream_count || recovery->streams[place]->group != group) {
-        recovery->streams =
-            heap_realloc(recovery->streams, (recovery->stream_count + 1) * sizeof(struct stream *));
+        recovery->streams = heap_realloc(recovery->streams, (recovery->stream_count + 1) *
+                                                                sizeof(struct startup_stream *));
         memmove(recovery->streams + place + 1, recovery->streams + place,
-                (recovery->stream_count - place) * sizeof(struct stream *));
+                (recovery->stream_count - place) * sizeof(struct startup_stream *));
         recovery->stream_count++;
-        recovery->streams[place] = heap_alloc(sizeof(struct stream));
+        recovery->streams[place] = heap_alloc(sizeof(struct startup_stream));
         recovery->streams[place]->group = group;
     }
     recovery->last = recovery->streams[place];
@@ -54,7 +54,7 @@ static uint64_t memory_of(const struct wal_entry *entry)
     return entry->payload.size + LOG_ENTRY_MEMORY;
 }
 
-static struct raft_entry describe(const struct wal_entry *entry)
+static struct raft_entry describe_record(const struct wal_entry *entry)
 {
     return (struct raft_entry){.term = entry->term,
                                .hlc = entry->hlc,
@@ -65,7 +65,7 @@ static struct raft_entry describe(const struct wal_entry *entry)
 /* ---- the first pass ---- */
 
 /* All but so many of the valid entries so far are void. */
-static void keep_first(struct stream *stream, size_t count)
+static void keep_first(struct startup_stream *stream, size_t count)
 {
     while (stream->disk_count > count) {
         struct entry_run *run = &stream->runs[stream->run_count - 1];
@@ -77,7 +77,7 @@ static void keep_first(struct stream *stream, size_t count)
     }
 }
 
-static void note_record(struct stream *stream)
+static void note_record(struct startup_stream *stream)
 {
     const struct entry_run *last =
         stream->run_count > 0 ? &stream->runs[stream->run_count - 1] : NULL;
@@ -92,13 +92,13 @@ static void note_record(struct stream *stream)
 
 static void visit_entry(void *context, const struct wal_entry *entry)
 {
-    struct recovery *recovery = context;
+    struct startup *recovery = context;
     if (entry->stream == GROUP_HINTS) {
         struct hint_store *hints = hints_store(recovery->control->leaderless);
         recovery->malformed = !hint_store_replay(hints, entry) || recovery->malformed;
         return;
     }
-    struct stream *stream = stream_of(recovery, entry->stream);
+    struct startup_stream *stream = stream_of(recovery, entry->stream);
     const raft_index next = stream->disk_first + stream->disk_count;
     if (stream->disk_count == 0 || entry->index > next || entry->index < stream->disk_first) {
         /* The first, or a log that began anew further on. */
@@ -110,7 +110,7 @@ static void visit_entry(void *context, const struct wal_entry *entry)
     }
     note_record(stream);
     recovery->memory_left += memory_of(entry);
-    const struct raft_entry described = describe(entry);
+    const struct raft_entry described = describe_record(entry);
     if (!raft_entry_is_valid(&described) && !leaderless_entry_is_known(entry->kind)) {
         recovery->malformed = true;
     }
@@ -118,13 +118,13 @@ static void visit_entry(void *context, const struct wal_entry *entry)
 
 static void visit_state(void *context, group_id group, struct bytes state)
 {
-    struct recovery *all = context;
+    struct startup *all = context;
     if (group == GROUP_CLOCK) {
         all->malformed =
             !leaderless_clock_recover(all->control->leaderless, state) || all->malformed;
         return;
     }
-    struct stream *known = stream_of(all, group);
+    struct startup_stream *known = stream_of(all, group);
     if (leaderless_state_read(state, &known->leaderless)) {
         known->has_leaderless = true;
         return;
@@ -139,7 +139,7 @@ static void visit_state(void *context, group_id group, struct bytes state)
 static void visit_reset(void *context, group_id group)
 {
     if (group == GROUP_HINTS) {
-        hint_store_clear(hints_store(((struct recovery *)context)->control->leaderless));
+        hint_store_clear(hints_store(((struct startup *)context)->control->leaderless));
         return;
     }
     Q_MARK(RECOVERY_RESET);
@@ -148,7 +148,7 @@ static void visit_reset(void *context, group_id group)
 
 static void visit_forget(void *context, group_id group)
 {
-    struct stream *stream = stream_of(context, group);
+    struct startup_stream *stream = stream_of(context, group);
     keep_first(stream, 0);
     stream->state = (struct group_state){.start_index = 0};
     stream->has_state = false;
@@ -158,7 +158,7 @@ static void visit_forget(void *context, group_id group)
 /* ---- the second pass ---- */
 
 /* Counts the stream's next entry record; true when no later record has made it void. */
-static bool take_record(struct stream *stream)
+static bool take_record(struct startup_stream *stream)
 {
     const uint64_t record = stream->record_count++;
     if (stream->run_at == stream->run_count || record < stream->runs[stream->run_at].record) {
@@ -169,7 +169,7 @@ static bool take_record(struct stream *stream)
     return true;
 }
 
-static void load(struct stream *stream, const struct wal_entry *entry)
+static void load_entry(struct startup_stream *stream, const struct wal_entry *entry)
 {
     if (stream->count == 0) {
         stream->first = entry->index;
@@ -179,7 +179,7 @@ static void load(struct stream *stream, const struct wal_entry *entry)
         stream->entries = heap_realloc(stream->entries, stream->capacity * sizeof *stream->entries);
     }
     struct raft_entry *out = &stream->entries[stream->count++];
-    *out = describe(entry);
+    *out = describe_record(entry);
     out->payload = bytes_of(NULL, 0);
     if (entry->payload.size > 0) {
         struct payload *payload = payload_new(entry->payload.size);
@@ -190,11 +190,11 @@ static void load(struct stream *stream, const struct wal_entry *entry)
 
 static bool revisit_entry(void *context, const struct wal_entry *record)
 {
-    struct recovery *recovery = context;
+    struct startup *recovery = context;
     if (record->stream == GROUP_HINTS) {
         return true; /* The first pass has taken them. */
     }
-    struct stream *stream = stream_of(recovery, record->stream);
+    struct startup_stream *stream = stream_of(recovery, record->stream);
     const uint64_t memory_max = recovery->control->ctx->options.log_memory_max;
     const bool is_old = memory_max > 0 && recovery->memory_left > memory_max / 2;
     recovery->memory_left -= memory_of(record);
@@ -209,20 +209,20 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
     } else if (stream->state.knows_members &&
                cluster_map_is_gone(recovery->control->ctx->view.map, CLUSTER_GONE_SHARD,
                                    stream->group)) {
-        const struct raft_entry described = describe(&entry);
+        const struct raft_entry described = describe_record(&entry);
         raft_configuration_apply(&stream->state.members, &described); /* For its log_tail. */
-    } else if (!recovery_compact_entry(recovery, stream, &entry, is_old)) {
-        load(stream, &entry);
+    } else if (!startup_compact_entry(recovery, stream, &entry, is_old)) {
+        load_entry(stream, &entry);
         recovery->loaded_memory += memory_of(&entry);
     }
     return recovery->failure == Q_OK;
 }
 
-static int load_entries(struct recovery *recovery, char *error, size_t error_size)
+static int load_entries(struct startup *recovery, char *error, size_t error_size)
 {
     struct node_context *ctx = recovery->control->ctx;
     for (size_t i = 0; i < recovery->stream_count; i++) {
-        struct stream *stream = recovery->streams[i];
+        struct startup_stream *stream = recovery->streams[i];
         stream->record_count = 0;
         if ((stream->has_leaderless && stream->leaderless.is_retired) ||
             cluster_map_is_gone(ctx->view.map, CLUSTER_GONE_SHARD, stream->group)) {
@@ -230,7 +230,7 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
         }
     }
     const int err = wal_replay(ctx->wal, revisit_entry, recovery, error, error_size);
-    recovery_compact_finish(recovery);
+    startup_compact_finish(recovery);
     if (err == Q_OK && ctx->failure != Q_OK) {
         (void)snprintf(error, error_size, "%s", ctx->failure_text);
         return ctx->failure;
@@ -249,12 +249,9 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
     return err;
 }
 
-int recovery_open_log(struct control *control,
-                      struct recovery **out,
-                      char *error,
-                      size_t error_size)
+int startup_open_log(struct control *control, struct startup **out, char *error, size_t error_size)
 {
-    struct recovery *recovery = heap_alloc(sizeof *recovery);
+    struct startup *recovery = heap_alloc(sizeof *recovery);
     recovery->control = control;
     const struct wal_visitor visitor = {
         .context = recovery,
@@ -278,14 +275,14 @@ int recovery_open_log(struct control *control,
         err = load_entries(recovery, error, error_size);
     }
     if (err != Q_OK) {
-        recovery_free(recovery);
+        startup_free(recovery);
         return err;
     }
     *out = recovery;
     return Q_OK;
 }
 
-struct stream *recovery_find(const struct recovery *recovery, group_id group)
+struct startup_stream *startup_find(const struct startup *recovery, group_id group)
 {
     const size_t place = stream_place(recovery, group);
     const bool is_there =
@@ -293,18 +290,18 @@ struct stream *recovery_find(const struct recovery *recovery, group_id group)
     return is_there ? recovery->streams[place] : NULL;
 }
 
-struct recovery *recovery_empty(void)
+struct startup *startup_empty(void)
 {
-    return heap_alloc(sizeof(struct recovery));
+    return heap_alloc(sizeof(struct startup));
 }
 
-void recovery_free(struct recovery *recovery)
+void startup_free(struct startup *recovery)
 {
     if (recovery == NULL) {
         return;
     }
     for (size_t i = 0; i < recovery->stream_count; i++) {
-        struct stream *stream = recovery->streams[i];
+        struct startup_stream *stream = recovery->streams[i];
         for (size_t k = 0; k < stream->count; k++) {
             if (stream->entries[k].payload.size > 0) {
                 payload_unref(payload_of(stream->entries[k].payload));

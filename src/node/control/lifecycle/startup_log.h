@@ -24,7 +24,7 @@ struct entry_run {
     size_t count;
 };
 
-enum stream_mode {
+enum startup_stream_mode {
     STREAM_UNSEEN,     /* The second pass has not reached the start of its log. */
     STREAM_COMPACTING, /* Entries are applied and dropped. */
     STREAM_LOADING,
@@ -32,7 +32,7 @@ enum stream_mode {
 };
 
 /* What the log says of one group. */
-struct stream {
+struct startup_stream {
     group_id group;
     bool has_state;
     bool has_leaderless;
@@ -49,7 +49,7 @@ struct stream {
     /* The second pass. */
     size_t run_at;
     size_t seen_count; /* Of the valid entries. */
-    enum stream_mode mode;
+    enum startup_stream_mode mode;
     struct machine *machine;           /* Owned, while a Raft group is compacted. */
     struct leaderless_replica *shadow; /* Owned, while a leaderless shard is. */
     bool is_compacted; /* `state` or `leaderless` has a later start than the one on disk. */
@@ -59,11 +59,11 @@ struct stream {
     raft_index first; /* Index of entries[0]. */
 };
 
-struct recovery {
-    struct stream **streams; /* Owned, sorted by group. */
+struct startup {
+    struct startup_stream **streams; /* Owned, sorted by group. */
     size_t stream_count;
-    struct stream *last;     /* The last one asked for: entries of a group come in a row. */
-    struct control *control; /* Borrowed: its clock is in the log, too. */
+    struct startup_stream *last; /* The last one asked for: entries of a group come in a row. */
+    struct control *control;     /* Borrowed: its clock is in the log, too. */
     bool malformed;
     uint64_t memory_left;     /* That the entry records from here to the end would take. */
     struct machine *applying; /* Has the node's scratch memory, and a batch that is not written. */
@@ -74,17 +74,17 @@ struct recovery {
 };
 
 /* NULL when the log says nothing of the group. */
-struct stream *recovery_find(const struct recovery *recovery, group_id group);
+struct startup_stream *startup_find(const struct startup *recovery, group_id group);
 
 /* ---- startup_compact.c ---- */
 
 /* Takes the next entry of the stream's log. True when it is done with: it need not be loaded.
  * `is_old`: too far from the end of the log to be kept. Errors are left in recovery->failure. */
-bool recovery_compact_entry(struct recovery *recovery,
-                            struct stream *stream,
-                            const struct wal_entry *entry,
-                            bool is_old);
+bool startup_compact_entry(struct startup *recovery,
+                           struct startup_stream *stream,
+                           const struct wal_entry *entry,
+                           bool is_old);
 /* After the last entry, or a failure: makes what was applied persistent, and frees what it took. */
-void recovery_compact_finish(struct recovery *recovery);
+void startup_compact_finish(struct startup *recovery);
 
 #endif

@@ -27,10 +27,10 @@ struct events {
     size_t moves_done;
 };
 
-static void say(struct control *control, const char *format, ...)
+static void record_event(struct control *control, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-static void say(struct control *control, const char *format, ...)
+static void record_event(struct control *control, const char *format, ...)
 {
     struct events *events = control->metadata->events;
     struct node_event *event = &events->ring[events->count++ % NODE_EVENTS_MAX];
@@ -66,19 +66,19 @@ static void compare_nodes(struct control *control, const struct cluster_map *bef
         const struct cluster_node *now = &map->nodes[i];
         const struct cluster_node *was = cluster_map_node(before, now->id);
         if (was == NULL || was->state != now->state) {
-            say(control, "node %u (%s) is %s", now->id, now->peer.text,
-                cluster_node_state_text(now->state));
+            record_event(control, "node %u (%s) is %s", now->id, now->peer.text,
+                         cluster_node_state_text(now->state));
         } else if (memcmp(&was->peer, &now->peer, sizeof now->peer) != 0) {
-            say(control, "node %u is at %s now", now->id, now->peer.text);
+            record_event(control, "node %u is at %s now", now->id, now->peer.text);
         }
         if (was != NULL && was->evicts_leaders != now->evicts_leaders) {
-            say(control, "node %u %s", now->id,
-                now->evicts_leaders ? "gives up its leadership" : "may lead again");
+            record_event(control, "node %u %s", now->id,
+                         now->evicts_leaders ? "gives up its leadership" : "may lead again");
         }
     }
     for (size_t i = 0; i < before->node_count; i++) {
         if (cluster_map_node(map, before->nodes[i].id) == NULL) {
-            say(control, "node %u has left", before->nodes[i].id);
+            record_event(control, "node %u has left", before->nodes[i].id);
         }
     }
 }
@@ -98,24 +98,24 @@ static void compare_keyspaces(struct control *control, const struct cluster_map 
             continue; /* It is no keyspace for anybody. */
         }
         if (was == NULL) {
-            say(control, "keyspace %s is new, with %u %s", now->name.text, now->shard_count,
-                shard_noun(now->shard_count));
+            record_event(control, "keyspace %s is new, with %u %s", now->name.text,
+                         now->shard_count, shard_noun(now->shard_count));
         } else if (was->next_count == 0 && now->next_count > 0) {
-            say(control, "keyspace %s is resharded from %u to %u %s", now->name.text,
-                now->shard_count, now->next_count, shard_noun(now->next_count));
+            record_event(control, "keyspace %s is resharded from %u to %u %s", now->name.text,
+                         now->shard_count, now->next_count, shard_noun(now->next_count));
         } else if (was->shard_count != now->shard_count) {
-            say(control, "keyspace %s has %u %s now", now->name.text, now->shard_count,
-                shard_noun(now->shard_count));
+            record_event(control, "keyspace %s has %u %s now", now->name.text, now->shard_count,
+                         shard_noun(now->shard_count));
         } else if (!prefix_rules_equal(&was->prefixes, &now->prefixes)) {
-            say(control, "keyspace %s has other prefix rules now", now->name.text);
+            record_event(control, "keyspace %s has other prefix rules now", now->name.text);
         } else if (was->next_count > 0 && now->next_count == 0) {
-            say(control, "the reshard of keyspace %s was called off", now->name.text);
+            record_event(control, "the reshard of keyspace %s was called off", now->name.text);
         }
     }
     for (size_t i = 0; i < before->keyspace_count; i++) {
         if (cluster_map_keyspace(map, before->keyspaces[i].id) == NULL &&
             before->keyspaces[i].succeeds == KEYSPACE_NONE) {
-            say(control, "keyspace %s was dropped", before->keyspaces[i].name.text);
+            record_event(control, "keyspace %s was dropped", before->keyspaces[i].name.text);
         }
     }
 }
@@ -132,13 +132,13 @@ static void compare_shard(struct control *control,
         control->metadata->events->moves_done++;
     }
     if (!cluster_members_same(&was->replicas, &now->replicas)) {
-        say(control, "shard %u has moved from nodes %s to %s", now->group,
-            nodes_text(&was->replicas, from), nodes_text(&now->replicas, to));
+        record_event(control, "shard %u has moved from nodes %s to %s", now->group,
+                     nodes_text(&was->replicas, from), nodes_text(&now->replicas, to));
     }
     if (was->pinned_leader != now->pinned_leader && now->pinned_leader != NODE_NONE) {
-        say(control, "shard %u is pinned to node %u", now->group, now->pinned_leader);
+        record_event(control, "shard %u is pinned to node %u", now->group, now->pinned_leader);
     } else if (was->pinned_leader != now->pinned_leader) {
-        say(control, "shard %u is no longer pinned", now->group);
+        record_event(control, "shard %u is no longer pinned", now->group);
     }
 }
 
@@ -196,8 +196,8 @@ void events_follow_map(struct control *control)
         control->metadata->events = events;
     } else {
         if (control->ctx->view.map->cluster_version != events->seen->cluster_version) {
-            say(control, "the cluster is finalized at version %u",
-                control->ctx->view.map->cluster_version);
+            record_event(control, "the cluster is finalized at version %u",
+                         control->ctx->view.map->cluster_version);
         }
         compare_nodes(control, events->seen);
         compare_keyspaces(control, events->seen);

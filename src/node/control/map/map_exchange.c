@@ -12,7 +12,7 @@
 #include "node/raft/inspect/group_status.h"
 
 /* Says what this node has; whoever has more answers. */
-static bool ask(struct control *control, node_id to)
+static bool request_map(struct control *control, node_id to)
 {
     struct buf *out = links_send_begin(control->links, to, PEER_MAP_ASK);
     if (out == NULL) {
@@ -23,7 +23,7 @@ static bool ask(struct control *control, node_id to)
     return true;
 }
 
-void map_heard(struct control *control, node_id from, uint64_t version)
+void map_note_peer_version(struct control *control, node_id from, uint64_t version)
 {
     struct map_exchange *exchange = &control->metadata->exchange;
     struct peer *peer = links_peer(control->links, from);
@@ -31,7 +31,7 @@ void map_heard(struct control *control, node_id from, uint64_t version)
         peer->map_version = version;
     }
     if (version > control->ctx->view.map->version && control->ctx->now_ms >= exchange->ask_at_ms &&
-        ask(control, from)) {
+        request_map(control, from)) {
         exchange->ask_at_ms = control->ctx->now_ms + MAP_ASK_EVERY_MS;
     }
 }
@@ -45,7 +45,7 @@ static void send_map(struct control *control, node_id to, uint64_t since)
     }
 }
 
-void map_asked(struct control *control, node_id from, struct reader *r)
+void map_receive_request(struct control *control, node_id from, struct reader *r)
 {
     const uint64_t since = read_u64(r);
     const struct cluster_map *map = control->ctx->view.map;
@@ -57,19 +57,19 @@ void map_asked(struct control *control, node_id from, struct reader *r)
     }
 }
 
-void map_answered(struct control *control, struct reader *r)
+void map_receive_answer(struct control *control, struct reader *r)
 {
     if (view_merge(&control->ctx->view, read_bytes(r, reader_left(r)))) {
         Q_MARK(MAP_PULLED);
-        root_map_is_newer(control);
+        map_group_has_newer_map(control);
     }
 }
 
-void map_tell(struct control *control)
+void map_announce(struct control *control)
 {
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         if (links_peer_at(control->links, i)->connected) {
-            (void)ask(control, links_peer_at(control->links, i)->id);
+            (void)request_map(control, links_peer_at(control->links, i)->id);
         }
     }
 }
@@ -117,8 +117,8 @@ void map_tick(struct control *control)
     if (may_not_know_this_node(control, id)) {
         send_map(control, id, 0);
     }
-    if (node_takes_part(control->groups)) {
-        (void)ask(control, id);
+    if (node_is_active(control->groups)) {
+        (void)request_map(control, id);
     }
 }
 

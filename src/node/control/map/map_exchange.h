@@ -28,13 +28,13 @@ struct map_exchange {
 };
 
 /* A message of `from` said that it has this version. */
-void map_heard(struct control *control, node_id from, uint64_t version);
+void map_note_peer_version(struct control *control, node_id from, uint64_t version);
 /* "What changed since this version?" */
-void map_asked(struct control *control, node_id from, struct reader *r);
+void map_receive_request(struct control *control, node_id from, struct reader *r);
 /* The answer. */
-void map_answered(struct control *control, struct reader *r);
+void map_receive_answer(struct control *control, struct reader *r);
 /* This node has made the map newer: the others may ask for it. */
-void map_tell(struct control *control);
+void map_announce(struct control *control);
 void map_tick(struct control *control);
 uint64_t map_deadline(const struct control *control);
 

@@ -16,15 +16,15 @@
 #include "node/raft/replica.h"
 #include "node/router/request/requests.h"
 
-struct root {
+struct map_group {
     struct node_request found; /* Carries the first map. */
     struct buf map;            /* Owned: encoded, its argument. */
     bool is_under_way;
 };
 
-static void founded(struct node_request *request, struct bytes reply)
+static void on_founded(struct node_request *request, struct bytes reply)
 {
-    struct root *root = request->owner;
+    struct map_group *root = request->owner;
     (void)reply; /* Whatever it says: the map is there, or it is tried again. */
     root->is_under_way = false;
 }
@@ -34,7 +34,7 @@ static void propose_first_map(struct control *control)
     if (control->metadata->root == NULL) {
         control->metadata->root = heap_alloc(sizeof *control->metadata->root);
     }
-    struct root *root = control->metadata->root;
+    struct map_group *root = control->metadata->root;
     if (root->is_under_way) {
         return;
     }
@@ -46,7 +46,7 @@ static void propose_first_map(struct control *control)
                     .level = LEVEL_LINEARIZABLE,
                     .args = &argument,
                     .arg_count = 1},
-        .done = founded,
+        .done = on_founded,
         .owner = root,
     };
     root->is_under_way = true;
@@ -54,7 +54,7 @@ static void propose_first_map(struct control *control)
     Q_MARK(ROOT_FOUNDED);
 }
 
-void root_map_is_newer(struct control *control)
+void map_group_has_newer_map(struct control *control)
 {
     const int version_err = upgrade_follow_map(control->links);
     if (version_err != Q_OK) {
@@ -72,7 +72,7 @@ void root_map_is_newer(struct control *control)
     control->follow_map(control);
 }
 
-void root_turn(struct control *control)
+void map_group_turn(struct control *control)
 {
     const struct replica *replica = groups_replica(control->groups, CLUSTER_GROUP_ROOT);
     if (replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up) {
@@ -88,9 +88,9 @@ void root_turn(struct control *control)
     if (map->version > control->ctx->view.map->version) {
         log_event(LOG_INFO, "map_changed", "version=%llu", (unsigned long long)map->version);
         view_take(&control->ctx->view, map);
-        root_map_is_newer(control);
+        map_group_has_newer_map(control);
         if (raft->role == RAFT_LEADER && control->ctx->failure == Q_OK) {
-            map_tell(control);
+            map_announce(control);
         }
     }
 }

@@ -10,9 +10,9 @@
 #include "node/parts.h"
 
 /* Proposes the first map when that is due, and takes over a newer one. */
-void root_turn(struct control *control);
+void map_group_turn(struct control *control);
 /* The view has become newer: it is stored, and lived by. */
-void root_map_is_newer(struct control *control);
+void map_group_has_newer_map(struct control *control);
 /* Allocate and free control->metadata. */
 void metadata_init(struct control *control);
 void metadata_deinit(struct control *control);

@@ -6,7 +6,7 @@
 
 struct metadata {
     bool can_copy_directory; /* See removal_enable_copies. */
-    struct root *root;       /* Owned; NULL = there was nothing to do yet. */
+    struct map_group *root;  /* Owned; NULL = there was nothing to do yet. */
     struct map_exchange exchange;
     struct events *events; /* Owned; NULL = there was no map yet. */
 };

@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-static void explain(const struct node_context *ctx, bool keeps_data, char *out, size_t size)
+static void explain_removal(const struct node_context *ctx, bool keeps_data, char *out, size_t size)
 {
     (void)snprintf(out, size,
                    "this node has left the cluster %016llx: it was node %u, and that number is "
@@ -25,7 +25,7 @@ static void explain(const struct node_context *ctx, bool keeps_data, char *out, 
                               : "may be deleted unless it has data set aside in removed-*");
 }
 
-static int store(struct node_context *ctx, const struct cluster_map *map, bool keeps_data)
+static int store_removal(struct node_context *ctx, const struct cluster_map *map, bool keeps_data)
 {
     struct removal removal = {
         .cluster_id = map->cluster_id,
@@ -112,9 +112,9 @@ static bool loses_data(const struct control *control, const struct cluster_node 
 static void stop_for_good(struct node_context *ctx, bool keeps_data)
 {
     char text[512] = "storing the file " REMOVAL_PATH " failed";
-    const int err = store(ctx, ctx->view.map, keeps_data);
+    const int err = store_removal(ctx, ctx->view.map, keeps_data);
     if (err == Q_OK) {
-        explain(ctx, keeps_data, text, sizeof text);
+        explain_removal(ctx, keeps_data, text, sizeof text);
     }
     node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s", text);
 }
@@ -153,7 +153,7 @@ int removal_start(struct control *control, char *error, size_t error_size)
         return err;
     }
     if (removal_names(&removal, &ctx->identity)) {
-        explain(ctx, removal.keeps_data, error, error_size);
+        explain_removal(ctx, removal.keeps_data, error, error_size);
         return Q_EGONE;
     }
     if (ctx->identity.cluster_id != 0 || !ctx->options.starts_over) {
@@ -195,7 +195,7 @@ bool removal_follow_map(struct control *control)
 
 int removal_note_expelled(struct node_context *ctx)
 {
-    return ctx->options.starts_over ? store(ctx, ctx->view.map, true) : Q_OK;
+    return ctx->options.starts_over ? store_removal(ctx, ctx->view.map, true) : Q_OK;
 }
 
 void removal_receive_map(struct node_context *ctx, struct bytes encoded)
@@ -206,7 +206,7 @@ void removal_receive_map(struct node_context *ctx, struct bytes encoded)
     struct cluster_map *map = map_new();
     if (map_merge(map, encoded) == Q_OK && map->cluster_version >= CLUSTER_VERSION_5 &&
         cluster_node_left_with(map, ctx->identity.nonce) != NODE_NONE) {
-        const int err = store(ctx, map, false);
+        const int err = store_removal(ctx, map, false);
         node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s",
                   err == Q_OK ? "this node has left the cluster before its invitation arrived"
                               : "storing the file " REMOVAL_PATH " failed");

@@ -11,7 +11,7 @@
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"
 
-struct about_book {
+struct advertise_book {
     struct buf own; /* Owned. */
     uint64_t own_hash;
     /* This process has taken part. Before, nobody may hear of its start (docs/decisions/0013). */
@@ -68,7 +68,7 @@ static void read_address(struct reader *r, struct client_address *out_address)
     }
 }
 
-void about_list_write(struct writer *w, const struct about_list *list)
+void advertise_list_write(struct writer *w, const struct advertise_list *list)
 {
     Q_CHECK(list->count <= LISTENERS_MAX);
     write_u8(w, (uint8_t)list->count);
@@ -77,7 +77,7 @@ void about_list_write(struct writer *w, const struct about_list *list)
     }
 }
 
-static bool is_listed(const struct about_list *list, const struct client_address *address)
+static bool is_listed(const struct advertise_list *list, const struct client_address *address)
 {
     for (size_t i = 0; i < list->count; i++) {
         if (list->addresses[i].protocol == address->protocol &&
@@ -88,7 +88,7 @@ static bool is_listed(const struct about_list *list, const struct client_address
     return false;
 }
 
-void about_list_read(struct reader *r, struct about_list *out_list)
+void advertise_list_read(struct reader *r, struct advertise_list *out_list)
 {
     const uint8_t count = read_u8(r);
     out_list->count = 0;
@@ -115,12 +115,12 @@ static uint64_t hash_of(struct bytes list)
 
 /* ---- the book ---- */
 
-struct about_book *about_book_new(void)
+struct advertise_book *advertise_book_new(void)
 {
-    return heap_alloc(sizeof(struct about_book));
+    return heap_alloc(sizeof(struct advertise_book));
 }
 
-void about_book_free(struct about_book *book)
+void advertise_book_free(struct advertise_book *book)
 {
     if (book == NULL) {
         return;
@@ -132,12 +132,12 @@ void about_book_free(struct about_book *book)
 void node_advertise(struct control *control, const struct client_address *addresses, size_t count)
 {
     Q_CHECK(count <= LISTENERS_MAX);
-    struct about_book *book = control->membership->about;
-    struct about_list list = {.count = count};
+    struct advertise_book *book = control->membership->about;
+    struct advertise_list list = {.count = count};
     memcpy(list.addresses, addresses, count * sizeof *addresses);
     buf_clear(&book->own);
-    struct writer w = writer_of(buf_reserve(&book->own, ABOUT_SIZE_MAX), ABOUT_SIZE_MAX);
-    about_list_write(&w, &list);
+    struct writer w = writer_of(buf_reserve(&book->own, ADVERTISE_SIZE_MAX), ADVERTISE_SIZE_MAX);
+    advertise_list_write(&w, &list);
     Q_CHECK(!w.failed);
     buf_added(&book->own, writer_size(&w));
     book->own_hash = hash_of(buf_bytes(&book->own));
@@ -157,8 +157,8 @@ size_t node_client_addresses(const struct control *control, node_id id, struct c
         return 0;
     }
     struct reader r = reader_of(buf_bytes(kept));
-    struct about_list list;
-    about_list_read(&r, &list);
+    struct advertise_list list;
+    advertise_list_read(&r, &list);
     Q_CHECK(!r.failed);
     memcpy(out, list.addresses, list.count * sizeof *out);
     return list.count;
@@ -178,29 +178,29 @@ static void send_about(struct control *control, const struct peer *to, bool asks
     links_send_end(control->links, to->id);
 }
 
-void about_ask(struct control *control, const struct peer *peer)
+void advertise_ask(struct control *control, const struct peer *peer)
 {
     send_about(control, peer, true);
 }
 
-void about_tell(const struct node_context *ctx, struct peer *peer, bool forgot)
+void advertise_send(const struct node_context *ctx, struct peer *peer, bool forgot)
 {
-    struct about_peer *about = &peer->control->about;
+    struct advertise_peer *about = &peer->control->about;
     if (!forgot || about->confirmed != 0) {
         about->again_at_ms = ctx->now_ms;
     }
     about->confirmed = forgot ? 0 : about->confirmed;
 }
 
-void about_receive(struct control *control, node_id from, struct reader *r)
+void advertise_receive(struct control *control, node_id from, struct reader *r)
 {
     struct peer *peer = links_peer(control->links, from);
-    struct about_peer *about = &peer->control->about;
+    struct advertise_peer *about = &peer->control->about;
     const uint8_t asks = read_u8(r);
     const uint64_t confirmed = read_u64(r);
     const struct bytes encoded = bytes_of(r->at, reader_left(r));
-    struct about_list list;
-    about_list_read(r, &list);
+    struct advertise_list list;
+    advertise_list_read(r, &list);
     if (r->failed || asks > 1) {
         return;
     }
@@ -221,7 +221,7 @@ void about_receive(struct control *control, node_id from, struct reader *r)
 /* Is there anything that this peer still has to be told? */
 static bool is_owed(const struct control *control, const struct peer *peer)
 {
-    const struct about_book *book = control->membership->about;
+    const struct advertise_book *book = control->membership->about;
     /* Two nodes that share no group have nothing else to say to each other: without an answer this
      * one would never learn whether the other has restarted, and forward nothing to it. */
     const bool is_known = peer->control->about.confirmed == book->own_hash;
@@ -229,20 +229,20 @@ static bool is_owed(const struct control *control, const struct peer *peer)
            book->may_speak;
 }
 
-void about_tick(struct control *control)
+void advertise_tick(struct control *control)
 {
-    struct about_book *book = control->membership->about;
-    book->may_speak = book->may_speak || node_takes_part(control->groups);
+    struct advertise_book *book = control->membership->about;
+    book->may_speak = book->may_speak || node_is_active(control->groups);
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         struct peer *peer = links_peer_at(control->links, i);
         if (is_owed(control, peer) && peer->control->about.again_at_ms <= control->ctx->now_ms) {
-            peer->control->about.again_at_ms = control->ctx->now_ms + ABOUT_AGAIN_MS;
+            peer->control->about.again_at_ms = control->ctx->now_ms + ADVERTISE_AGAIN_MS;
             send_about(control, peer, true);
         }
     }
 }
 
-uint64_t about_next_deadline(const struct control *control)
+uint64_t advertise_next_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
     for (size_t i = 0; i < links_peer_count(control->links); i++) {

@@ -15,34 +15,35 @@
 #include "base/os/buf.h"
 #include "node/control/health/routing_hints.h"
 
-#define ABOUT_AGAIN_MS 1000
+#define ADVERTISE_AGAIN_MS 1000
 /* Bytes of a message behind its header, at most. */
-#define ABOUT_SIZE_MAX (10 + (size_t)LISTENERS_MAX * (5 + LISTENER_NAME_SIZE + CLIENT_HOST_SIZE))
+#define ADVERTISE_SIZE_MAX                                                                         \
+    (10 + (size_t)LISTENERS_MAX * (5 + LISTENER_NAME_SIZE + CLIENT_HOST_SIZE))
 
-struct about_list {
+struct advertise_list {
     size_t count;
     struct client_address addresses[LISTENERS_MAX];
 };
 
-void about_list_write(struct writer *w, const struct about_list *list);
+void advertise_list_write(struct writer *w, const struct advertise_list *list);
 /* Reads to the end of the input. Sets r->failed on anything that is not a list of distinct names
  * with addresses that a client could use. */
-void about_list_read(struct reader *r, struct about_list *out_list);
+void advertise_list_read(struct reader *r, struct advertise_list *out_list);
 
 /* Owned by the node. */
-struct about_book;
-struct about_book *about_book_new(void);
-void about_book_free(struct about_book *book);
+struct advertise_book;
+struct advertise_book *advertise_book_new(void);
+void advertise_book_free(struct advertise_book *book);
 
 /* The connection to `peer` came up, or `peer` is a new process: tell it. */
 struct peer;
-void about_tell(const struct node_context *ctx, struct peer *peer, bool forgot);
+void advertise_send(const struct node_context *ctx, struct peer *peer, bool forgot);
 /* Asks it for what it says of itself, whatever is known: whoever takes part answers. */
-void about_ask(struct control *control, const struct peer *peer);
-void about_receive(struct control *control, node_id from, struct reader *r);
+void advertise_ask(struct control *control, const struct peer *peer);
+void advertise_receive(struct control *control, node_id from, struct reader *r);
 /* Tells those who have not confirmed. */
-void about_tick(struct control *control);
-/* When about_tick has something to do; UINT64_MAX = never. */
-uint64_t about_next_deadline(const struct control *control);
+void advertise_tick(struct control *control);
+/* When advertise_tick has something to do; UINT64_MAX = never. */
+uint64_t advertise_next_deadline(const struct control *control);
 
 #endif

@@ -56,16 +56,16 @@ static bool is_refused(struct control *control,
                               : is_of_raft(type) && epoch_fence_holds_raft(control);
     }
     if (type == PEER_MAP_ASK) {
-        map_asked(control, from, r);
+        map_receive_request(control, from, r);
     }
     if (is_ignored ||
         (policy_promise(control) != NULL && links_peer(control->links, from) == NULL)) {
         return true;
     }
     if (type == PEER_MAP) {
-        map_answered(control, r);
+        map_receive_answer(control, r);
     }
-    map_heard(control, from, header->map_version);
+    map_note_peer_version(control, from, header->map_version);
     return true;
 }
 
@@ -84,7 +84,7 @@ void epoch_fence_turn(struct control *control)
 {
     struct replica *root = control->ctx->failure == Q_OK ? stale_root(control) : NULL;
     if (root != NULL) {
-        groups_begin_anew(control, root, cluster_epoch_term(control->ctx->view.map));
+        replica_reset(control, root, cluster_epoch_term(control->ctx->view.map));
     }
     const bool holds = epoch_fence_holds_raft(control);
     for (size_t i = 0; i < groups_replica_count(control->groups) && !holds &&

@@ -16,13 +16,13 @@
 void membership_init(struct control *control)
 {
     control->membership = heap_alloc(sizeof *control->membership);
-    control->membership->about = about_book_new();
-    hosting_init(control);
+    control->membership->about = advertise_book_new();
+    join_handler_init(control);
 }
 
 void membership_deinit(struct control *control)
 {
-    about_book_free(control->membership->about);
+    advertise_book_free(control->membership->about);
     heap_free(control->membership->empty_check);
     heap_free(control->membership->set_asides.entries);
     heap_free(control->membership);

@@ -27,7 +27,7 @@ struct joining {
     bool is_reporting;
 };
 
-struct claims {
+struct split_brain {
     /* When the cluster was founded, by this node's wall clock; or CLAIM_AGE_UNKNOWN or
      * CLAIM_AGE_OLDEST. */
     uint64_t founded_ms;
@@ -50,12 +50,12 @@ struct membership {
     bool has_boot;                   /* `boot` runs: this node is a founder, or wants to be one. */
     struct empty_check *empty_check; /* Owned; may be NULL (member_reports.h). */
     struct joining joining;
-    struct claims claims;
+    struct split_brain claims;
     struct set_asides set_asides;
-    struct hosting *hosting;  /* Owned. */
-    struct about_book *about; /* Owned. */
-    uint64_t announce_at_ms;  /* See auto_join.h. */
-    bool was_holding_raft;    /* In the last turn (epoch_fence.h). */
+    struct join_handler *hosting; /* Owned. */
+    struct advertise_book *about; /* Owned. */
+    uint64_t announce_at_ms;      /* See auto_join.h. */
+    bool was_holding_raft;        /* In the last turn (epoch_fence.h). */
 };
 
 #endif

@@ -24,7 +24,7 @@ static bool is_control(uint8_t byte)
 }
 
 /* Adds or renews the entry of the notice's holder. */
-static void put(struct set_asides *all, const struct set_aside *notice, uint64_t until_ms)
+static void put_entry(struct set_asides *all, const struct set_aside *notice, uint64_t until_ms)
 {
     size_t place = 0;
     while (place < all->count &&
@@ -49,7 +49,7 @@ static void drop_expired(struct set_asides *all, uint64_t now_ms)
     }
 }
 
-static void announce(struct control *control, const struct set_aside *notice)
+static void send_notice(struct control *control, const struct set_aside *notice)
 {
     uint8_t bytes[SET_ASIDE_ENCODED_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
@@ -59,12 +59,12 @@ static void announce(struct control *control, const struct set_aside *notice)
     const struct removal *removal = control->removal;
     if (!control->ctx->booted) {
         for (size_t i = 0; removal != NULL && i < removal->member_count; i++) {
-            nonmembers_tell(control->links, &removal->members[i], PEER_SET_ASIDE, body);
+            nonmembers_send(control->links, &removal->members[i], PEER_SET_ASIDE, body);
         }
         return;
     }
     const bool may_send =
-        node_has_version(control->ctx, CLUSTER_VERSION_5) && node_takes_part(control->groups);
+        node_has_version(control->ctx, CLUSTER_VERSION_5) && node_is_active(control->groups);
     for (size_t i = 0; may_send && i < links_peer_count(control->links); i++) {
         const node_id to = links_peer_at(control->links, i)->id;
         struct buf *out = links_send_begin(control->links, to, PEER_SET_ASIDE);
@@ -106,7 +106,7 @@ void node_note_set_aside(struct control *control, uint32_t count, const char *ne
     for (size_t i = 0; i + 1 < sizeof notice.path && newest_path[i] != '\0'; i++) {
         notice.path[i] = (char)(is_control((uint8_t)newest_path[i]) ? '?' : newest_path[i]);
     }
-    put(&control->membership->set_asides, &notice, count > 0 ? OWN_NOTICE : 0);
+    put_entry(&control->membership->set_asides, &notice, count > 0 ? OWN_NOTICE : 0);
     drop_expired(&control->membership->set_asides, control->ctx->now_ms);
 }
 
@@ -124,9 +124,9 @@ void set_aside_receive(struct control *control, uint64_t cluster_id, struct read
         !set_aside_read(r, &notice) || strcmp(notice.holder.text, ctx->options.self) == 0) {
         return;
     }
-    put(&control->membership->set_asides, &notice, ctx->now_ms + SET_ASIDE_VALID_MS);
+    put_entry(&control->membership->set_asides, &notice, ctx->now_ms + SET_ASIDE_VALID_MS);
     if (cluster_id == 0) {
-        announce(control, &notice);
+        send_notice(control, &notice);
     }
 }
 
@@ -140,7 +140,7 @@ void set_aside_tick(struct control *control)
     drop_expired(all, control->ctx->now_ms);
     for (size_t i = 0; i < all->count; i++) {
         if (all->entries[i].until_ms == OWN_NOTICE) {
-            announce(control, &all->entries[i].notice);
+            send_notice(control, &all->entries[i].notice);
         }
     }
 }

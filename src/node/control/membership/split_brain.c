@@ -18,7 +18,7 @@
 
 #include <stdio.h>
 
-static struct claims *claims_of(const struct control *control)
+static struct split_brain *split_brain_of(const struct control *control)
 {
     return &control->membership->claims;
 }
@@ -42,7 +42,7 @@ static uint64_t before_now(const struct node_context *ctx, uint64_t ms)
 
 static uint64_t own_age_ms(const struct control *control)
 {
-    return before_now(control->ctx, claims_of(control)->founded_ms);
+    return before_now(control->ctx, split_brain_of(control)->founded_ms);
 }
 
 static bool has_founder_of_earlier_release(const struct cluster_genesis *genesis)
@@ -59,7 +59,7 @@ static bool has_founder_of_earlier_release(const struct cluster_genesis *genesis
 /* A node that has joined at cluster version 3 cannot tell, and waits for a peer's claim. */
 static void determine_age(struct control *control)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     const struct cluster_genesis *genesis = &control->ctx->identity.map;
     if (claims->founded_ms != CLAIM_AGE_UNKNOWN) {
         return;
@@ -92,26 +92,26 @@ static void log_verdict(const struct foreign_cluster *cluster)
 
 static void follow_verdicts(struct control *control)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     const bool must_stop = foreign_clusters_with(&claims->foreign, FOREIGN_KEPT) != NULL;
     control->ctx->has_split_brain =
         must_stop || foreign_clusters_with(&claims->foreign, FOREIGN_OLDER) != NULL;
     if (must_stop && claims->stops_at_ms == 0) {
-        claims->stops_at_ms = control->ctx->now_ms + CLAIMS_FAREWELL_MS;
+        claims->stops_at_ms = control->ctx->now_ms + SPLIT_BRAIN_FAREWELL_MS;
     }
 }
 
-static void store(struct control *control)
+static void store_verdicts(struct control *control)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     if (!claims->is_unstored || !node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         return;
     }
     claims->is_unstored = false;
-    const int err = claims_file_store(control->ctx->files, node_cluster_id(control->ctx),
-                                      claims->founded_ms, &claims->foreign);
+    const int err = split_brain_file_store(control->ctx->files, node_cluster_id(control->ctx),
+                                           claims->founded_ms, &claims->foreign);
     if (err != Q_OK) {
-        node_fail(control->ctx, err, "storing the file " CLAIMS_PATH " failed");
+        node_fail(control->ctx, err, "storing the file " SPLIT_BRAIN_PATH " failed");
     }
 }
 
@@ -126,7 +126,7 @@ static size_t write_claim(const struct control *control,
                           .member_nonce = member_nonce,
                           .sender_nonce = control->ctx->identity.nonce,
                           .age_ms = own_age_ms(control),
-                          .verdicts = claims_of(control)->foreign};
+                          .verdicts = split_brain_of(control)->foreign};
     const int err = cluster_address_set(&claim.sender, bytes_of_text(control->ctx->options.self));
     Q_CHECK(err == Q_OK); /* node_start has looked at it. */
     struct writer w = writer_of(body, CLAIM_SIZE_MAX);
@@ -155,34 +155,34 @@ static void answer_foreign(struct control *control, const struct cluster_address
 {
     uint8_t body[CLAIM_SIZE_MAX];
     const size_t size = write_claim(control, 0, true, body);
-    nonmembers_tell(control->links, address, PEER_CLAIM, bytes_of(body, size));
+    nonmembers_send(control->links, address, PEER_CLAIM, bytes_of(body, size));
 }
 
 /* To the peers that have not been heard since they connected, or to all. */
 static void send_round(struct control *control, bool to_all)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     const struct foreign_cluster *kept = foreign_clusters_with(&claims->foreign, FOREIGN_KEPT);
     claims->send_at_ms = UINT64_MAX;
     if (kept != NULL && kept->member.text[0] != '\0') {
         /* That cluster outlives this one, and passes the decision on to members that are down. */
         answer_foreign(control, &kept->member);
-        claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
+        claims->send_at_ms = control->ctx->now_ms + SPLIT_BRAIN_EVERY_MS;
     }
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         const struct peer *peer = links_peer_at(control->links, i);
         if (peer->connected && (to_all || peer->may_have_restarted)) {
             send_to_peer(control, peer->id, false);
-            claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
+            claims->send_at_ms = control->ctx->now_ms + SPLIT_BRAIN_EVERY_MS;
         }
     }
 }
 
 /* Stores a changed verdict, acts on it, and tells the other members. */
-static void publish(struct control *control)
+static void publish_verdicts(struct control *control)
 {
-    claims_of(control)->is_unstored = true;
-    store(control);
+    split_brain_of(control)->is_unstored = true;
+    store_verdicts(control);
     follow_verdicts(control);
     if (control->ctx->failure == Q_OK && node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         send_round(control, true);
@@ -190,9 +190,9 @@ static void publish(struct control *control)
 }
 
 /* True when the verdict is news. */
-static bool note(struct control *control, const struct foreign_cluster *cluster)
+static bool note_verdict(struct control *control, const struct foreign_cluster *cluster)
 {
-    const bool is_news = foreign_clusters_note(&claims_of(control)->foreign, cluster);
+    const bool is_news = foreign_clusters_note(&split_brain_of(control)->foreign, cluster);
     if (is_news) {
         log_verdict(cluster);
     }
@@ -203,17 +203,17 @@ static bool note(struct control *control, const struct foreign_cluster *cluster)
 
 static void hear_member(struct control *control, node_id from, const struct claim *claim)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     if (claims->founded_ms == CLAIM_AGE_UNKNOWN && claim->age_ms != CLAIM_AGE_UNKNOWN) {
         claims->founded_ms = before_now(control->ctx, claim->age_ms);
         claims->is_unstored = true;
     }
     bool has_news = false;
     for (size_t i = 0; i < claim->verdicts.count; i++) {
-        has_news = note(control, &claim->verdicts.all[i]) || has_news;
+        has_news = note_verdict(control, &claim->verdicts.all[i]) || has_news;
     }
     if (has_news) {
-        publish(control);
+        publish_verdicts(control);
     }
     if (claim->is_answer || control->ctx->failure != Q_OK) {
         return;
@@ -224,14 +224,14 @@ static void hear_member(struct control *control, node_id from, const struct clai
     if (knows_more) {
         send_to_peer(control, from, true);
     }
-    if (node_takes_part(control->groups)) {
-        liveness_say(control->groups, from); /* That ends the sender's claims. */
+    if (node_is_active(control->groups)) {
+        liveness_send(control->groups, from); /* That ends the sender's claims. */
     }
 }
 
 static bool is_in_contact(const struct control *control, uint64_t cluster_id)
 {
-    const struct foreign_clusters *foreign = &claims_of(control)->foreign;
+    const struct foreign_clusters *foreign = &split_brain_of(control)->foreign;
     for (size_t i = 0; i < foreign->count; i++) {
         if (foreign->all[i].id == cluster_id) {
             return control->ctx->now_ms < foreign->all[i].contact_until_ms;
@@ -241,9 +241,9 @@ static bool is_in_contact(const struct control *control, uint64_t cluster_id)
 }
 
 /* `claimant_age_ms`: of that cluster if it claims this node, else CLAIM_AGE_UNKNOWN. */
-static void meet(struct control *control,
-                 const struct known_cluster *other,
-                 uint64_t claimant_age_ms)
+static void on_foreign_cluster(struct control *control,
+                               const struct known_cluster *other,
+                               uint64_t claimant_age_ms)
 {
     const uint64_t age_ms = own_age_ms(control);
     const bool is_older = age_ms != CLAIM_AGE_UNKNOWN && claimant_age_ms > age_ms;
@@ -252,8 +252,8 @@ static void meet(struct control *control,
                                             .verdict = is_older ? FOREIGN_OLDER : FOREIGN_SEEN,
                                             .member = other->member,
                                             .contact_until_ms =
-                                                control->ctx->now_ms + CLAIMS_CONTACT_MS};
-    const bool is_news = note(control, &cluster);
+                                                control->ctx->now_ms + SPLIT_BRAIN_CONTACT_MS};
+    const bool is_news = note_verdict(control, &cluster);
     if (!was_in_contact && is_in_contact(control, other->cluster_id)) {
         log_event(LOG_WARN, "foreign_cluster", "cluster=%016llx member=\"%s\" reason=\"%s\"",
                   (unsigned long long)other->cluster_id, other->member.text,
@@ -261,13 +261,14 @@ static void meet(struct control *control,
                   "split-brain status");
     }
     if (is_news) {
-        publish(control);
+        publish_verdicts(control);
     }
 }
 
 static bool is_former(const struct control *control, uint64_t cluster_id)
 {
-    return foreign_clusters_verdict(&claims_of(control)->foreign, cluster_id) == FOREIGN_FORMER;
+    return foreign_clusters_verdict(&split_brain_of(control)->foreign, cluster_id) ==
+           FOREIGN_FORMER;
 }
 
 /* A cluster that was given up tells the kept one, which tells the nodes that missed it. */
@@ -281,8 +282,8 @@ static void take_concession(struct control *control,
                                             .verdict = ours == FOREIGN_KEPT ? FOREIGN_CONCEDED
                                                                             : FOREIGN_KEPT,
                                             .member = other->member};
-    if ((ours == FOREIGN_KEPT || ours == FOREIGN_CONCEDED) && note(control, &cluster)) {
-        publish(control);
+    if ((ours == FOREIGN_KEPT || ours == FOREIGN_CONCEDED) && note_verdict(control, &cluster)) {
+        publish_verdicts(control);
     }
 }
 
@@ -296,7 +297,7 @@ static void hear_foreign(struct control *control,
         return; /* A member to whose directory a recovery has not been applied yet. */
     }
     if (is_former(control, cluster_id)) {
-        rescued_dismiss(control, from, claim->sender_nonce, &other);
+        excluded_nodes_dismiss(control, from, claim->sender_nonce, &other);
         return;
     }
     if (claim->member_nonce == control->ctx->identity.nonce) {
@@ -304,24 +305,28 @@ static void hear_foreign(struct control *control,
     }
     take_concession(control, &other, claim);
     /* A cluster that is removing its member at this address is reported, and stops no writes. */
-    meet(control, &other, claim->member_nonce != 0 ? claim->age_ms : CLAIM_AGE_UNKNOWN);
+    on_foreign_cluster(control, &other,
+                       claim->member_nonce != 0 ? claim->age_ms : CLAIM_AGE_UNKNOWN);
     if (!claim->is_answer && control->ctx->failure == Q_OK) {
         answer_foreign(control, &claim->sender);
     }
 }
 
-void claims_note_claimed(struct control *control)
+void split_brain_note_claimed(struct control *control)
 {
-    claims_of(control)->claimed_until_ms = control->ctx->now_ms + CLAIMS_EXPECTED_MS;
+    split_brain_of(control)->claimed_until_ms = control->ctx->now_ms + SPLIT_BRAIN_EXPECTED_MS;
 }
 
 bool node_is_claimed(const struct control *control)
 {
     return control->ctx->env->monotonic_ms(control->ctx->env->context) <
-           claims_of(control)->claimed_until_ms;
+           split_brain_of(control)->claimed_until_ms;
 }
 
-void claims_receive(struct control *control, node_id from, uint64_t cluster_id, struct reader *r)
+void split_brain_receive(struct control *control,
+                         node_id from,
+                         uint64_t cluster_id,
+                         struct reader *r)
 {
     struct claim claim;
     claim_read(r, &claim);
@@ -330,7 +335,7 @@ void claims_receive(struct control *control, node_id from, uint64_t cluster_id, 
     }
     if (!control->ctx->booted) {
         if (claim.member_nonce != 0) {
-            claims_note_claimed(control);
+            split_brain_note_claimed(control);
         } else if (!claim.is_answer && control->membership->has_boot) {
             /* That cluster is removing its member here. Rejoining would undo the removal. */
             boot_hold(&control->membership->boot, control->ctx->now_ms, cluster_id);
@@ -349,7 +354,9 @@ void claims_receive(struct control *control, node_id from, uint64_t cluster_id, 
     }
 }
 
-void claims_infer(struct control *control, uint64_t cluster_id, const struct peer_header *header)
+void split_brain_infer(struct control *control,
+                       uint64_t cluster_id,
+                       const struct peer_header *header)
 {
     /* A map is also sent to a node that has left. */
     if (cluster_id == 0 || header->cluster_version >= CLUSTER_VERSION_3 ||
@@ -360,7 +367,8 @@ void claims_infer(struct control *control, uint64_t cluster_id, const struct pee
         boot_hold(&control->membership->boot, control->ctx->now_ms, cluster_id);
     } else if (control->ctx->booted && !is_former(control, cluster_id)) {
         determine_age(control);
-        meet(control, &(struct known_cluster){.cluster_id = cluster_id}, CLAIM_AGE_OLDEST);
+        on_foreign_cluster(control, &(struct known_cluster){.cluster_id = cluster_id},
+                           CLAIM_AGE_OLDEST);
     }
 }
 
@@ -369,7 +377,7 @@ void claims_infer(struct control *control, uint64_t cluster_id, const struct pee
 size_t node_foreign_clusters(const struct control *control,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX])
 {
-    const struct foreign_clusters *foreign = &claims_of(control)->foreign;
+    const struct foreign_clusters *foreign = &split_brain_of(control)->foreign;
     const uint64_t now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     size_t count = 0;
     for (size_t i = 0; i < foreign->count; i++) {
@@ -405,10 +413,10 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
     const char *refusal = NULL;
     if (!is_known) {
         refusal = "this node has not met that cluster: see quorate split-brain status";
-    } else if (keeps_own && claims_of(control)->stops_at_ms != 0) {
+    } else if (keeps_own && split_brain_of(control)->stops_at_ms != 0) {
         refusal = "this cluster has been given up already";
-    } else if (!keeps_own && foreign_clusters_verdict(&claims_of(control)->foreign, cluster_id) ==
-                                 FOREIGN_CONCEDED) {
+    } else if (!keeps_own && foreign_clusters_verdict(&split_brain_of(control)->foreign,
+                                                      cluster_id) == FOREIGN_CONCEDED) {
         refusal = "that cluster has been given up already";
     } else if (!keeps_own && !node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         refusal = "that needs cluster version 3: stop this cluster's nodes instead";
@@ -422,8 +430,8 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
             const struct foreign_cluster decided = {.id = foreign[i].cluster_id,
                                                     .verdict = keeps_own ? FOREIGN_OVERRULED
                                                                          : FOREIGN_KEPT};
-            (void)note(control, &decided); /* A repeated decision is spread again. */
-            publish(control);
+            (void)note_verdict(control, &decided); /* A repeated decision is spread again. */
+            publish_verdicts(control);
         }
     }
     if (control->ctx->failure != Q_OK) {
@@ -434,23 +442,23 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
 
 /* ---- the node's life ---- */
 
-int claims_start(struct control *control, char *error, size_t error_size)
+int split_brain_start(struct control *control, char *error, size_t error_size)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     if (control->ctx->identity.cluster_id == 0 || control->ctx->options.is_in_jar) {
         return Q_OK;
     }
-    const int err = claims_file_load(control->ctx->files, control->ctx->identity.cluster_id,
-                                     &claims->founded_ms, &claims->foreign);
+    const int err = split_brain_file_load(control->ctx->files, control->ctx->identity.cluster_id,
+                                          &claims->founded_ms, &claims->foreign);
     if (err == Q_ECORRUPT) {
         /* Peers repeat the verdicts and the age. */
-        log_event(LOG_WARN, "clusters_unreadable", "file=%s reason=\"%s\"", CLAIMS_PATH,
+        log_event(LOG_WARN, "clusters_unreadable", "file=%s reason=\"%s\"", SPLIT_BRAIN_PATH,
                   err_text(err));
         claims->founded_ms = CLAIM_AGE_UNKNOWN;
         claims->has_lost_age = true;
     } else if (err != Q_OK && err != Q_ENOTFOUND) {
         (void)snprintf(error, error_size,
-                       "the file " CLAIMS_PATH " of the data directory cannot be used: %s",
+                       "the file " SPLIT_BRAIN_PATH " of the data directory cannot be used: %s",
                        err_text(err));
         return err;
     }
@@ -459,19 +467,19 @@ int claims_start(struct control *control, char *error, size_t error_size)
             log_verdict(&claims->foreign.all[i]);
         }
     }
-    for (size_t i = 0; rescued_former_cluster_at(control, i) != 0; i++) {
-        const struct foreign_cluster former = {.id = rescued_former_cluster_at(control, i),
+    for (size_t i = 0; excluded_nodes_cluster_at(control, i) != 0; i++) {
+        const struct foreign_cluster former = {.id = excluded_nodes_cluster_at(control, i),
                                                .verdict = FOREIGN_FORMER};
-        (void)note(control, &former); /* It is found again at every start. */
+        (void)note_verdict(control, &former); /* It is found again at every start. */
     }
     follow_verdicts(control);
     return Q_OK;
 }
 
-static void stop(struct control *control)
+static void stop_node(struct control *control)
 {
     const struct foreign_cluster *kept =
-        foreign_clusters_with(&claims_of(control)->foreign, FOREIGN_KEPT);
+        foreign_clusters_with(&split_brain_of(control)->foreign, FOREIGN_KEPT);
     char text[ABANDONED_TEXT_SIZE];
     (void)snprintf(text, sizeof text,
                    "this node was given up: the operator has kept cluster %016llx instead of its "
@@ -482,25 +490,25 @@ static void stop(struct control *control)
     abandoned_stop(control->ctx, text);
 }
 
-void claims_tick(struct control *control)
+void split_brain_tick(struct control *control)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     determine_age(control);
-    store(control);
-    if (control->ctx->now_ms < claims_deadline(control) || control->ctx->failure != Q_OK) {
+    store_verdicts(control);
+    if (control->ctx->now_ms < split_brain_deadline(control) || control->ctx->failure != Q_OK) {
         return;
     }
     if (claims->stops_at_ms != 0 && control->ctx->now_ms >= claims->stops_at_ms) {
-        stop(control);
+        stop_node(control);
         return;
     }
     /* The answers bring what this node lacks: the age, or the operator's decision. */
     send_round(control, control->ctx->has_split_brain || claims->founded_ms == CLAIM_AGE_UNKNOWN);
 }
 
-uint64_t claims_deadline(const struct control *control)
+uint64_t split_brain_deadline(const struct control *control)
 {
-    const struct claims *claims = claims_of(control);
+    const struct split_brain *claims = split_brain_of(control);
     if (!node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         return UINT64_MAX;
     }
@@ -508,15 +516,15 @@ uint64_t claims_deadline(const struct control *control)
     return stops_first ? claims->stops_at_ms : claims->send_at_ms;
 }
 
-void claims_connected(struct control *control, node_id id)
+void split_brain_connected(struct control *control, node_id id)
 {
-    struct claims *claims = claims_of(control);
+    struct split_brain *claims = split_brain_of(control);
     if (!node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         return;
     }
     determine_age(control);
     send_to_peer(control, id, false);
     if (claims->send_at_ms == UINT64_MAX) {
-        claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
+        claims->send_at_ms = control->ctx->now_ms + SPLIT_BRAIN_EVERY_MS;
     }
 }

@@ -19,13 +19,13 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-#define CLAIMS_EVERY_MS 1000
+#define SPLIT_BRAIN_EVERY_MS 1000
 /* Another cluster counts as in contact for so long after it was last heard. */
-#define CLAIMS_CONTACT_MS 5000
+#define SPLIT_BRAIN_CONTACT_MS 5000
 /* A node that must stop spreads the operator's decision for so long first. */
-#define CLAIMS_FAREWELL_MS 1500
+#define SPLIT_BRAIN_FAREWELL_MS 1500
 /* An empty node counts as expected back for so long after a member last claimed or probed it. */
-#define CLAIMS_EXPECTED_MS 3000
+#define SPLIT_BRAIN_EXPECTED_MS 3000
 
 struct foreign_status {
     uint64_t cluster_id;
@@ -47,17 +47,22 @@ bool node_is_claimed(const struct control *control);
 int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size);
 
 /* Loads the age and the verdicts. Q_OK, or Q_EIO with a text. */
-int claims_start(struct control *control, char *error, size_t error_size);
+int split_brain_start(struct control *control, char *error, size_t error_size);
 /* Of a booted node. */
-void claims_tick(struct control *control);
-uint64_t claims_deadline(const struct control *control);
-void claims_connected(struct control *control, node_id id);
+void split_brain_tick(struct control *control);
+uint64_t split_brain_deadline(const struct control *control);
+void split_brain_connected(struct control *control, node_id id);
 /* A member has claimed or probed this node, which has no cluster. */
-void claims_note_claimed(struct control *control);
+void split_brain_note_claimed(struct control *control);
 /* PEER_CLAIM, from whomever. */
-void claims_receive(struct control *control, node_id from, uint64_t cluster_id, struct reader *r);
+void split_brain_receive(struct control *control,
+                         node_id from,
+                         uint64_t cluster_id,
+                         struct reader *r);
 /* A message for a member of another cluster has arrived. Below cluster version 3 that cluster sends
  * no claims, so the message stands for one. */
-void claims_infer(struct control *control, uint64_t cluster_id, const struct peer_header *header);
+void split_brain_infer(struct control *control,
+                       uint64_t cluster_id,
+                       const struct peer_header *header);
 
 #endif

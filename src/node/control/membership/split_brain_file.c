@@ -8,16 +8,16 @@
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'C', 'L', 'A', 'I', 'M'};
 
-static const struct whole_file kind = {.path = CLAIMS_PATH,
-                                       .path_new = CLAIMS_PATH_NEW,
+static const struct whole_file kind = {.path = SPLIT_BRAIN_PATH,
+                                       .path_new = SPLIT_BRAIN_PATH_NEW,
                                        .magic = magic,
                                        .version = 1,
                                        .body_max = BODY_SIZE_MAX};
 
-int claims_file_load(struct files *files,
-                     uint64_t cluster_id,
-                     uint64_t *out_founded_ms,
-                     struct foreign_clusters *out_foreign)
+int split_brain_file_load(struct files *files,
+                          uint64_t cluster_id,
+                          uint64_t *out_founded_ms,
+                          struct foreign_clusters *out_foreign)
 {
     struct buf body = {0};
     uint16_t version = 0;
@@ -41,10 +41,10 @@ int claims_file_load(struct files *files,
     return err;
 }
 
-int claims_file_store(struct files *files,
-                      uint64_t cluster_id,
-                      uint64_t founded_ms,
-                      const struct foreign_clusters *foreign)
+int split_brain_file_store(struct files *files,
+                           uint64_t cluster_id,
+                           uint64_t founded_ms,
+                           const struct foreign_clusters *foreign)
 {
     uint8_t body[BODY_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);

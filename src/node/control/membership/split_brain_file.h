@@ -6,19 +6,19 @@
 #include "core/cluster/boot/claim.h"
 #include "store/file.h"
 
-#define CLAIMS_PATH     "clusters"
-#define CLAIMS_PATH_NEW "clusters.new"
+#define SPLIT_BRAIN_PATH     "clusters"
+#define SPLIT_BRAIN_PATH_NEW "clusters.new"
 
 /* Q_OK; Q_ENOTFOUND, also when the file is of another cluster, as after a recovery; Q_ECORRUPT;
  * Q_EIO. */
-int claims_file_load(struct files *files,
-                     uint64_t cluster_id,
-                     uint64_t *out_founded_ms,
-                     struct foreign_clusters *out_foreign);
+int split_brain_file_load(struct files *files,
+                          uint64_t cluster_id,
+                          uint64_t *out_founded_ms,
+                          struct foreign_clusters *out_foreign);
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
-int claims_file_store(struct files *files,
-                      uint64_t cluster_id,
-                      uint64_t founded_ms,
-                      const struct foreign_clusters *foreign);
+int split_brain_file_store(struct files *files,
+                           uint64_t cluster_id,
+                           uint64_t founded_ms,
+                           const struct foreign_clusters *foreign);
 
 #endif

@@ -46,7 +46,7 @@
 struct part {
     struct list link;
     struct node_request request;
-    struct stream *stream;
+    struct copy_stream *stream;
     struct buf records;
     uint64_t sent_ms;
     uint32_t number;
@@ -56,7 +56,7 @@ struct part {
 };
 
 /* The parts for one target. */
-struct stream {
+struct copy_stream {
     struct list parts;   /* Owned: those that it is not known to have applied, in order. */
     uint64_t fastest_ms; /* Of its answers, + 1; 0 = there was none. */
     uint64_t heard_until_ms;
@@ -81,7 +81,7 @@ struct copy_sender {
     const struct lock_drain *drain;
     struct slot_copy *copy; /* Owned; NULL between two ranges. */
     struct copy_head head;
-    struct stream *streams; /* Owned: by target. */
+    struct copy_stream *streams; /* Owned: by target. */
     uint16_t stream_count;
     size_t part_size;
     size_t window;
@@ -105,7 +105,7 @@ static uint64_t now_of(const struct copy_sender *sender)
     return sender->control->ctx->now_ms;
 }
 
-static uint64_t undelivered(const struct copy_sender *sender)
+static uint64_t undelivered_size(const struct copy_sender *sender)
 {
     return slot_copy_status(sender->copy)->produced - sender->delivered;
 }
@@ -115,7 +115,7 @@ static uint64_t undelivered(const struct copy_sender *sender)
 /* Returns how long the part has waited in queues. */
 static uint64_t note_latency(const struct copy_sender *sender, const struct part *part)
 {
-    struct stream *stream = part->stream;
+    struct copy_stream *stream = part->stream;
     const uint64_t took_ms = now_of(sender) - part->sent_ms + 1;
     if (stream->fastest_ms == 0 || took_ms < stream->fastest_ms ||
         stream->leader != part->request.forwarded_to) {
@@ -134,7 +134,7 @@ static void adjust_window(struct copy_sender *sender, const struct part *part)
     struct round_trip *round = &sender->round;
     const uint64_t queue_ms = note_latency(sender, part);
     round->queue_ms = queue_ms < round->queue_ms ? queue_ms : round->queue_ms;
-    round->was_full |= undelivered(sender) >= sender->window / 2;
+    round->was_full |= undelivered_size(sender) >= sender->window / 2;
     if (part->sent_ms < round->began_ms) {
         return;
     }
@@ -160,7 +160,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
 {
     struct copy_sender *sender = request->owner;
     struct part *part = LIST_ITEM(request, struct part, request);
-    struct stream *stream = part->stream;
+    struct copy_stream *stream = part->stream;
     struct reader r = reader_of(reply);
     struct reply_item item;
     part->is_pending = false;
@@ -191,7 +191,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
 /* ---- parts ---- */
 
 /* Frees the stream's parts below that number. */
-static void free_parts(struct copy_sender *sender, struct stream *stream, uint32_t end)
+static void free_parts(struct copy_sender *sender, struct copy_stream *stream, uint32_t end)
 {
     struct list *link = stream->parts.next;
     while (link != &stream->parts && LIST_ITEM(link, struct part, link)->number < end) {
@@ -226,19 +226,19 @@ static void send_part(struct copy_sender *sender, uint16_t target, struct part *
     part->sent_ms = now_of(sender);
     part->applied_before = part->stream->applied_count;
     part->request = (struct node_request){
-        .timeout_ms = (uint32_t)(PART_MS + undelivered(sender) / BYTES_PER_MS_MIN),
+        .timeout_ms = (uint32_t)(PART_MS + undelivered_size(sender) / BYTES_PER_MS_MIN),
         .done = on_answer,
         .owner = sender};
-    const struct handover_head head = {
+    const struct migration_head head = {
         .index = target, .end = slot_copy_status(sender->copy)->end, .is_last = part->is_last};
     resharding_submit_part(sender->control, sender->replica, &part->request, head,
                            bytes_of(encoded, writer_size(&w)), buf_bytes(&part->records));
 }
 
 /* Cuts the target's records into a part when that is due, and sends what is not in flight. */
-static void feed(struct copy_sender *sender, uint16_t target)
+static void feed_target(struct copy_sender *sender, uint16_t target)
 {
-    struct stream *stream = &sender->streams[target];
+    struct copy_stream *stream = &sender->streams[target];
     struct buf *records = slot_copy_records(sender->copy, target);
     if (stream->owned_end != 0) {
         sender->delivered += buf_size(records);
@@ -367,7 +367,7 @@ static void end_scan(void *owner, int err)
 
 /* ---- ranges ---- */
 
-static void begin(struct copy_sender *sender, uint16_t end)
+static void begin_copy(struct copy_sender *sender, uint16_t end)
 {
     struct machine *machine = &sender->replica->machine;
     const struct node_context *ctx = sender->control->ctx;
@@ -379,8 +379,8 @@ static void begin(struct copy_sender *sender, uint16_t end)
                                sender->replica->raft.hard.term,
                                ++sender->control->rebalance->resharding.copy_count};
     sender->head = (struct copy_head){.copy_id = hash_bytes(bytes_of(unique, sizeof unique)) | 1,
-                                      .from = machine->handover.passed,
-                                      .frozen = machine->handover.frozen,
+                                      .from = machine->ownership.passed,
+                                      .frozen = machine->ownership.frozen,
                                       .defers_expiry = node_has_version(ctx, CLUSTER_VERSION_5)};
     sender->progress_ms = now_of(sender);
     sender->delay_ms = DELAY_MS_MIN;
@@ -392,46 +392,46 @@ static void begin(struct copy_sender *sender, uint16_t end)
 static void follow_logs(struct copy_sender *sender)
 {
     const struct machine *machine = &sender->replica->machine;
-    const struct handover *handover = &machine->handover;
-    const uint16_t frozen_end = handover->frozen > handover->passed ? handover->frozen : 0;
+    const struct slot_ownership *ownership = &machine->ownership;
+    const uint16_t frozen_end = ownership->frozen > ownership->passed ? ownership->frozen : 0;
     const uint16_t end = frozen_end != 0 ? frozen_end : lock_drain_cut(sender->drain);
     const struct slot_copy_status *status = copy_sender_status(sender);
     if (status == NULL || machine->slot_copy != sender->copy || status->is_broken ||
-        sender->is_lost || status->from != handover->passed ||
+        sender->is_lost || status->from != ownership->passed ||
         sender->head.defers_expiry != node_has_version(sender->control->ctx, CLUSTER_VERSION_5) ||
         (end != 0 && (!status->is_end_final || status->end > end)) ||
         (frozen_end == 0 && now_of(sender) > sender->progress_ms + GIVE_UP_MS +
-                                                 undelivered(sender) / BYTES_PER_MS_MIN)) {
-        begin(sender, end);
+                                                 undelivered_size(sender) / BYTES_PER_MS_MIN)) {
+        begin_copy(sender, end);
         return;
     }
     for (uint16_t i = 0; i < sender->stream_count; i++) {
-        struct stream *stream = &sender->streams[i];
+        struct copy_stream *stream = &sender->streams[i];
         if (stream->owned_end != 0 && (!status->is_end_final || stream->owned_end < status->end)) {
-            begin(sender, stream->owned_end);
+            begin_copy(sender, stream->owned_end);
             return;
         }
         free_parts(sender, stream, stream->owned_end != 0 ? UINT32_MAX : stream->applied_count);
     }
 }
 
-static bool has_range(const struct copy_sender *sender, const struct stream *stream)
+static bool has_range(const struct copy_sender *sender, const struct copy_stream *stream)
 {
     (void)sender;
     return stream->has_last && stream->applied_count == stream->part_count;
 }
 
-static bool is_answering(const struct copy_sender *sender, const struct stream *stream)
+static bool is_answering(const struct copy_sender *sender, const struct copy_stream *stream)
 {
     return stream->retry_at_ms == 0 && now_of(sender) < stream->heard_until_ms;
 }
 
 /* Of the targets that did not own the range before. */
 static bool all_targets(const struct copy_sender *sender,
-                        bool (*holds)(const struct copy_sender *, const struct stream *))
+                        bool (*holds)(const struct copy_sender *, const struct copy_stream *))
 {
     for (uint16_t i = 0; i < sender->stream_count; i++) {
-        const struct stream *stream = &sender->streams[i];
+        const struct copy_stream *stream = &sender->streams[i];
         if (slot_copy_has_target(sender->copy, i) && stream->owned_end == 0 &&
             !holds(sender, stream)) {
             return false;
@@ -445,7 +445,7 @@ static bool awaits_purge(const struct copy_sender *sender)
 {
     uint64_t due_ms = UINT64_MAX;
     if (hold_of(sender) != 0) {
-        node_judge_read(sender->control->ctx,
+        node_check_read(sender->control->ctx,
                         machine_next_expiry(&sender->replica->machine, &due_ms));
     }
     return due_ms <= machine_expiry_ms(&sender->replica->machine);
@@ -463,7 +463,7 @@ struct copy_sender *copy_sender_new(struct control *control,
     sender->drain = drain;
     sender->part_size = replica->machine.purge_max > 0 ? TINY_PART_SIZE : PART_SIZE;
     sender->window = WINDOW_PARTS_MIN * sender->part_size;
-    sender->stream_count = (uint16_t)replica->machine.handover.tables->after.shard_count;
+    sender->stream_count = (uint16_t)replica->machine.ownership.tables->after.shard_count;
     sender->streams = heap_alloc(sender->stream_count * sizeof *sender->streams);
     for (size_t i = 0; i < sender->stream_count; i++) {
         list_init(&sender->streams[i].parts);
@@ -489,7 +489,7 @@ enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step
     }
     follow_logs(sender);
     const struct slot_copy_status *status = slot_copy_status(sender->copy);
-    const bool is_frozen = machine->handover.frozen > machine->handover.passed;
+    const bool is_frozen = machine->ownership.frozen > machine->ownership.passed;
     const bool is_final = is_frozen && !locks_hold_frozen_keys(machine);
     if (is_final && all_targets(sender, has_range)) {
         return COPY_DELIVERED;
@@ -498,10 +498,10 @@ enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step
     /* Dirty rows would pile up during a rest. The last changes do not wait for the answers to a
      * full window either. */
     const bool reads = (!step->rests || is_urgent || status->is_scanned) && !status->is_complete &&
-                       undelivered(sender) < (is_frozen ? 2 : 1) * sender->window;
+                       undelivered_size(sender) < (is_frozen ? 2 : 1) * sender->window;
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
     if (err != Q_OK) {
-        node_judge_read(sender->control->ctx, err);
+        node_check_read(sender->control->ctx, err);
         copy_sender_reset(sender);
         return COPY_WAITING;
     }
@@ -512,15 +512,15 @@ enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step
         sender->slice_keys_max = (size_t)RESHARD_STEP_KEYS >> (is_urgent ? 0 : step->halvings);
         bulk_scan_request(sender->scan, is_urgent ? 0 : BULK_SCAN_PATIENT);
     }
-    if (undelivered(sender) == 0 && !status->is_scanned) {
+    if (undelivered_size(sender) == 0 && !status->is_scanned) {
         sender->progress_ms = now_of(sender); /* The scan is among keys that stay. */
     }
     for (uint16_t i = 0; i < sender->stream_count; i++) {
-        feed(sender, i);
+        feed_target(sender, i);
     }
-    bulk_scan_reserve(sender->scan, undelivered(sender));
+    bulk_scan_reserve(sender->scan, undelivered_size(sender));
     const bool is_little_left =
-        status->is_scanned && status->dirty_size + undelivered(sender) <= sender->window / 2;
+        status->is_scanned && status->dirty_size + undelivered_size(sender) <= sender->window / 2;
     if (!is_frozen && (is_little_left || has_resent(sender, UINT64_C(4) * RESENT_FACTOR_MAX)) &&
         all_targets(sender, is_answering) && !awaits_purge(sender)) {
         return COPY_CAUGHT_UP;
@@ -546,9 +546,9 @@ void copy_sender_reset(struct copy_sender *sender)
     bulk_scan_reserve(sender->scan, 0);
     hold_writes(sender, false);
     for (size_t i = 0; i < sender->stream_count; i++) {
-        struct stream *stream = &sender->streams[i];
+        struct copy_stream *stream = &sender->streams[i];
         free_parts(sender, stream, UINT32_MAX);
-        *stream = (struct stream){.fastest_ms = stream->fastest_ms, .leader = stream->leader};
+        *stream = (struct copy_stream){.fastest_ms = stream->fastest_ms, .leader = stream->leader};
         list_init(&stream->parts);
     }
     slot_copy_free(sender->copy);

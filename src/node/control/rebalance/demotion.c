@@ -88,9 +88,9 @@ static void extend_turn(struct demotion *demotion, const struct replica *leader)
 }
 
 /* Makes the asking node the only learner. Another replica that is a learner votes again. */
-static bool demote(struct demotion *demotion,
-                   struct replica *leader,
-                   const struct cluster_shard *shard)
+static bool demote_replica(struct demotion *demotion,
+                           struct replica *leader,
+                           const struct cluster_shard *shard)
 {
     const node_id node = demotion->node;
     const struct raft_configuration *now = &leader->raft.configuration;
@@ -124,7 +124,7 @@ void demotion_send(struct links *links, node_id to, const struct drop_message *m
     }
 }
 
-static void grant(struct demotion *demotion, struct links *links, const struct raft *raft)
+static void grant_drop(struct demotion *demotion, struct links *links, const struct raft *raft)
 {
     struct drop_message answer = demotion->request;
     answer.index = raft->commit_index;
@@ -177,10 +177,11 @@ bool demotion_step(struct demotion *demotion, struct control *control, struct re
         return false;
     }
     if (raft_configuration_has_voter(&raft->configuration, demotion->node)) {
-        return !would_delay_move(demotion, control, raft, shard) && demote(demotion, leader, shard);
+        return !would_delay_move(demotion, control, raft, shard) &&
+               demote_replica(demotion, leader, shard);
     }
     extend_turn(demotion, leader);
-    grant(demotion, control->links, raft);
+    grant_drop(demotion, control->links, raft);
     if (demotion->repeats >= REPEATS_MAX && raft->log.last_index == raft->commit_index) {
         checksum_propose(leader);
     }

@@ -14,7 +14,7 @@ static uint64_t closed_ms_max(const struct node_context *ctx)
     return ctx->options.request_timeout_ms / TIMEOUT_PART;
 }
 
-static void reopen(struct lock_drain *drain)
+static void reopen_gate(struct lock_drain *drain)
 {
     drain->phase = DRAIN_IDLE;
     lock_gate_open(drain->replica);
@@ -27,7 +27,7 @@ static void wait_for_slot(struct lock_drain *drain)
     if (slot == SLOT_COUNT) {
         drain->phase = DRAIN_RELEASED;
         drain->until_ms = replica->ctx->now_ms + closed_ms_max(replica->ctx);
-    } else if (drain->end > replica->machine.handover.passed + 1 &&
+    } else if (drain->end > replica->machine.ownership.passed + 1 &&
                replica->ctx->now_ms >= drain->cut_at_ms) {
         drain->lone_end = (uint16_t)(slot + 1);
         lock_drain_reset(drain);
@@ -46,7 +46,7 @@ static bool wait_for_range(struct lock_drain *drain, bool is_ready)
         return false;
     }
     if (slot == SLOT_COUNT) {
-        reopen(drain);
+        reopen_gate(drain);
         return false;
     }
     drain->phase = DRAIN_BLOCKED;
@@ -65,7 +65,7 @@ bool lock_drain_step(struct lock_drain *drain, uint16_t end, bool is_ready)
     }
     if (end != drain->end || (drain->phase == DRAIN_RELEASED && ctx->now_ms >= drain->until_ms)) {
         drain->end = end;
-        reopen(drain);
+        reopen_gate(drain);
     }
     if (drain->phase == DRAIN_BLOCKED) {
         wait_for_slot(drain);
@@ -74,21 +74,21 @@ bool lock_drain_step(struct lock_drain *drain, uint16_t end, bool is_ready)
     if (drain->phase != DRAIN_RANGE && is_ready) {
         drain->phase = DRAIN_RANGE;
         drain->until_ms = ctx->now_ms + min_u64(ctx->options.election_max_ms, closed_ms_max(ctx));
-        lock_gate_close(drain->replica, drain->replica->machine.handover.passed, end);
+        lock_gate_close(drain->replica, drain->replica->machine.ownership.passed, end);
     }
     return drain->phase == DRAIN_RANGE && wait_for_range(drain, is_ready);
 }
 
 void lock_drain_reset(struct lock_drain *drain)
 {
-    reopen(drain);
+    reopen_gate(drain);
     drain->began_ms = 0;
     drain->cut_at_ms = 0;
 }
 
 uint16_t lock_drain_cut(const struct lock_drain *drain)
 {
-    const uint16_t from = drain->replica->machine.handover.passed;
+    const uint16_t from = drain->replica->machine.ownership.passed;
     if (from >= drain->lone_end) {
         return 0;
     }

@@ -27,11 +27,11 @@
 
 /* A command of the plan. */
 struct step {
-    struct planning *planning; /* Borrowed. */
+    struct planner_driver *planning; /* Borrowed. */
     struct map_change change;
 };
 
-struct planning {
+struct planner_driver {
     struct control *control; /* Borrowed. */
     uint64_t since_ms;       /* When this node began to lead group 0: till then it asked nobody. */
     uint64_t plan_at_ms;     /* The next plan. */
@@ -72,7 +72,9 @@ static size_t count_stopped(const struct control *control)
 }
 
 /* How this node sees the cluster. Whoever was not heard since then has been silent since then. */
-static void look_around(const struct control *control, uint64_t since_ms, struct planner_view *out)
+static void build_planner_view(const struct control *control,
+                               uint64_t since_ms,
+                               struct planner_view *out)
 {
     const struct cluster_map *map = control->ctx->view.map;
     const uint32_t dead_ms = node_dead_after_ms(control->ctx);
@@ -107,15 +109,15 @@ static void ask_the_silent(struct control *control)
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
         if (links_silent_ms(control->links, id) >= node_dead_after_ms(control->ctx) / ASK_SHARE) {
-            liveness_ask(control->groups, id);
+            liveness_probe(control->groups, id);
         }
     }
 }
 
-static void answered(struct map_change *change)
+static void on_change_done(struct map_change *change)
 {
     struct step *step = change->owner;
-    struct planning *planning = step->planning;
+    struct planner_driver *planning = step->planning;
     Q_CHECK(planning->open_count > 0);
     planning->open_count--;
     if (change->result == Q_EINVAL) {
@@ -124,17 +126,19 @@ static void answered(struct map_change *change)
     /* All else is seen in the map, by the next plan. */
 }
 
-static void propose(struct planning *planning, size_t at, const struct cluster_command *command)
+static void propose_change(struct planner_driver *planning,
+                           size_t at,
+                           const struct cluster_command *command)
 {
     struct step *step = &planning->steps[at];
-    *step = (struct step){.planning = planning, .change = {.done = answered, .owner = step}};
+    *step = (struct step){.planning = planning, .change = {.done = on_change_done, .owner = step}};
     planning->open_count++;
     router_change_map(planning->control->router, &step->change, command, 0);
 }
 
 /* Until when an answer to the probe is still waited for; 0 when none is. A dead node gets a short
  * time only, because every plan would wait for it. */
-static uint64_t probe_deadline(const struct planning *planning)
+static uint64_t probe_deadline(const struct planner_driver *planning)
 {
     const struct control *control = planning->control;
     uint64_t until_ms = 0;
@@ -151,22 +155,22 @@ static uint64_t probe_deadline(const struct planning *planning)
     return until_ms;
 }
 
-static void probe(struct planning *planning)
+static void probe_peers(struct planner_driver *planning)
 {
     struct control *control = planning->control;
     planning->is_probing = true;
     planning->probed_at_ms = control->ctx->now_ms;
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
-        liveness_ask(control->groups, links_peer_at(control->links, i)->id);
+        liveness_probe(control->groups, links_peer_at(control->links, i)->id);
     }
     planning->plan_at_ms = probe_deadline(planning);
 }
 
-static void make_plan(struct planning *planning)
+static void make_plan(struct planner_driver *planning)
 {
     const struct control *control = planning->control;
     const struct cluster_map *map = control->ctx->view.map;
-    look_around(control, planning->since_ms, &planning->view);
+    build_planner_view(control, planning->since_ms, &planning->view);
     for (size_t i = 0; i < map->node_count && planning->is_probing; i++) {
         const struct peer *peer = links_peer(control->links, map->nodes[i].id);
         planning->view.is_unresponsive[i] =
@@ -177,7 +181,7 @@ static void make_plan(struct planning *planning)
     planning->stopped_count = count_stopped(control);
 }
 
-static void carry_out(struct planning *planning)
+static void carry_out(struct planner_driver *planning)
 {
     const struct cluster_map *map = planning->control->ctx->view.map;
     const struct planner_plan *found = &planning->plan;
@@ -186,33 +190,33 @@ static void carry_out(struct planning *planning)
     for (size_t i = 0; i < found->leave_count && count < PLANNER_TARGETS_MAX; i++) {
         planner_leave_command(found, map, i, &command);
         log_event(LOG_INFO, "node_leaves", "node=%u", command.node.id);
-        propose(planning, count++, &command);
+        propose_change(planning, count++, &command);
     }
     for (size_t i = 0; i < found->target_count && count < PLANNER_TARGETS_MAX; i++) {
         planner_target_command(found, i, &command);
-        propose(planning, count++, &command);
+        propose_change(planning, count++, &command);
     }
 }
 
 /* Targets are proposed only from a plan that knows who answers now. An idle cluster is not asked.
  */
-static void plan(struct planning *planning)
+static void plan(struct planner_driver *planning)
 {
     make_plan(planning);
     if (planning->plan.target_count > 0 && !planning->is_probing) {
-        probe(planning);
+        probe_peers(planning);
         return;
     }
     planning->is_probing = false;
     carry_out(planning);
 }
 
-void planning_turn(struct control *control)
+void planner_driver_turn(struct control *control)
 {
     refill_grace_update(control);
     if (!leads_root(control->groups)) {
         if (control->rebalance->planning != NULL && control->rebalance->planning->open_count == 0) {
-            planning_stop(control);
+            planner_driver_stop(control);
         }
         return;
     }
@@ -222,7 +226,7 @@ void planning_turn(struct control *control)
         control->rebalance->planning->since_ms = control->ctx->now_ms;
         control->rebalance->planning->plan_at_ms = control->ctx->now_ms + PLAN_MS;
     }
-    struct planning *planning = control->rebalance->planning;
+    struct planner_driver *planning = control->rebalance->planning;
     const bool is_news = control->ctx->view.map->version != planning->map_version ||
                          count_stopped(control) != planning->stopped_count;
     if (planning->is_probing) {
@@ -238,13 +242,13 @@ void planning_turn(struct control *control)
     plan(planning);
 }
 
-uint64_t planning_deadline(const struct control *control)
+uint64_t planner_driver_deadline(const struct control *control)
 {
-    const struct planning *planning = control->rebalance->planning;
+    const struct planner_driver *planning = control->rebalance->planning;
     return planning == NULL || planning->open_count > 0 ? UINT64_MAX : planning->plan_at_ms;
 }
 
-void planning_stop(struct control *control)
+void planner_driver_stop(struct control *control)
 {
     heap_free(control->rebalance->planning);
     control->rebalance->planning = NULL;
@@ -259,7 +263,7 @@ void node_move_status(const struct control *control, struct node_move_status *ou
     const struct cluster_map *map = control->ctx->view.map;
     struct planner_view *view = heap_alloc(sizeof *view);
     struct planner_plan *plan_now = heap_alloc(sizeof *plan_now);
-    look_around(control, control->ctx->started_at_ms, view);
+    build_planner_view(control, control->ctx->started_at_ms, view);
     planner_plan(map, view, plan_now);
     out_status->misplaced = plan_now->misplaced;
     out_status->planned = plan_now->target_count;
@@ -274,7 +278,7 @@ void node_move_status(const struct control *control, struct node_move_status *ou
 void rebalance_init(struct control *control)
 {
     control->rebalance = heap_alloc(sizeof *control->rebalance);
-    placing_init(control);
+    reconfig_init(control);
     resharding_init(control);
 }
 

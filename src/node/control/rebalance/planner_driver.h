@@ -14,11 +14,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct planning;
+struct planner_driver;
 
-void planning_turn(struct control *control);
-uint64_t planning_deadline(const struct control *control);
-void planning_stop(struct control *control);
+void planner_driver_turn(struct control *control);
+uint64_t planner_driver_deadline(const struct control *control);
+void planner_driver_stop(struct control *control);
 /* Allocate and free control->rebalance. */
 void rebalance_init(struct control *control);
 void rebalance_deinit(struct control *control);

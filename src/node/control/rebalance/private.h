@@ -8,7 +8,7 @@
 #include "node/control/rebalance/slow_disk.h"
 
 /* Placing: the node's part. */
-struct placings {
+struct reconfigs {
     struct list moving; /* Leaders whose group is not what the map wants. */
     struct list astray; /* Leaders that are not preferred; of all else nothing is to be done. */
     uint64_t moving_at_ms;
@@ -35,16 +35,16 @@ void resharding_wake_at(struct control *control, uint64_t at_ms);
 void resharding_submit_part(struct control *control,
                             const struct replica *replica,
                             struct node_request *request,
-                            struct handover_head head,
+                            struct migration_head head,
                             struct bytes copy_head,
                             struct bytes rows);
 
 struct rebalance {
     uint64_t grace_update_at_ms; /* See refill_grace.h. */
-    struct placings placing;
+    struct reconfigs placing;
     struct reshardings resharding;
     struct slow_disk slow_disk;
-    struct planning *planning; /* Owned; NULL = nothing was planned here yet. */
+    struct planner_driver *planning; /* Owned; NULL = nothing was planned here yet. */
 };
 
 #endif

@@ -49,16 +49,16 @@ enum job_state {
 
 /* What is under way for one group. */
 /* A replica's part. */
-struct placing {
-    struct replica *replica; /* Borrowed. */
-    struct list link;        /* In struct placings: moving or astray. */
-    struct placing_job *job; /* Owned; while it is moving. */
-    raft_term led_term;      /* The term it leads in, or led last. */
+struct reconfig {
+    struct replica *replica;  /* Borrowed. */
+    struct list link;         /* In struct reconfigs: moving or astray. */
+    struct reconfig_job *job; /* Owned; while it is moving. */
+    raft_term led_term;       /* The term it leads in, or led last. */
     struct leader_transfer transfer;
     struct demotion demotion;
 };
 
-struct placing_job {
+struct reconfig_job {
     struct control *control;
     struct replica *replica; /* Borrowed. */
     enum job_state state;
@@ -83,7 +83,7 @@ struct placing_job {
 
 static struct replica *replica_of(struct list *link)
 {
-    return LIST_ITEM(link, struct placing, link)->replica;
+    return LIST_ITEM(link, struct reconfig, link)->replica;
 }
 
 static const struct cluster_shard *shard_of(const struct replica *replica)
@@ -127,7 +127,7 @@ static bool has_learner(const struct raft_configuration *configuration, node_id 
 
 static void drop_job(struct router *router, struct replica *replica)
 {
-    struct placing_job *job = replica->placing->job;
+    struct reconfig_job *job = replica->placing->job;
     if (job == NULL) {
         return;
     }
@@ -147,7 +147,7 @@ static void next_step_at(struct control *control, uint64_t at_ms)
     }
 }
 
-static void answered(struct placing_job *job, bool is_good)
+static void on_reply(struct reconfig_job *job, bool is_good)
 {
     struct control *control = job->control;
     job->state = JOB_READY;
@@ -165,18 +165,18 @@ static struct reply_item first_item(struct bytes reply)
 
 static void map_answered_version(struct node_request *request, struct bytes reply)
 {
-    struct placing_job *job = request->owner;
+    struct reconfig_job *job = request->owner;
     const struct reply_item item = first_item(reply);
     if (item.kind == REPLY_INTEGER) {
         job->map_term = job->about_term;
         job->map_version = (uint64_t)item.integer;
     }
-    answered(job, item.kind == REPLY_INTEGER);
+    on_reply(job, item.kind == REPLY_INTEGER);
 }
 
 static void lead_confirmed(struct node_request *request, struct bytes reply)
 {
-    struct placing_job *job = request->owner;
+    struct reconfig_job *job = request->owner;
     const struct raft *raft = &job->replica->raft;
     const bool is_confirmed = first_item(reply).kind == REPLY_STATUS &&
                               request->forwarded_to == NODE_NONE && raft->role == RAFT_LEADER &&
@@ -185,10 +185,12 @@ static void lead_confirmed(struct node_request *request, struct bytes reply)
         job->led_term = job->about_term;
         job->led_about = job->about;
     }
-    answered(job, is_confirmed);
+    on_reply(job, is_confirmed);
 }
 
-static void ask(struct placing_job *job, enum job_state state, const struct cluster_shard *shard)
+static void submit_request(struct reconfig_job *job,
+                           enum job_state state,
+                           const struct cluster_shard *shard)
 {
     const bool is_map = state == JOB_ASKS_MAP;
     job->state = state;
@@ -207,7 +209,7 @@ static void ask(struct placing_job *job, enum job_state state, const struct clus
 
 static void report_answered(struct map_change *change)
 {
-    struct placing_job *job = change->owner;
+    struct reconfig_job *job = change->owner;
     const bool is_good = change->result == Q_OK;
     if (is_good) {
         job->map_version = change->version; /* It shows that nothing is moving any more. */
@@ -219,10 +221,10 @@ static void report_answered(struct map_change *change)
                   "group=%u reason=\"the cluster map refused the report of a replica move: %s\"",
                   job->replica->group, change->text);
     }
-    answered(job, is_good);
+    on_reply(job, is_good);
 }
 
-static void report(struct placing_job *job, const struct cluster_shard *shard)
+static void report(struct reconfig_job *job, const struct cluster_shard *shard)
 {
     const struct cluster_command command = {
         .kind = CLUSTER_COMMAND_PLACED,
@@ -242,7 +244,7 @@ static void report(struct placing_job *job, const struct cluster_shard *shard)
 
 /* Holds all that was committed at the last look, which was a moment ago and after it became a
  * learner: it keeps up with what is written, and would not hold up commits as a voter. */
-static bool has_caught_up(const struct placing_job *job, node_id id)
+static bool has_caught_up(const struct reconfig_job *job, node_id id)
 {
     const struct raft *raft = &job->replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, id);
@@ -252,7 +254,7 @@ static bool has_caught_up(const struct placing_job *job, node_id id)
            progress->match_index >= job->seen_commit;
 }
 
-static void note_commit(struct placing_job *job)
+static void note_commit(struct reconfig_job *job)
 {
     if (job->control->ctx->now_ms >= job->recent_until_ms) {
         job->recent_commit = job->replica->raft.commit_index;
@@ -262,7 +264,7 @@ static void note_commit(struct placing_job *job)
     job->seen_at_ms = job->control->ctx->now_ms;
 }
 
-static bool is_following(const struct placing_job *job, node_id id)
+static bool is_following(const struct reconfig_job *job, node_id id)
 {
     const struct replica *replica = job->replica;
     const struct raft_progress *progress = raft_progress_of(&replica->raft, id);
@@ -272,7 +274,7 @@ static bool is_following(const struct placing_job *job, node_id id)
 
 /* Until a learner is ready to lead, it is worth less than a working voter. In place of a lost one,
  * or of none, its log alone already adds fault tolerance. */
-static bool loses_working_voter(const struct placing_job *job,
+static bool loses_working_voter(const struct reconfig_job *job,
                                 const struct raft_configuration *wanted)
 {
     const struct raft_configuration *now = &job->replica->raft.configuration;
@@ -286,7 +288,7 @@ static bool loses_working_voter(const struct placing_job *job,
 }
 
 /* A move ends when its new replicas are ready to lead, or have failed. */
-static bool awaits_new_replica(const struct placing_job *job, const struct cluster_shard *shard)
+static bool awaits_new_replica(const struct reconfig_job *job, const struct cluster_shard *shard)
 {
     const struct replica *replica = job->replica;
     for (size_t i = 0; i < shard->target.count; i++) {
@@ -300,7 +302,7 @@ static bool awaits_new_replica(const struct placing_job *job, const struct clust
 }
 
 /* The configuration to go over to. False when somebody has to catch up first. */
-static bool next_members(const struct placing_job *job,
+static bool next_members(const struct reconfig_job *job,
                          const struct raft_configuration *wanted,
                          struct raft_configuration *out)
 {
@@ -332,7 +334,7 @@ static bool next_members(const struct placing_job *job,
 /* A joint configuration needs a majority of the new voters, and cannot be taken back without it.
  * They must have answered since this leader saw the target, because one may have just died.
  * They must also keep up, because a full node answers but may refuse entries. */
-static bool could_commit(const struct placing_job *job, const struct raft_configuration *next)
+static bool could_commit(const struct reconfig_job *job, const struct raft_configuration *next)
 {
     const struct replica *replica = job->replica;
     const bool is_adding_learners = next->learner_count > 0;
@@ -364,7 +366,7 @@ static void hand_over_during_refill(struct control *control, struct replica *rep
 
 /* The new voters lack the entries before their snapshots, and the old ones may leave the cluster
  * as soon as the move is over. */
-static bool awaits_archive(struct placing_job *job, const struct raft_configuration *next)
+static bool awaits_archive(struct reconfig_job *job, const struct raft_configuration *next)
 {
     const struct replica *replica = job->replica;
     for (size_t i = 0; i < next->voter_count; i++) {
@@ -384,7 +386,7 @@ static bool awaits_archive(struct placing_job *job, const struct raft_configurat
     return archived < job->archive_index && replica->ctx->now_ms < job->archive_until_ms;
 }
 
-static void take_step(struct placing_job *job, const struct raft_configuration *wanted)
+static void take_step(struct reconfig_job *job, const struct raft_configuration *wanted)
 {
     struct replica *replica = job->replica;
     struct node_context *ctx = replica->ctx;
@@ -417,7 +419,7 @@ static bool is_placed(const struct raft *raft, const struct raft_configuration *
 }
 
 /* The map of this node is as new as the one that any earlier leader of the group has acted on. */
-static bool map_is_fresh(const struct placing_job *job)
+static bool map_is_fresh(const struct reconfig_job *job)
 {
     const struct replica *replica = job->replica;
     return job->map_term == replica->raft.hard.term &&
@@ -440,13 +442,13 @@ static bool is_due(const struct replica *replica, const struct cluster_shard *sh
            !raft_configuration_equal(&replica->raft.configuration, &wanted);
 }
 
-static void step(struct control *control, struct replica *replica)
+static void advance_reconfig(struct control *control, struct replica *replica)
 {
-    struct placing_job *job = replica->placing->job;
+    struct reconfig_job *job = replica->placing->job;
     const struct raft *raft = &replica->raft;
     const struct cluster_shard *shard = shard_of(replica);
     if (raft->role != RAFT_LEADER || shard == NULL || !is_due(replica, shard)) {
-        placing_look(control, replica);
+        reconfig_schedule(control, replica);
         return;
     }
     if (job->target_about != shard->changed) {
@@ -457,7 +459,7 @@ static void step(struct control *control, struct replica *replica)
         return;
     }
     if (job->map_term != raft->hard.term) {
-        ask(job, JOB_ASKS_MAP, shard);
+        submit_request(job, JOB_ASKS_MAP, shard);
         return;
     }
     const struct raft_configuration wanted = voters_only(&shard->target);
@@ -477,7 +479,7 @@ static void step(struct control *control, struct replica *replica)
         if (awaits_new_replica(job, shard)) {
             hand_over_during_refill(control, replica);
         } else if (job->led_term != raft->hard.term || job->led_about != shard->changed) {
-            ask(job, JOB_ASKS_LEAD, shard);
+            submit_request(job, JOB_ASKS_LEAD, shard);
         } else {
             report(job, shard);
         }
@@ -488,13 +490,13 @@ static void step(struct control *control, struct replica *replica)
 
 /* ---- leaders in the wrong place ---- */
 
-static void hand_over(struct control *control, struct replica *replica)
+static void transfer_leadership(struct control *control, struct replica *replica)
 {
-    struct placings *all = &control->rebalance->placing;
+    struct reconfigs *all = &control->rebalance->placing;
     const struct cluster_shard *shard = shard_of(replica);
     if (replica->raft.role != RAFT_LEADER || shard == NULL || is_due(replica, shard) ||
         !leader_is_misplaced(control, shard)) {
-        placing_look(control, replica);
+        reconfig_schedule(control, replica);
     } else if (all->hand_overs < HAND_OVERS_MAX && may_act(replica)) {
         all->hand_overs +=
             leader_transfer_try(control, &replica->placing->transfer, replica, shard);
@@ -503,7 +505,7 @@ static void hand_over(struct control *control, struct replica *replica)
 
 /* ---- who needs what ---- */
 
-void placing_init(struct control *control)
+void reconfig_init(struct control *control)
 {
     list_init(&control->rebalance->placing.moving);
     list_init(&control->rebalance->placing.astray);
@@ -520,9 +522,9 @@ static void make_job(struct control *control, struct replica *replica)
     }
 }
 
-void placing_look(struct control *control, struct replica *replica)
+void reconfig_schedule(struct control *control, struct replica *replica)
 {
-    struct placings *all = &control->rebalance->placing;
+    struct reconfigs *all = &control->rebalance->placing;
     const struct cluster_shard *shard = shard_of(replica);
     const bool leads = replica->raft.role == RAFT_LEADER && shard != NULL;
     list_remove(&replica->placing->link);
@@ -541,23 +543,23 @@ void placing_look(struct control *control, struct replica *replica)
     }
 }
 
-void placing_ask_to_drop(struct control *control,
-                         struct replica *replica,
-                         node_id from,
-                         const struct drop_message *request)
+void reconfig_ask_to_drop(struct control *control,
+                          struct replica *replica,
+                          node_id from,
+                          const struct drop_message *request)
 {
     demotion_ask(&replica->placing->demotion, replica, from, request);
-    placing_look(control, replica);
+    reconfig_schedule(control, replica);
 }
 
-void placing_enter(struct replica *replica)
+void reconfig_enter(struct replica *replica)
 {
     replica->placing = heap_alloc(sizeof *replica->placing);
     replica->placing->replica = replica;
     list_init(&replica->placing->link);
 }
 
-void placing_leave(struct control *control, struct replica *replica)
+void reconfig_leave(struct control *control, struct replica *replica)
 {
     list_remove(&replica->placing->link);
     drop_job(control->router, replica);
@@ -565,21 +567,21 @@ void placing_leave(struct control *control, struct replica *replica)
     replica->placing = NULL;
 }
 
-void placing_role_changed(struct control *control, struct replica *replica)
+void reconfig_role_changed(struct control *control, struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     if (raft->role == RAFT_LEADER && replica->placing->led_term != raft->hard.term) {
         replica->placing->led_term = raft->hard.term;
         replica->placing->transfer.led_since_ms = control->ctx->now_ms;
     }
-    placing_look(control, replica);
+    reconfig_schedule(control, replica);
 }
 
-void placing_follow_map(struct control *control)
+void reconfig_follow_map(struct control *control)
 {
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
         if (groups_replica_at(control->groups, i)->raft.role == RAFT_LEADER) {
-            placing_look(control, groups_replica_at(control->groups, i));
+            reconfig_schedule(control, groups_replica_at(control->groups, i));
         }
     }
 }
@@ -606,30 +608,30 @@ static void for_all(struct control *control,
     }
 }
 
-void placing_turn(struct control *control)
+void reconfig_turn(struct control *control)
 {
-    struct placings *all = &control->rebalance->placing;
+    struct reconfigs *all = &control->rebalance->placing;
     slow_disk_turn(control);
     if (all->is_stale) {
         all->is_stale = false;
-        placing_follow_map(control);
+        reconfig_follow_map(control);
     }
     if (control->ctx->now_ms >= all->moving_at_ms) {
         all->moving_at_ms =
             list_is_empty(&all->moving) ? UINT64_MAX : control->ctx->now_ms + STEP_MS;
-        for_all(control, &all->moving, step);
+        for_all(control, &all->moving, advance_reconfig);
     }
     if (control->ctx->now_ms >= all->astray_at_ms) {
         all->astray_at_ms =
             list_is_empty(&all->astray) ? UINT64_MAX : control->ctx->now_ms + ASTRAY_MS;
         all->hand_overs = 0;
-        for_all(control, &all->astray, hand_over);
+        for_all(control, &all->astray, transfer_leadership);
     }
 }
 
-uint64_t placing_deadline(const struct control *control)
+uint64_t reconfig_deadline(const struct control *control)
 {
-    const struct placings *all = &control->rebalance->placing;
+    const struct reconfigs *all = &control->rebalance->placing;
     const uint64_t at_ms =
         all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
     const uint64_t disk_ms = slow_disk_deadline(control);

@@ -31,23 +31,23 @@
 struct drop_message;
 struct replica;
 
-void placing_init(struct control *control);
+void reconfig_init(struct control *control);
 /* The replica is new; before anything else of it here. */
-void placing_enter(struct replica *replica);
+void reconfig_enter(struct replica *replica);
 /* Raft said so. */
-void placing_role_changed(struct control *control, struct replica *replica);
+void reconfig_role_changed(struct control *control, struct replica *replica);
 /* The replica's role, or the map's entry of its group, has changed. */
-void placing_look(struct control *control, struct replica *replica);
+void reconfig_schedule(struct control *control, struct replica *replica);
 /* A follower asks to drop its copy (demotion.h). */
-void placing_ask_to_drop(struct control *control,
-                         struct replica *replica,
-                         node_id from,
-                         const struct drop_message *request);
+void reconfig_ask_to_drop(struct control *control,
+                          struct replica *replica,
+                          node_id from,
+                          const struct drop_message *request);
 /* The node's map has changed. */
-void placing_follow_map(struct control *control);
+void reconfig_follow_map(struct control *control);
 /* The replica goes. */
-void placing_leave(struct control *control, struct replica *replica);
-void placing_turn(struct control *control);
-uint64_t placing_deadline(const struct control *control);
+void reconfig_leave(struct control *control, struct replica *replica);
+void reconfig_turn(struct control *control);
+uint64_t reconfig_deadline(const struct control *control);
 
 #endif

@@ -54,16 +54,16 @@ struct resharding_job {
     struct buf plan;  /* Owned. */
     uint64_t reshard; /* The one that `plan` is of; 0 without a plan. */
     /* The piece that is being given. */
-    uint16_t end;                  /* It goes up to here; 0 = none is. */
-    bool *takes;                   /* Owned: by index of the shard that takes ... */
-    uint64_t *heard_ms;            /* ... when it answered last; owned ... */
-    uint64_t asked_ms;             /* ... when the newest question went to one ... */
-    uint64_t answer_ms;            /* ... how long one takes to answer, at most of late ... */
-    uint16_t taker;                /* ... the one whose turn it is. */
-    struct handover_cursor cursor; /* What it is to get next ... */
-    struct buf part;               /* ... and what it is getting. */
-    uint64_t size;                 /* Of all parts of the piece. */
-    uint64_t began_ms;             /* 0 = no piece is under way. */
+    uint16_t end;                   /* It goes up to here; 0 = none is. */
+    bool *takes;                    /* Owned: by index of the shard that takes ... */
+    uint64_t *heard_ms;             /* ... when it answered last; owned ... */
+    uint64_t asked_ms;              /* ... when the newest question went to one ... */
+    uint64_t answer_ms;             /* ... how long one takes to answer, at most of late ... */
+    uint16_t taker;                 /* ... the one whose turn it is. */
+    struct migration_cursor cursor; /* What it is to get next ... */
+    struct buf part;                /* ... and what it is getting. */
+    uint64_t size;                  /* Of all parts of the piece. */
+    uint64_t began_ms;              /* 0 = no piece is under way. */
     uint64_t wait_until_ms;
     struct lock_drain drain;
     /* From cluster version 4 on. */
@@ -116,10 +116,11 @@ static bool needs_settling(const struct replica *replica)
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
-    const struct handover *handover = &replica->machine.handover;
+    const struct slot_ownership *ownership = &replica->machine.ownership;
     return keyspace != NULL && keyspace->next_count == 0 && !snapshot_is_installing(replica) &&
-           handover->tables != NULL && handover_job(handover) <= map->version &&
-           handover_tables_lead_to(handover->tables, keyspace) && !handover_is_settled(handover);
+           ownership->tables != NULL && migration_job(ownership) <= map->version &&
+           migration_tables_lead_to(ownership->tables, keyspace) &&
+           !migration_is_settled(ownership);
 }
 
 void resharding_leave(struct control *control, struct replica *replica)
@@ -164,7 +165,7 @@ static void begin_job(struct control *control,
     job->cleaners.control = control;
     if (keyspace != NULL) {
         job->reshard = keyspace->reshard;
-        handover_plan(&job->plan, control->ctx->view.map, keyspace);
+        migration_plan(&job->plan, control->ctx->view.map, keyspace);
         job->takes = heap_alloc(keyspace->next_count * sizeof *job->takes);
         job->heard_ms = heap_alloc(keyspace->next_count * sizeof *job->heard_ms);
     }
@@ -174,7 +175,7 @@ static void begin_job(struct control *control,
     resharding_wake_at(control, control->ctx->now_ms);
 }
 
-void resharding_look(struct control *control, struct replica *replica)
+void resharding_schedule(struct control *control, struct replica *replica)
 {
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     const struct resharding_job *job = replica->resharding;
@@ -193,7 +194,7 @@ void resharding_look(struct control *control, struct replica *replica)
 void resharding_follow_map(struct control *control)
 {
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
-        resharding_look(control, groups_replica_at(control->groups, i));
+        resharding_schedule(control, groups_replica_at(control->groups, i));
     }
 }
 
@@ -206,7 +207,7 @@ static bool is_ok(struct bytes reply)
     return reply_read(&r, &item) && item.kind == REPLY_STATUS;
 }
 
-static void answered(struct resharding_job *job, bool is_good)
+static void on_reply(struct resharding_job *job, bool is_good)
 {
     struct control *control = job->control;
     job->is_busy = false;
@@ -217,10 +218,10 @@ static void answered(struct resharding_job *job, bool is_good)
     resharding_wake_at(control, is_good ? control->ctx->now_ms : job->wait_until_ms);
 }
 
-static void ask(struct resharding_job *job,
-                group_id group,
-                const struct request *request,
-                void (*done)(struct node_request *request, struct bytes reply))
+static void submit_request(struct resharding_job *job,
+                           group_id group,
+                           const struct request *request,
+                           void (*done)(struct node_request *request, struct bytes reply))
 {
     job->is_busy = true;
     job->question = (struct node_request){
@@ -238,19 +239,19 @@ static void ask(struct resharding_job *job,
 static void entry_applied(struct node_request *request, struct bytes reply)
 {
     struct resharding_job *job = request->owner;
-    if (is_ok(reply) && job->replica->machine.handover.frozen == 0) {
+    if (is_ok(reply) && job->replica->machine.ownership.frozen == 0) {
         job->began_ms =
             0; /* The entry has only unpacked request ids (db/machine/request_ids/id_store.h). */
     }
     lock_drain_reset(&job->drain);
-    answered(job, is_ok(reply));
+    on_reply(job, is_ok(reply));
 }
 
 /* Frozen keys wait for these entries, so they delete as few keys as possible. */
 static int64_t entry_flags(const struct replica *replica)
 {
-    return (node_has_version(replica->ctx, CLUSTER_VERSION_4) ? HANDOVER_BOUNDED : 0) |
-           (node_has_version(replica->ctx, CLUSTER_VERSION_5) ? HANDOVER_KEEPS_FROZEN : 0) |
+    return (node_has_version(replica->ctx, CLUSTER_VERSION_4) ? MIGRATION_BOUNDED : 0) |
+           (node_has_version(replica->ctx, CLUSTER_VERSION_5) ? MIGRATION_KEEPS_FROZEN : 0) |
            cleaners_flags(replica, RESHARD_STEP_HALVINGS_MAX);
 }
 
@@ -268,11 +269,11 @@ static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t fr
         .args = args,
         .arg_count = 1,
     };
-    ask(job, replica->group, &request, entry_applied);
+    submit_request(job, replica->group, &request, entry_applied);
 }
 
 /* All have what they are to have. */
-static void pass(struct resharding_job *job)
+static void pass_ownership(struct resharding_job *job)
 {
     struct control *control = job->control;
     const uint64_t took_ms = control->ctx->now_ms - job->began_ms;
@@ -307,11 +308,11 @@ static void part_taken(struct node_request *request, struct bytes reply)
         job->size += buf_size(&job->part);
         buf_clear(&job->part);
         if (job->cursor.is_at_end) {
-            job->cursor = (struct handover_cursor){0};
+            job->cursor = (struct migration_cursor){0};
             job->taker++;
         }
     }
-    answered(job, is_good);
+    on_reply(job, is_good);
 }
 
 static group_id group_at(const struct cluster_map *map, keyspace_id keyspace, uint16_t index)
@@ -328,7 +329,7 @@ static group_id group_at(const struct cluster_map *map, keyspace_id keyspace, ui
 void resharding_submit_part(struct control *control,
                             const struct replica *replica,
                             struct node_request *request,
-                            struct handover_head head,
+                            struct migration_head head,
                             struct bytes copy_head,
                             struct bytes rows)
 {
@@ -336,29 +337,29 @@ void resharding_submit_part(struct control *control,
     const keyspace_id keyspace = cluster_map_shard(map, replica->group)->keyspace;
     const struct machine *machine = &replica->machine;
     const bool is_staged = copy_head.size > 0;
-    head.giver = machine->handover.index;
+    head.giver = machine->ownership.index;
     head.id_evicted_ms = machine->meta.id_evicted_ms;
     head.evicted = machine->time.evicted;
-    uint8_t encoded[HANDOVER_HEAD_SIZE_MAX];
+    uint8_t encoded[MIGRATION_HEAD_SIZE_MAX];
     struct writer w = writer_of(encoded, sizeof encoded);
-    handover_head_write(&w, &head);
+    migration_head_write(&w, &head);
     Q_CHECK(!w.failed);
     struct buf position = {0}; /* Messages about the keys precede the taker's. */
     const hlc_time last_message = message_stamp_bound(machine);
     log_position_write(&position, (struct log_position){machine->group, last_message});
-    const struct bytes args[] = {buf_bytes(&machine->handover.tables->plan),
+    const struct bytes args[] = {buf_bytes(&machine->ownership.tables->plan),
                                  bytes_of(encoded, writer_size(&w)), is_staged ? copy_head : rows,
                                  rows, buf_bytes(&position)};
-    uint8_t past[TOKEN_SIZE_MAX];
-    struct writer p = writer_of(past, sizeof past);
-    if (machine->past != NULL) {
-        token_encode(machine->past, &p); /* What the keys rest on goes with them. */
+    uint8_t dependencies[TOKEN_SIZE_MAX];
+    struct writer p = writer_of(dependencies, sizeof dependencies);
+    if (machine->dependencies != NULL) {
+        token_encode(machine->dependencies, &p); /* What the keys rest on goes with them. */
     }
     const hlc_time now = shard_time_stamp(&machine->time, machine_ms(machine));
     request->request = (struct request){
         .op = is_staged ? OP_STAGE : OP_TAKE,
         .keyspace = keyspace,
-        .token = bytes_of(past, writer_size(&p)),
+        .token = bytes_of(dependencies, writer_size(&p)),
         .a = (int64_t)(now > machine->meta.shard_time ? now : machine->meta.shard_time),
         .b = (int64_t)machine->time.offset_ms,
         .args = args,
@@ -369,13 +370,13 @@ void resharding_submit_part(struct control *control,
     buf_deinit(&position);
 }
 
-/* With the part that is there; `is_last` and `end` as in struct handover_head. */
-static void send(struct resharding_job *job,
-                 uint16_t end,
-                 bool is_last,
-                 void (*done)(struct node_request *request, struct bytes reply))
+/* With the part that is there; `is_last` and `end` as in struct migration_head. */
+static void send_part(struct resharding_job *job,
+                      uint16_t end,
+                      bool is_last,
+                      void (*done)(struct node_request *request, struct bytes reply))
 {
-    const struct handover_head head = {.index = job->taker, .end = end, .is_last = is_last};
+    const struct migration_head head = {.index = job->taker, .end = end, .is_last = is_last};
     job->is_busy = true;
     job->asked_ms = job->control->ctx->now_ms;
     job->question = (struct node_request){.timeout_ms = ENTRY_MS, .done = done, .owner = job};
@@ -383,14 +384,14 @@ static void send(struct resharding_job *job,
                            buf_bytes(&job->part));
 }
 
-static void greeted(struct node_request *request, struct bytes reply)
+static void on_greeting_reply(struct node_request *request, struct bytes reply)
 {
     struct resharding_job *job = request->owner;
     const bool is_good = is_ok(reply);
     if (is_good) {
         note_heard(job);
     }
-    answered(job, is_good);
+    on_reply(job, is_good);
 }
 
 /* Have those that take keys of the slots up to `end` answered lately? Else one of them is asked to
@@ -401,9 +402,9 @@ static bool takers_are_there(struct resharding_job *job,
                              const struct cluster_keyspace *keyspace,
                              uint16_t end)
 {
-    const struct handover *handover = &job->replica->machine.handover;
+    const struct slot_ownership *ownership = &job->replica->machine.ownership;
     const uint64_t now_ms = job->control->ctx->now_ms;
-    handover_takers(handover, handover->passed, end, job->takes);
+    migration_takers(ownership, ownership->passed, end, job->takes);
     uint64_t lately_ms = HEARD_MS;
     for (uint16_t i = 0; i < keyspace->next_count; i++) {
         lately_ms += job->takes[i] ? 2 * job->answer_ms : 0; /* They differ from time to time. */
@@ -412,7 +413,7 @@ static bool takers_are_there(struct resharding_job *job,
         if (job->takes[i] && (job->heard_ms[i] == 0 || now_ms > job->heard_ms[i] + lately_ms)) {
             job->taker = i;
             buf_clear(&job->part);
-            send(job, 0, false, greeted);
+            send_part(job, 0, false, on_greeting_reply);
             return false;
         }
     }
@@ -420,20 +421,20 @@ static bool takers_are_there(struct resharding_job *job,
 }
 
 /* By the plan that the shard has: nobody else remembers it any more. */
-static void settle(struct resharding_job *job)
+static void settle_migration(struct resharding_job *job)
 {
     struct replica *replica = job->replica;
-    const struct handover *handover = &replica->machine.handover;
-    const struct bytes args[] = {buf_bytes(&handover->tables->plan)};
+    const struct slot_ownership *ownership = &replica->machine.ownership;
+    const struct bytes args[] = {buf_bytes(&ownership->tables->plan)};
     const struct request request = {
         .op = OP_HAND_OVER,
         .keyspace = cluster_map_shard(replica->ctx->view.map, replica->group)->keyspace,
-        .a = handover->index,
-        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE | entry_flags(replica),
+        .a = ownership->index,
+        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | MIGRATION_SETTLE | entry_flags(replica),
         .args = args,
         .arg_count = 1,
     };
-    ask(job, replica->group, &request, entry_applied);
+    submit_request(job, replica->group, &request, entry_applied);
 }
 
 /* One piece at a time: many at once would take each other's time, while nobody can use their keys.
@@ -455,7 +456,7 @@ static bool is_giving(const struct control *control)
     return false;
 }
 
-static void freeze(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+static void freeze_slots(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     struct control *control = job->control;
     const bool is_draining = job->drain.phase != DRAIN_IDLE;
@@ -465,51 +466,52 @@ static void freeze(struct resharding_job *job, const struct cluster_keyspace *ke
     }
     struct machine *machine = &job->replica->machine;
     uint16_t end = is_draining ? job->drain.end : lock_drain_cut(&job->drain);
-    const int err = end == 0 ? handover_weigh(machine, PIECE_SIZE, VISITS_MAX, &end) : Q_OK;
-    node_judge_read(control->ctx, err);
+    const int err =
+        end == 0 ? migration_next_batch_end(machine, PIECE_SIZE, VISITS_MAX, &end) : Q_OK;
+    node_check_read(control->ctx, err);
     if (err == Q_OK && lock_drain_step(&job->drain, end, takers_are_there(job, keyspace, end))) {
         job->began_ms = control->ctx->now_ms;
         pacer_note_reshard_step(control->ctx->pacer);
-        write_entry(job, machine->handover.passed, end);
+        write_entry(job, machine->ownership.passed, end);
     }
 }
 
 static void begin_piece(struct resharding_job *job)
 {
-    const struct handover *handover = &job->replica->machine.handover;
-    handover_takers(handover, handover->passed, handover->frozen, job->takes);
-    job->end = handover->frozen;
+    const struct slot_ownership *ownership = &job->replica->machine.ownership;
+    migration_takers(ownership, ownership->passed, ownership->frozen, job->takes);
+    job->end = ownership->frozen;
     job->taker = 0;
-    job->cursor = (struct handover_cursor){0};
+    job->cursor = (struct migration_cursor){0};
     buf_clear(&job->part);
     job->size = 0;
     job->began_ms = job->control->ctx->now_ms;
 }
 
-static void give(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+static void migrate_slots(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     struct replica *replica = job->replica;
-    if (job->end != replica->machine.handover.frozen) {
+    if (job->end != replica->machine.ownership.frozen) {
         begin_piece(job);
     }
     while (job->taker < keyspace->next_count && !job->takes[job->taker]) {
         job->taker++;
     }
     if (job->taker == keyspace->next_count) {
-        pass(job);
+        pass_ownership(job);
         return;
     }
     /* A part that was not taken is there still. */
     if (!job->cursor.is_at_end && buf_size(&job->part) < RESHARDING_PART_SIZE) {
-        const int err = handover_copy_rows(&replica->machine, job->taker, RESHARDING_PART_SIZE,
-                                           VISITS_MAX, &job->cursor, &job->part);
-        node_judge_read(replica->ctx, err);
+        const int err = migration_copy_rows(&replica->machine, job->taker, RESHARDING_PART_SIZE,
+                                            VISITS_MAX, &job->cursor, &job->part);
+        node_check_read(replica->ctx, err);
         if (err != Q_OK) {
             return;
         }
     }
     if (job->cursor.is_at_end || buf_size(&job->part) >= RESHARDING_PART_SIZE) {
-        send(job, job->end, job->cursor.is_at_end, part_taken);
+        send_part(job, job->end, job->cursor.is_at_end, part_taken);
     } else {
         resharding_wake_at(job->control, replica->ctx->now_ms);
     }
@@ -527,13 +529,13 @@ static bool awaits_compactions(const struct control *control, const struct slot_
 }
 
 /* Deletes the keys that have moved, beside the copy of the next ones. */
-static void clean(struct resharding_job *job,
-                  const struct cluster_keyspace *keyspace,
-                  struct reshard_step *paced)
+static void delete_migrated(struct resharding_job *job,
+                            const struct cluster_keyspace *keyspace,
+                            struct reshard_step *paced)
 {
-    const struct handover *handover = &job->replica->machine.handover;
-    if (handover->cleaned >= (uint64_t)handover->passed << KEY_PLACE_HASH_BITS ||
-        handover->frozen > handover->passed || paced->rests ||
+    const struct slot_ownership *ownership = &job->replica->machine.ownership;
+    if (ownership->cleaned >= (uint64_t)ownership->passed << KEY_PLACE_HASH_BITS ||
+        ownership->frozen > ownership->passed || paced->rests ||
         awaits_compactions(job->control, NULL)) {
         return;
     }
@@ -543,8 +545,8 @@ static void clean(struct resharding_job *job,
 static void copy_slots(struct resharding_job *job, struct reshard_step *paced)
 {
     struct control *control = job->control;
-    const struct handover *handover = &job->replica->machine.handover;
-    const bool is_frozen = handover->frozen > handover->passed;
+    const struct slot_ownership *ownership = &job->replica->machine.ownership;
+    const bool is_frozen = ownership->frozen > ownership->passed;
     if (!is_frozen) {
         job->began_ms = 0;
     } else if (job->began_ms == 0) {
@@ -564,7 +566,7 @@ static void copy_slots(struct resharding_job *job, struct reshard_step *paced)
         lock_drain_reset(&job->drain);
     } else if (lock_drain_step(&job->drain, status->end, state == COPY_CAUGHT_UP)) {
         job->began_ms = control->ctx->now_ms;
-        write_entry(job, handover->passed, status->end);
+        write_entry(job, ownership->passed, status->end);
     }
     if (state == COPY_WORKING) {
         resharding_wake_at(control, control->ctx->now_ms);
@@ -572,7 +574,7 @@ static void copy_slots(struct resharding_job *job, struct reshard_step *paced)
         job->end = copy_sender_status(job->sender)->end;
         job->size = copy_sender_status(job->sender)->produced;
         copy_sender_reset(job->sender);
-        pass(job);
+        pass_ownership(job);
     }
 }
 
@@ -586,8 +588,8 @@ static void move_keys(struct resharding_job *job, const struct cluster_keyspace 
     if (paced.rests) {
         resharding_wake_at(control, pacer_reshard_due_ms(pacer));
     }
-    clean(job, keyspace, &paced);
-    if (job->replica->machine.handover.passed < SLOT_COUNT) {
+    delete_migrated(job, keyspace, &paced);
+    if (job->replica->machine.ownership.passed < SLOT_COUNT) {
         copy_slots(job, &paced);
     }
     if (paced.is_taken) {
@@ -642,67 +644,67 @@ static bool awaits_transactions(const struct replica *replica,
                                 const struct cluster_keyspace *keyspace)
 {
     const struct machine *machine = &replica->machine;
-    const struct handover *handover = &machine->handover;
-    if (handover->passed < handover->frozen) {
+    const struct slot_ownership *ownership = &machine->ownership;
+    if (ownership->passed < ownership->frozen) {
         return locks_hold_frozen_keys(machine);
     }
-    return handover->passed == SLOT_COUNT && handover->index >= keyspace->next_count &&
+    return ownership->passed == SLOT_COUNT && ownership->index >= keyspace->next_count &&
            machine->meta.layout.lock_rows > 0;
 }
 
-static void act(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+static void run_migration_step(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
-    const struct handover *handover = &job->replica->machine.handover;
+    const struct slot_ownership *ownership = &job->replica->machine.ownership;
     if (keyspace == NULL) {
-        settle(job);
+        settle_migration(job);
     } else if (locks_hold_shard(&job->replica->machine)) {
         /* The holder could not renew its lock once the shard takes part in the reshard. */
         job->wait_until_ms = job->control->ctx->now_ms + SOON_MS;
-    } else if (handover_job(handover) < keyspace->reshard) {
+    } else if (migration_job(ownership) < keyspace->reshard) {
         write_entry(job, 0, 0);
-    } else if (handover_job(handover) > keyspace->reshard) {
+    } else if (migration_job(ownership) > keyspace->reshard) {
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS; /* The map is late. */
-    } else if (handover->passed == handover->frozen && shard_clock_is_ahead(job->replica)) {
+    } else if (ownership->passed == ownership->frozen && shard_clock_is_ahead(job->replica)) {
         /* It is rewound first, or its time would pass to the shards that take its keys. */
         lock_drain_reset(&job->drain);
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
-    } else if (!job->has_begun && handover->frozen > 0) {
+    } else if (!job->has_begun && ownership->frozen > 0) {
         job->has_begun = true; /* Who led before has said so, or nothing would be frozen. */
     } else if (!job->has_begun) {
         /* From then on there is no way back. */
         if (takers_are_there(job, keyspace, SLOT_COUNT)) {
-            report(job, keyspace, handover->passed);
+            report(job, keyspace, ownership->passed);
         }
     } else if (node_has_version(job->control->ctx, CLUSTER_VERSION_4) &&
-               !handover_is_done(handover)) {
+               !migration_is_done(ownership)) {
         move_keys(job, keyspace);
     } else if (awaits_transactions(job->replica, keyspace)) {
         job->wait_until_ms = job->control->ctx->now_ms + 1;
-    } else if (handover->passed < handover->frozen) {
-        give(job, keyspace);
-    } else if (handover->passed < SLOT_COUNT) {
-        freeze(job, keyspace);
-    } else if (!handover_is_done(handover)) {
+    } else if (ownership->passed < ownership->frozen) {
+        migrate_slots(job, keyspace);
+    } else if (ownership->passed < SLOT_COUNT) {
+        freeze_slots(job, keyspace);
+    } else if (!migration_is_done(ownership)) {
         write_entry(job, SLOT_COUNT, SLOT_COUNT); /* More is to be deleted. */
     } else {
         report(job, keyspace, SLOT_COUNT);
     }
 }
 
-static void step(struct control *control, struct replica *replica)
+static void advance_reshard(struct control *control, struct replica *replica)
 {
     struct resharding_job *job = replica->resharding;
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     const bool gives = buf_size(&job->plan) > 0;
     if (gives != (keyspace != NULL) || (!gives && !needs_settling(replica)) ||
         replica->raft.role != RAFT_LEADER) {
-        resharding_look(control, replica);
+        resharding_schedule(control, replica);
         return;
     }
     if (job->is_busy) {
         return;
     }
-    const uint16_t passed = replica->machine.handover.passed;
+    const uint16_t passed = replica->machine.ownership.passed;
     const bool is_final = !gives || passed == SLOT_COUNT || !job->has_begun;
     if (job->is_reporting && is_final) {
         return; /* Its answer goes on from here. */
@@ -713,10 +715,10 @@ static void step(struct control *control, struct replica *replica)
         return;
     }
     if (!is_final && !job->is_reporting && passed >= job->reported + REPORT_SLOTS &&
-        handover_job(&replica->machine.handover) == keyspace->reshard) {
+        migration_job(&replica->machine.ownership) == keyspace->reshard) {
         report(job, keyspace, passed);
     }
-    act(job, keyspace);
+    run_migration_step(job, keyspace);
     if (node_has_version(control->ctx, CLUSTER_VERSION_4)) {
         resharding_wake_at(control, control->ctx->now_ms + SOON_MS);
     } else if (!job->is_busy && !job->is_reporting) {
@@ -750,7 +752,7 @@ void resharding_turn(struct control *control)
     while (link != NULL) {
         list_remove(link);
         list_append(&all->jobs, link);
-        step(control, LIST_ITEM(link, struct resharding_job, link)->replica);
+        advance_reshard(control, LIST_ITEM(link, struct resharding_job, link)->replica);
         link = list_first(&now);
     }
 }

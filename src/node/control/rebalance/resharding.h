@@ -52,7 +52,7 @@ const struct resharding_stats *node_resharding_stats(const struct control *contr
 
 void resharding_init(struct control *control);
 /* The replica's role, or the map, has changed. */
-void resharding_look(struct control *control, struct replica *replica);
+void resharding_schedule(struct control *control, struct replica *replica);
 void resharding_follow_map(struct control *control);
 /* The replica goes. */
 void resharding_leave(struct control *control, struct replica *replica);

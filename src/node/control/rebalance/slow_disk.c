@@ -38,14 +38,14 @@ static void send_sample(struct control *control, node_id to, unsigned flags, uin
     links_send_end(control->links, to);
 }
 
-static uint32_t mean(uint64_t sum, uint64_t count)
+static uint32_t mean_latency(uint64_t sum, uint64_t count)
 {
     return sum / count < UINT32_MAX ? (uint32_t)(sum / count) : UINT32_MAX;
 }
 
 /* A sample is bad if most answers show it, so one very fast peer does not keep this node marked. A
  * sample without answers proves nothing. */
-static void judge_sample(struct slow_disk *disk)
+static void evaluate_sample(struct slow_disk *disk)
 {
     const bool is_bad = 2 * disk->bad_answer_count > disk->answer_count;
     disk->good_count = is_bad ? 0 : disk->good_count + (disk->answer_count > 0);
@@ -60,9 +60,9 @@ static void judge_sample(struct slow_disk *disk)
 static void take_sample(struct control *control)
 {
     struct slow_disk *disk = &control->rebalance->slow_disk;
-    judge_sample(disk);
-    disk->sample = (struct disk_sample){mean(disk->write_us, disk->write_count),
-                                        mean(disk->write_size, disk->write_count)};
+    evaluate_sample(disk);
+    disk->sample = (struct disk_sample){mean_latency(disk->write_us, disk->write_count),
+                                        mean_latency(disk->write_size, disk->write_count)};
     disk->sampled_ms = control->ctx->now_ms;
     disk->sample_count++;
     disk->write_count = 0;
@@ -99,7 +99,9 @@ static uint64_t slow_from_us(struct disk_sample own, struct disk_sample peer)
     return SLOW_FACTOR * expected_us + SLOW_MARGIN_US;
 }
 
-static void compare(struct control *control, struct slow_disk_peer *peer, struct disk_sample theirs)
+static void compare_sample(struct control *control,
+                           struct slow_disk_peer *peer,
+                           struct disk_sample theirs)
 {
     struct slow_disk *disk = &control->rebalance->slow_disk;
     const uint64_t limit_us = slow_from_us(disk->sample, theirs);
@@ -128,7 +130,7 @@ void slow_disk_receive(struct control *control, node_id from, struct reader *r)
         send_sample(control, from, IS_ANSWER, number);
     } else if (number == control->rebalance->slow_disk.sample_count && number != peer->compared &&
                theirs.write_size > 0) {
-        compare(control, peer, theirs);
+        compare_sample(control, peer, theirs);
     }
 }
 

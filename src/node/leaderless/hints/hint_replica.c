@@ -80,9 +80,9 @@ static bool is_needed(const struct leaderless_replica *replica,
 }
 
 /* False when it is stamped too far ahead of the clock here. */
-static bool take(struct leaderless_replica *replica,
-                 struct bytes record,
-                 const struct leaderless_return *answer_to)
+static bool take_hint(struct leaderless_replica *replica,
+                      struct bytes record,
+                      const struct leaderless_return *answer_to)
 {
     if (!leaderless_replica_repair(replica, record, answer_to)) {
         return false;
@@ -110,7 +110,7 @@ void hints_receive(struct leaderless_shards *shards,
         if (!is_needed(replica, &holders, record)) {
             continue;
         }
-        if (last.size > 0 && !take(replica, last, NULL)) {
+        if (last.size > 0 && !take_hint(replica, last, NULL)) {
             return;
         }
         last = record;
@@ -120,5 +120,6 @@ void hints_receive(struct leaderless_shards *shards,
         return;
     }
     /* When it is refused, the batch comes again. */
-    (void)take(replica, last, &(struct leaderless_return){from, batch.id, LEADERLESS_RETURN_HINTS});
+    (void)take_hint(replica, last,
+                    &(struct leaderless_return){from, batch.id, LEADERLESS_RETURN_HINTS});
 }

@@ -39,7 +39,7 @@ static struct hint_queue *get_queue(struct hint_store *store, node_id target, gr
     return queue;
 }
 
-static void insert(struct hint_store *store, const struct hint *hint, uint64_t index)
+static void insert_hint(struct hint_store *store, const struct hint *hint, uint64_t index)
 {
     struct stored_hint *stored =
         heap_alloc(sizeof *stored + hint->target_count * sizeof stored->items[0]);
@@ -119,10 +119,10 @@ void hint_store_clear(struct hint_store *store)
     Q_CHECK(store->count == 0 && store->bytes == 0);
 }
 
-static wal_ticket log_entry(struct hint_store *store,
-                            struct wal *wal,
-                            uint8_t kind,
-                            struct bytes payload)
+static wal_lsn log_entry(struct hint_store *store,
+                         struct wal *wal,
+                         uint8_t kind,
+                         struct bytes payload)
 {
     const struct wal_entry entry = {.stream = GROUP_HINTS,
                                     .index = ++store->last_index,
@@ -132,21 +132,21 @@ static wal_ticket log_entry(struct hint_store *store,
     return wal_append_entry(wal, &entry);
 }
 
-static wal_ticket log_hint(struct hint_store *store, struct wal *wal, const struct hint *hint)
+static wal_lsn log_hint(struct hint_store *store, struct wal *wal, const struct hint *hint)
 {
     const size_t most = HINT_HEAD_MAX + hint->record.size;
     struct writer w = writer_of(heap_alloc_raw(most), most);
     hint_write(&w, hint);
     Q_CHECK(!w.failed);
-    const wal_ticket ticket = log_entry(store, wal, ENTRY_HINT, bytes_of(w.start, writer_size(&w)));
+    const wal_lsn ticket = log_entry(store, wal, ENTRY_HINT, bytes_of(w.start, writer_size(&w)));
     heap_free(w.start);
     return ticket;
 }
 
-wal_ticket hint_store_add(struct hint_store *store, struct wal *wal, const struct hint *hint)
+wal_lsn hint_store_add(struct hint_store *store, struct wal *wal, const struct hint *hint)
 {
-    const wal_ticket ticket = log_hint(store, wal, hint);
-    insert(store, hint, store->last_index);
+    const wal_lsn ticket = log_hint(store, wal, hint);
+    insert_hint(store, hint, store->last_index);
     return ticket;
 }
 
@@ -196,7 +196,7 @@ bool hint_store_replay(struct hint_store *store, const struct wal_entry *entry)
         struct hint hint = {0};
         hint_read(&r, &hint);
         if (reader_is_done(&r)) {
-            insert(store, &hint, entry->index);
+            insert_hint(store, &hint, entry->index);
         }
         return reader_is_done(&r);
     }

@@ -64,7 +64,7 @@ void hint_store_clear(struct hint_store *store);
 struct hint_queue *hint_store_queue(const struct hint_store *store, node_id target, group_id group);
 
 /* Copies and logs the hint. It is durable at the ticket. */
-wal_ticket hint_store_add(struct hint_store *store, struct wal *wal, const struct hint *hint);
+wal_lsn hint_store_add(struct hint_store *store, struct wal *wal, const struct hint *hint);
 /* Removes the first `count` items of the queue, or all if it has fewer, and logs that. Frees the
  * queue with its last item. Returns how many were removed. */
 size_t hint_store_remove(struct hint_store *store,

@@ -18,7 +18,7 @@
 
 struct held_reply {
     struct list link; /* In hints->replies. */
-    wal_ticket ticket;
+    wal_lsn ticket;
     node_id from;
     struct buf body; /* Owned: of a FORWARD_REPLY. */
 };
@@ -60,7 +60,7 @@ static bool has_room(const struct leaderless_shards *shards, const struct hint *
            bytes <= shards->ctx->options.log_keep_bytes;
 }
 
-static void pass_on(struct leaderless_shards *shards, struct held_reply *held)
+static void deliver_reply(struct leaderless_shards *shards, struct held_reply *held)
 {
     struct reader r = reader_of(buf_bytes(&held->body));
     list_remove(&held->link);
@@ -90,7 +90,7 @@ void hints_take_reply(struct leaderless_shards *shards,
     list_append(&hints->replies, &held->link);
     if (!has_room(shards, &hint)) {
         hints->dropped_total += shards->ctx->options.hint_bytes_max > 0 ? hint.target_count : 0;
-        pass_on(shards, held);
+        deliver_reply(shards, held);
         return;
     }
     held->ticket = hint_store_add(&hints->store, shards->ctx->wal, &hint);
@@ -108,7 +108,7 @@ void hints_log_done(struct leaderless_shards *shards)
     struct list *link = list_first(replies);
     while (link != NULL &&
            LIST_ITEM(link, struct held_reply, link)->ticket <= wal_durable(shards->ctx->wal)) {
-        pass_on(shards, LIST_ITEM(link, struct held_reply, link));
+        deliver_reply(shards, LIST_ITEM(link, struct held_reply, link));
         link = list_first(replies);
     }
 }
@@ -122,7 +122,7 @@ static void make_due(struct leaderless_shards *shards, struct hint_queue *queue)
     shards->hints->look_at_ms = shards->ctx->now_ms;
 }
 
-void hints_met(struct leaderless_shards *shards, node_id peer)
+void hints_on_peer_connected(struct leaderless_shards *shards, node_id peer)
 {
     struct list *queues = &shards->hints->store.queues;
     for (struct list *link = queues->next; link != queues; link = link->next) {

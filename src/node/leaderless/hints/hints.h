@@ -52,7 +52,7 @@ void hints_take_reply(struct leaderless_shards *shards,
 /* The log is durable further on. */
 void hints_log_done(struct leaderless_shards *shards);
 /* A connection came up: its hints are due at once. */
-void hints_met(struct leaderless_shards *shards, node_id peer);
+void hints_on_peer_connected(struct leaderless_shards *shards, node_id peer);
 /* PEER_HINTS_ACK. */
 void hints_acknowledged(struct leaderless_shards *shards, node_id from, struct reader *r);
 /* Sends the batches that are due, and drops the hints of targets that have left. */

@@ -8,20 +8,20 @@
 #include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/time_lead.h"
 
-static struct key_copy describe(const struct leaderless_shards *shards,
-                                const struct leaderless_record *record,
-                                node_id target)
+static struct key_copy describe_record(const struct leaderless_shards *shards,
+                                       const struct leaderless_record *record,
+                                       node_id target)
 {
     const hlc_time now = shards->clock.stamps.hlc.last;
     struct key_copy copy = {.target = target, .dot = version_stamp(&record->version)};
-    struct cells cells = {0};
+    struct crdt crdt = {0};
     if (record->is_merged) {
-        (void)cells_read(record->value, &cells); /* Decoding the record has checked them. */
+        (void)crdt_read(record->value, &crdt); /* Decoding the record has checked them. */
     }
-    merging_view(record, now, &copy.view);
-    copy.parts = cells_parts_of(&cells, &copy.view, now);
+    crdt_store_view(record, now, &copy.view);
+    copy.parts = crdt_parts_of(&crdt, &copy.view, now);
     copy.written_ms = leaderless_time_to_real(hlc_to_ms(copy.dot.hlc), shards->clock.lead_ms);
-    copy.digest = copy.view.kind != CELLS_NOTHING ? stored_hash_one(record, now, 0) : 0;
+    copy.digest = copy.view.kind != CRDT_NOTHING ? stored_hash_one(record, now, 0) : 0;
     return copy;
 }
 
@@ -38,10 +38,10 @@ int key_copy_visit_stored(struct leaderless_shards *shards,
     struct stored_version stored;
     const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(shards->ctx, err);
+        node_check_read(shards->ctx, err);
         return err;
     }
-    const struct key_copy copy = describe(shards, &stored.record, NODE_NONE);
+    const struct key_copy copy = describe_record(shards, &stored.record, NODE_NONE);
     visit(context, &copy);
     stored_release(&replica->machine, &stored);
     return Q_OK;
@@ -59,7 +59,7 @@ static bool visit_queue(const struct leaderless_shards *shards,
             payload_bytes(LIST_ITEM(link, struct hint_item, link)->hint->record);
         struct leaderless_record record;
         if (leaderless_record_decode(bytes, &record) == Q_OK && bytes_equal(record.key, key)) {
-            const struct key_copy copy = describe(shards, &record, queue->target);
+            const struct key_copy copy = describe_record(shards, &record, queue->target);
             visit(context, &copy);
             return true;
         }

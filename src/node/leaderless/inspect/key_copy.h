@@ -15,8 +15,8 @@ struct key_copy {
     struct dot dot; /* Zero if nothing is stored. */
     uint64_t written_ms;
     uint64_t digest; /* Equal on replicas whose reads are equal; 0 if the key does not exist. */
-    struct cells_view view;
-    struct cells_parts parts;
+    struct crdt_view view;
+    struct crdt_parts parts;
 };
 
 typedef void (*key_copy_fn)(void *context, const struct key_copy *copy);

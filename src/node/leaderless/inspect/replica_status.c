@@ -122,16 +122,17 @@ void node_leaderless_summary(const struct leaderless_shards *shards,
 {
     const struct scrubs *scrubs = &shards->scrubs;
     const struct hints *hints = shards->hints;
-    *out_summary = (struct leaderless_summary){.count = shards->count,
-                                               .hints = hints->store.count,
-                                               .hint_bytes = hints->store.bytes,
-                                               .hints_delivered = hints->delivered_total,
-                                               .hints_dropped = hints->dropped_total,
-                                               .stranded_sent = shards->stranded.sent_count,
-                                               .stranded_scanned = shards->stranded.scanned_count,
-                                               .comparisons = scrubs->rounds,
-                                               .repairs = scrubs->repairs,
-                                               .tombstone_bytes = merging_tombstones_size(shards)};
+    *out_summary =
+        (struct leaderless_summary){.count = shards->count,
+                                    .hints = hints->store.count,
+                                    .hint_bytes = hints->store.bytes,
+                                    .hints_delivered = hints->delivered_total,
+                                    .hints_dropped = hints->dropped_total,
+                                    .stranded_sent = shards->stranded.sent_count,
+                                    .stranded_scanned = shards->stranded.scanned_count,
+                                    .comparisons = scrubs->rounds,
+                                    .repairs = scrubs->repairs,
+                                    .tombstone_bytes = crdt_store_tombstones_size(shards)};
     for (size_t i = 0; i < shards->count; i++) {
         struct leaderless_status status;
         node_leaderless_status(shards, i, &status);
@@ -154,7 +155,7 @@ uint64_t node_leaderless_hash(struct leaderless_shards *shards, group_id group)
     struct leaderless_replica *replica = groups_leaderless(shards->groups, group);
     uint64_t hash = 0;
     if (replica != NULL) {
-        node_judge_read(shards->ctx,
+        node_check_read(shards->ctx,
                         stored_hash(&replica->machine, shards->clock.stamps.hlc.last, &hash));
     }
     return hash;

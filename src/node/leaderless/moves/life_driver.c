@@ -136,7 +136,7 @@ static void propose_placed(struct leaderless_replica *replica)
     router_change_map(replica->shards->router, &moving->change, &command, 0);
 }
 
-static void save(struct leaderless_replica *replica)
+static void save_state(struct leaderless_replica *replica)
 {
     leaderless_save_state(replica);
     if (replica_life_is_retired(&replica->life) && replica->drained_ticket == 0) {
@@ -164,7 +164,7 @@ static bool step(struct leaderless_replica *replica,
         transfer_stop(replica);
     }
     if (effects.saves) {
-        save(replica);
+        save_state(replica);
     }
     if (effects.is_data_lost) {
         log_event(LOG_WARN, "lost_shard", "shard=%u", replica->group);
@@ -194,7 +194,7 @@ static void free_origins(struct leaderless *core, const struct holders *holders)
     }
 }
 
-static bool fits(const struct vector *applied, const struct vector *coming)
+static bool vector_fits(const struct vector *applied, const struct vector *coming)
 {
     size_t count = applied->count;
     for (size_t i = 0; i < coming->count; i++) {
@@ -251,7 +251,7 @@ void life_driver_stop(struct leaderless_replica *replica)
     }
 }
 
-void life_driver_rescued(struct leaderless_replica *replica)
+void life_driver_on_recover(struct leaderless_replica *replica)
 {
     if (!successor_is(replica)) {
         life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
@@ -261,12 +261,12 @@ void life_driver_rescued(struct leaderless_replica *replica)
 
 void life_driver_make_room(struct leaderless_replica *replica, const struct vector *coming)
 {
-    if (!fits(&replica->core.applied, coming)) {
+    if (!vector_fits(&replica->core.applied, coming)) {
         const struct holders holders = leaderless_holders(replica->shards, replica->group);
         leaderless_jump(&replica->core, &(struct vector){.floor = coming->floor});
         free_origins(&replica->core, &holders);
     }
-    if (!fits(&replica->core.applied, coming)) {
+    if (!vector_fits(&replica->core.applied, coming)) {
         /* The present holders may have joined after this part of the log. */
         free_origins(&replica->core, &(struct holders){0});
     }

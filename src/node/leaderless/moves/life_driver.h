@@ -21,7 +21,7 @@ void life_driver_tick(struct leaderless_replica *replica);
 void life_driver_stop(struct leaderless_replica *replica);
 /* After a disaster recovery: the replica's state counts as complete, unless a reshard fills it, and
  * the replica resyncs with the other survivors. */
-void life_driver_rescued(struct leaderless_replica *replica);
+void life_driver_on_recover(struct leaderless_replica *replica);
 /* During log replay, before the origins of `coming` are added: frees entries of V if they would not
  * fit. The log records when the floor rose, but not when entries were freed. */
 void life_driver_make_room(struct leaderless_replica *replica, const struct vector *coming);

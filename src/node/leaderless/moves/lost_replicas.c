@@ -32,7 +32,7 @@ static bool check_contact(struct leaderless_shards *shards)
         }
         heard += peer_is_live(shards->links, id);
         if (links_silent_ms(shards->links, id) >= ctx->options.election_min_ms) {
-            liveness_ask(shards->groups, id);
+            liveness_probe(shards->groups, id);
         }
     }
     const size_t own = cluster_members_have_process(ctx->view.map, voters, ctx->self);

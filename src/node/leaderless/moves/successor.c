@@ -73,7 +73,7 @@ struct filling {
     uint64_t sealed_ms; /* Since when, here. */
     uint32_t seals;     /* That came to nothing. */
     uint64_t rest_until_ms;
-    wal_ticket ticket; /* The log says that everything is here. */
+    wal_lsn ticket; /* The log says that everything is here. */
     bool is_asking;
     uint64_t wait_until_ms;
     struct map_change change;
@@ -103,7 +103,8 @@ void successor_stop(struct leaderless_replica *replica)
     }
 }
 
-static void start(struct leaderless_replica *replica, const struct cluster_keyspace *successor)
+static void start_filling(struct leaderless_replica *replica,
+                          const struct cluster_keyspace *successor)
 {
     const struct cluster_map *map = replica->ctx->view.map;
     const size_t count = cluster_map_keyspace(map, successor->succeeds)->shard_count;
@@ -197,7 +198,7 @@ static void ask_here(struct leaderless_replica *replica,
     }
 }
 
-static void ask(struct leaderless_replica *replica, struct source *source)
+static void ask_source(struct leaderless_replica *replica, struct source *source)
 {
     struct leaderless_shards *shards = replica->shards;
     const struct cluster_shard *shard = cluster_map_shard(shards->ctx->view.map, source->group);
@@ -306,7 +307,7 @@ static void ask_what_is_due(struct leaderless_replica *replica)
     }
     for (size_t i = 0; i < filling->count && open < QUESTIONS_MAX; i++) {
         if (is_due(replica, &filling->sources[i])) {
-            ask(replica, &filling->sources[i]);
+            ask_source(replica, &filling->sources[i]);
             open++;
         }
     }
@@ -326,7 +327,9 @@ static struct source *find_source(const struct leaderless_replica *replica, grou
 }
 
 /* Before cluster version 4, only the first page says what there is when the last one has come. */
-static void note(struct source *source, const struct leaderless_message *answer, uint64_t sealed)
+static void note_page(struct source *source,
+                      const struct leaderless_message *answer,
+                      uint64_t sealed)
 {
     if (answer->place == 0 || answer->since.size > 0) {
         source->will = answer->applied;
@@ -361,7 +364,7 @@ void successor_answered(struct leaderless_replica *replica,
         }
     }
     source->is_asked = false;
-    note(source, answer, replica->filling->sealed);
+    note_page(source, answer, replica->filling->sealed);
     /* The next request does not wait for a heartbeat. Under a seal, reports do not either. */
     const uint64_t sealed_ms = shards->ctx->now_ms + SEALED_ASK_MS;
     if (source->place != 0 || source->record_count >= MANY_WRITES) {
@@ -377,7 +380,7 @@ void successor_answered(struct leaderless_replica *replica,
 
 /* ---- reports ---- */
 
-static void answered(struct map_change *change)
+static void on_report_done(struct map_change *change)
 {
     struct leaderless_replica *replica = change->owner;
     replica->filling->is_asking = false;
@@ -385,7 +388,7 @@ static void answered(struct map_change *change)
         replica->ctx->now_ms + (change->result == Q_OK ? 0 : PAUSE_MS);
 }
 
-static void report(struct leaderless_replica *replica)
+static void report_filled(struct leaderless_replica *replica)
 {
     struct filling *filling = replica->filling;
     struct leaderless_shards *shards = replica->shards;
@@ -408,12 +411,12 @@ static void report(struct leaderless_replica *replica)
         .time = filling->sealed != 0 ? shards->clock.stamps.hlc.last : 0,
     };
     filling->is_asking = true;
-    filling->change.done = answered;
+    filling->change.done = on_report_done;
     filling->change.owner = replica;
     router_change_map(shards->router, &filling->change, &command, 0);
 }
 
-static void unsealed(struct map_change *change)
+static void on_unseal_done(struct map_change *change)
 {
     struct leaderless_replica *replica = change->owner;
     replica->filling->is_unsealing = false;
@@ -430,7 +433,7 @@ static void unseal(struct leaderless_replica *replica)
     };
     Q_MARK(SUCCESSOR_UNSEALS);
     filling->is_unsealing = true;
-    filling->unseal.done = unsealed;
+    filling->unseal.done = on_unseal_done;
     filling->unseal.owner = replica;
     router_change_map(replica->shards->router, &filling->unseal, &command, 0);
 }
@@ -509,12 +512,12 @@ void successor_turn(struct leaderless_replica *replica)
         successor_stop(replica);
     }
     if (replica->filling == NULL) {
-        start(replica, keyspace);
+        start_filling(replica, keyspace);
     }
     note_seal(replica, keyspace->sealed);
     ask_what_is_due(replica);
     if (keyspace->sealed == 0 ? is_following(replica) : has_the_last(replica)) {
-        report(replica);
+        report_filled(replica);
     } else if (keyspace->sealed != 0) {
         (void)has_come(replica, replica->ctx->now_ms + SEALED_LOOK_MS);
     }

@@ -32,7 +32,7 @@ static bool is_idle(const struct page_reader *reader)
     return reader->replica->ctx->now_ms > reader->heard_at_ms + IDLE_MS;
 }
 
-static const struct placement *placement_of(const struct page *page)
+static const struct placement *placement_of(const struct state_page *page)
 {
     return page->keyspace != KEYSPACE_NONE
                ? view_placement(&page->shards->ctx->view, page->keyspace)
@@ -61,7 +61,7 @@ static bool may_share_keys(const struct page_reader *reader, const struct placem
  * end of that range. Only placement by slots follows the order of the keys. */
 static uint64_t seek_range(const struct page_reader *reader, uint64_t *place)
 {
-    const struct page *page = &reader->page;
+    const struct state_page *page = &reader->page;
     const struct placement *placement = placement_of(page);
     if (placement != NULL && *place == 0 && !may_share_keys(reader, placement)) {
         *place = KEY_PLACE_END;
@@ -123,7 +123,7 @@ static bool visit_stored(void *context, const struct leaderless_record *record)
     if (leaderless_record_is_covered(record, &stored->known)) {
         stored->skipped_size += record->value.size;
     } else {
-        (void)page_add(&stored->page, record); /* The slice has its own limit. */
+        (void)state_page_add(&stored->page, record); /* The slice has its own limit. */
     }
     return buf_size(&stored->page.records) < stored->size_max &&
            stored->skipped_size < SKIPPED_SIZE_MAX &&
@@ -144,13 +144,13 @@ static int read_stored(void *owner, struct engine *view)
 static void end_page(void *owner, int err)
 {
     struct page_reader *reader = owner;
-    struct page *page = &reader->page;
+    struct state_page *page = &reader->page;
     if (err != Q_OK ||
         (page->keyspace != KEYSPACE_NONE && page->keyspace != reader->replica->successor)) {
         page_reader_free(reader);
         return;
     }
-    page_take(page, &reader->stored.page);
+    state_page_take(page, &reader->stored.page);
     reader->position.place = reader->stored.place;
     reader->ops->end(reader);
 }
@@ -173,32 +173,32 @@ bool page_streams_reach(const struct leaderless *core, const struct vector *upto
 /* Adds one stretch of the origin at `index` in V, and raises *time past it. False at its end. */
 static bool add_stretch(struct leaderless_replica *replica,
                         size_t index,
-                        struct page *page,
+                        struct state_page *page,
                         uint64_t below_place,
                         hlc_time *time)
 {
     const struct leaderless *core = &replica->core;
-    struct stretch stretch;
+    struct origin_range origin_range;
     if (leaderless_relay(core, core->applied.entries[index].origin, *time, STRETCH_SIZE,
-                         &stretch) != STREAM_STRETCH) {
+                         &origin_range) != ORIGIN_LOOKUP_RANGE) {
         return false;
     }
-    for (size_t i = 0; i < stretch.count; i++) {
+    for (size_t i = 0; i < origin_range.count; i++) {
         const struct bytes write =
-            origin_stream_at(&core->origins[index].stream, stretch.first + i)->payload;
+            origin_stream_at(&core->origins[index].stream, origin_range.first + i)->payload;
         if (key_place(leaderless_record_key(write)) < below_place &&
             !expired_values_is_obsolete(replica, write)) {
-            page_add_operation(page, write);
+            state_page_add_operation(page, write);
         }
     }
-    *time = stretch.until;
+    *time = origin_range.until;
     return true;
 }
 
 /* Adds the new writes to the keys before the position. False if the page fills up first. The
  * origins take turns, so that none falls out of its stream while another is served. */
 static bool add_writes(struct leaderless_replica *replica,
-                       struct page *page,
+                       struct state_page *page,
                        struct scan_position *position)
 {
     struct vector upto = replica->core.applied;
@@ -245,7 +245,7 @@ struct page_reader *page_reader_new(struct leaderless_replica *replica,
     reader->scan = bulk_scan_new(replica->ctx, ops->job, &scan_ops, reader);
     reader->to = to;
     reader->heard_at_ms = replica->ctx->now_ms;
-    reader->page = (struct page){.shards = replica->shards, .group = group};
+    reader->page = (struct state_page){.shards = replica->shards, .group = group};
     list_append(&replica->senders, &reader->link);
     return reader;
 }
@@ -289,8 +289,8 @@ bool page_reader_is_past_keys(const struct page_reader *reader)
 void page_reader_send(struct page_reader *reader)
 {
     reader->message.next = reader->position.place;
-    page_send(&reader->page, reader->replica->shards, reader->to, reader->page.group,
-              &reader->message);
+    state_page_send(&reader->page, reader->replica->shards, reader->to, reader->page.group,
+                    &reader->message);
     buf_deinit(&reader->page.records);
 }
 

@@ -38,7 +38,7 @@ struct stored_slice {
     size_t keys_max; /* 0 = the page has no stored versions. */
     size_t size_max;
     size_t skipped_size;
-    struct page page;
+    struct state_page page;
 };
 
 /* One receiver's scan. Its replica frees it after a failed read, or when the receiver is silent. */
@@ -51,7 +51,7 @@ struct page_reader {
     uint64_t heard_at_ms;
     struct vector known; /* The receiver has these writes. */
     struct scan_position position;
-    struct page page; /* Its group is the receiver's shard. */
+    struct state_page page; /* Its group is the receiver's shard. */
     struct leaderless_message message;
     uint8_t since[LEADERLESS_SINCE_SIZE_MAX]; /* Borrowed by the message. */
     struct stored_slice stored;               /* A running slice uses only this. */

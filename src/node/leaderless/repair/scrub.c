@@ -29,8 +29,8 @@
 /* A step under way: some slices of one replica, one after the other. */
 struct scrub {
     struct leaderless_replica *replica;
-    struct bulk_scan *scan; /* Owned. It is idle while the step waits for answers. */
-    struct slice slice;     /* As of the question. */
+    struct bulk_scan *scan;   /* Owned. It is idle while the step waits for answers. */
+    struct scrub_slice slice; /* As of the question. */
     bool is_rereading;
     bool has_changed; /* The own slice, between the question and the second read. */
     uint64_t map_version;
@@ -39,9 +39,9 @@ struct scrub {
     uint64_t bytes_left;
     uint32_t tries;
     bool is_second;      /* This slice had differences, which count if they are still there. */
-    struct buf findings; /* Owned: those, by opinions_hash. */
+    struct buf findings; /* Owned: those, by scrub_replies_hash. */
     size_t count;
-    struct opinion opinions[REPLICAS_MAX]; /* The first one is the own. */
+    struct scrub_reply opinions[REPLICAS_MAX]; /* The first one is the own. */
 };
 
 /* The answer to a peer's question, until its slice has been read. */
@@ -52,7 +52,7 @@ struct scrub_answer {
     uint64_t hash; /* The peer's. */
     struct leaderless_message message;
     struct bulk_scan *scan; /* Owned. */
-    struct slice slice;
+    struct scrub_slice slice;
 };
 
 /* ---- whose turn it is ---- */
@@ -172,7 +172,7 @@ static void send_question(const struct scrub *step, node_id to, bool asks)
 }
 
 /* Reads the slice from `place` on, up to `end` if that is not 0, and then asks about it. */
-static void ask(struct scrub *step, uint64_t place, uint64_t end)
+static void request_slice(struct scrub *step, uint64_t place, uint64_t end)
 {
     step->slice.place = place;
     step->slice.end = end;
@@ -196,7 +196,7 @@ static void send_questions(struct scrub *step)
 /* ---- answers ---- */
 
 /* A slice has been dealt with up to `next`. */
-static void go_on(struct scrub *step, uint64_t next)
+static void advance_scrub(struct scrub *step, uint64_t next)
 {
     struct leaderless_replica *replica = step->replica;
     uint64_t size = SLICE_KEYS + buf_size(&step->slice.page.records);
@@ -213,7 +213,7 @@ static void go_on(struct scrub *step, uint64_t next)
     } else if (step->bytes_left == 0) {
         end_step(step);
     } else {
-        ask(step, next, 0);
+        request_slice(step, next, 0);
     }
 }
 
@@ -232,9 +232,9 @@ static struct payload *make_deletion(const struct leaderless_record *of)
 
 /* Takes what a majority has, in the place of whatever there is: nothing else can set right what V
  * covers. False when the key is being written. */
-static bool repair(struct leaderless_replica *replica,
-                   const struct opinion *own,
-                   const struct opinion *right)
+static bool repair_key(struct leaderless_replica *replica,
+                       const struct scrub_reply *own,
+                       const struct scrub_reply *right)
 {
     struct leaderless_shards *shards = replica->shards;
     if (leaderless_replica_is_writing(replica, own->is_at ? own->record.key : right->record.key)) {
@@ -259,23 +259,23 @@ struct outcome {
 };
 
 /* All replicas have stood by what they say of this key. */
-static void settle(struct scrub *step, struct outcome *outcome)
+static void resolve_difference(struct scrub *step, struct outcome *outcome)
 {
     struct leaderless_replica *replica = step->replica;
-    const size_t right = opinions_majority(step->opinions, step->count);
-    const struct opinion *own = &step->opinions[0];
+    const size_t right = scrub_replies_majority(step->opinions, step->count);
+    const struct scrub_reply *own = &step->opinions[0];
     if (right == step->count) {
         outcome->split++;
         return;
     }
     for (size_t i = 1; i < step->count; i++) {
-        struct opinion *opinion = &step->opinions[i];
+        struct scrub_reply *opinion = &step->opinions[i];
         opinion->is_wrong = opinion->is_wrong || opinion->hash != step->opinions[right].hash;
     }
     if (own->hash == step->opinions[right].hash) {
         return;
     }
-    if (repair(replica, own, &step->opinions[right])) {
+    if (repair_key(replica, own, &step->opinions[right])) {
         outcome->repaired++;
     } else {
         replica->checks.is_open = true;
@@ -293,7 +293,7 @@ static bool was_found(const struct scrub *step, uint64_t finding)
     return false;
 }
 
-static void tell(struct scrub *step, const struct outcome *outcome)
+static void report_outcome(struct scrub *step, const struct outcome *outcome)
 {
     struct leaderless_replica *replica = step->replica;
     replica->shards->scrubs.repairs += outcome->repaired;
@@ -318,20 +318,20 @@ static void tell(struct scrub *step, const struct outcome *outcome)
 }
 
 /* Goes through the keys up to `end`. True when differences were found that are new. */
-static bool judge(struct scrub *step, uint64_t end)
+static bool compare_keys(struct scrub *step, uint64_t end)
 {
     struct outcome outcome = {0};
     bool has_news = false;
-    opinions_begin(step->opinions, step->count);
-    while (opinions_next(step->opinions, step->count, end)) {
-        const enum opinions_verdict verdict =
-            opinions_judge(step->opinions, step->count, step->slice.now);
+    scrub_replies_begin(step->opinions, step->count);
+    while (scrub_replies_next(step->opinions, step->count, end)) {
+        const enum scrub_verdict verdict =
+            scrub_replies_compare(step->opinions, step->count, step->slice.now);
         if (verdict == OPINIONS_AGREE) {
             continue;
         }
-        const uint64_t finding = opinions_hash(step->opinions, step->count);
+        const uint64_t finding = scrub_replies_hash(step->opinions, step->count);
         if (verdict == OPINIONS_DIFFER && was_found(step, finding)) {
-            settle(step, &outcome);
+            resolve_difference(step, &outcome);
         } else if (verdict == OPINIONS_DIFFER && !step->is_second) {
             buf_append(&step->findings, bytes_of(&finding, sizeof finding));
             has_news = true;
@@ -339,7 +339,7 @@ static bool judge(struct scrub *step, uint64_t end)
             step->replica->checks.is_open = true;
         }
     }
-    tell(step, &outcome);
+    report_outcome(step, &outcome);
     return has_news;
 }
 
@@ -348,28 +348,28 @@ static uint64_t common_end(const struct scrub *step)
 {
     uint64_t end = step->slice.next;
     for (size_t i = 1; i < step->count; i++) {
-        const struct opinion *opinion = &step->opinions[i];
+        const struct scrub_reply *opinion = &step->opinions[i];
         end = opinion->next != 0 && (end == 0 || opinion->next < end) ? opinion->next : end;
     }
     return end;
 }
 
 /* The own slice has been read again, after a peer's answer that differs. */
-static void compare(struct scrub *step)
+static void compare_slice(struct scrub *step)
 {
     const uint64_t end = common_end(step);
     if (step->has_changed && step->tries++ < TRIES_MAX) {
-        ask(step, step->slice.place, 0);
+        request_slice(step, step->slice.place, 0);
         return;
     }
     if (step->has_changed) {
         step->replica->checks.is_open = true;
-    } else if (judge(step, end)) {
+    } else if (compare_keys(step, end)) {
         step->is_second = true;
-        ask(step, step->slice.place, end);
+        request_slice(step, step->slice.place, end);
         return;
     }
-    go_on(step, end);
+    advance_scrub(step, end);
 }
 
 static bool note_own_vector(void *owner)
@@ -385,7 +385,7 @@ static int read_own(void *owner, struct engine *view)
     if (!step->is_rereading) {
         return slice_read(view, &step->slice, SLICE_KEYS, SLICE_BYTES);
     }
-    struct slice now = step->slice;
+    struct scrub_slice now = step->slice;
     now.end = step->slice.next;
     now.page.records = step->opinions[0].records;
     const int err = slice_read(view, &now, ANSWER_KEYS, ANSWER_BYTES);
@@ -401,28 +401,28 @@ static void on_own_read(void *owner, int err)
         !may_compare(step->replica)) {
         end_step(step);
     } else if (step->is_rereading) {
-        compare(step);
+        compare_slice(step);
     } else {
         send_questions(step);
     }
 }
 
 /* All have spoken. */
-static void conclude(struct scrub *step)
+static void conclude_slice(struct scrub *step)
 {
     struct node_context *ctx = step->replica->ctx;
     for (size_t i = 1; i < step->count; i++) {
         step->is_rereading |= !step->opinions[i].is_same;
     }
     if (!step->is_rereading) {
-        go_on(step, common_end(step));
+        advance_scrub(step, common_end(step));
     } else if (!step->is_second) {
         bulk_scan_request(step->scan, 0); /* The longer it waits, the likelier is a change. */
     } else {
         /* A repair may follow, and no write must come in between. The rows were just read. */
         (void)note_own_vector(step);
         const int err = read_own(step, ctx->engine);
-        node_judge_read(ctx, err);
+        node_check_read(ctx, err);
         on_own_read(step, err);
     }
 }
@@ -439,7 +439,7 @@ void scrub_answered(struct leaderless_replica *replica,
     }
     bool all_have_spoken = true;
     for (size_t i = 1; i < step->count; i++) {
-        struct opinion *opinion = &step->opinions[i];
+        struct scrub_reply *opinion = &step->opinions[i];
         if (opinion->node == from && !opinion->has_spoken) {
             opinion->has_spoken = true;
             opinion->is_same = answer->is_done;
@@ -453,7 +453,7 @@ void scrub_answered(struct leaderless_replica *replica,
         all_have_spoken = all_have_spoken && opinion->has_spoken;
     }
     if (all_have_spoken && may_compare(replica)) {
-        conclude(step);
+        conclude_slice(step);
     }
 }
 
@@ -481,7 +481,7 @@ static void send_answer(void *owner, int err)
 {
     struct scrub_answer *answer = owner;
     struct leaderless_replica *replica = answer->replica;
-    struct slice *slice = &answer->slice;
+    struct scrub_slice *slice = &answer->slice;
     const bool is_same = slice->hash == answer->hash && slice->next == slice->end;
     if (is_same) {
         buf_clear(&slice->page.records);
@@ -584,7 +584,7 @@ static void begin_step(struct leaderless_replica *replica)
         }
     }
     if (step->count > 1) {
-        ask(step, checks->place, 0);
+        request_slice(step, checks->place, 0);
     } else {
         end_round(step);
     }

@@ -5,7 +5,7 @@
 #include "db/machine/keys.h"
 #include "node/leaderless/repair/scrub_private.h"
 
-static void read_key(struct opinion *opinion)
+static void read_key(struct scrub_reply *opinion)
 {
     opinion->has_key = reader_left(&opinion->rest) > 0;
     if (opinion->has_key) {
@@ -16,10 +16,10 @@ static void read_key(struct opinion *opinion)
     }
 }
 
-void opinions_begin(struct opinion *opinions, size_t count)
+void scrub_replies_begin(struct scrub_reply *opinions, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        const struct opinion *of = &opinions[opinions[i].is_same ? 0 : i];
+        const struct scrub_reply *of = &opinions[opinions[i].is_same ? 0 : i];
         opinions[i].rest = reader_of(buf_bytes(&of->records));
         opinions[i].is_at = false;
         read_key(&opinions[i]);
@@ -27,15 +27,15 @@ void opinions_begin(struct opinion *opinions, size_t count)
 }
 
 /* The order of keys in a shard: by place, then by their bytes. */
-static bool is_before(const struct opinion *a, const struct opinion *b)
+static bool is_before(const struct scrub_reply *a, const struct scrub_reply *b)
 {
     return a->place != b->place ? a->place < b->place
                                 : bytes_compare(a->record.key, b->record.key) < 0;
 }
 
-bool opinions_next(struct opinion *opinions, size_t count, uint64_t end)
+bool scrub_replies_next(struct scrub_reply *opinions, size_t count, uint64_t end)
 {
-    const struct opinion *first = NULL;
+    const struct scrub_reply *first = NULL;
     for (size_t i = 0; i < count; i++) {
         if (opinions[i].is_at) {
             read_key(&opinions[i]);
@@ -56,7 +56,7 @@ bool opinions_next(struct opinion *opinions, size_t count, uint64_t end)
 
 /* Every replica has had every version that one of them holds. Then all hold the newest, unless it
  * was deleted since and some have forgotten that already. */
-static bool is_settled(const struct opinion *opinions, size_t count)
+static bool is_settled(const struct scrub_reply *opinions, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < count && opinions[i].is_at; k++) {
@@ -68,7 +68,7 @@ static bool is_settled(const struct opinion *opinions, size_t count)
     return true;
 }
 
-enum opinions_verdict opinions_judge(struct opinion *opinions, size_t count, hlc_time now)
+enum scrub_verdict scrub_replies_compare(struct scrub_reply *opinions, size_t count, hlc_time now)
 {
     bool is_equal = true;
     for (size_t i = 0; i < count; i++) {
@@ -81,7 +81,7 @@ enum opinions_verdict opinions_judge(struct opinion *opinions, size_t count, hlc
     return is_settled(opinions, count) ? OPINIONS_DIFFER : OPINIONS_UNDER_WAY;
 }
 
-size_t opinions_majority(const struct opinion *opinions, size_t count)
+size_t scrub_replies_majority(const struct scrub_reply *opinions, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         size_t alike = 0;
@@ -96,9 +96,9 @@ size_t opinions_majority(const struct opinion *opinions, size_t count)
     return count;
 }
 
-uint64_t opinions_hash(const struct opinion *opinions, size_t count)
+uint64_t scrub_replies_hash(const struct scrub_reply *opinions, size_t count)
 {
-    const struct opinion *any = &opinions[0];
+    const struct scrub_reply *any = &opinions[0];
     uint64_t hash = 0;
     for (size_t i = 0; i < count; i++) {
         any = opinions[i].is_at ? &opinions[i] : any;

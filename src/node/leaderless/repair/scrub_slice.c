@@ -15,14 +15,14 @@ uint64_t version_hash(const struct leaderless_record *record, hlc_time now)
 }
 
 struct reading {
-    struct slice *slice;
+    struct scrub_slice *slice;
     size_t bytes_max;
 };
 
 static bool add_version(void *context, const struct leaderless_record *record)
 {
     const struct reading *reading = context;
-    struct slice *slice = reading->slice;
+    struct scrub_slice *slice = reading->slice;
     if (slice->end != 0 && key_place(record->key) >= slice->end) {
         return false;
     }
@@ -30,11 +30,11 @@ static bool add_version(void *context, const struct leaderless_record *record)
     if (hash != 0) {
         slice->hash = hash_bytes_seeded(bytes_of(&hash, sizeof hash), slice->hash);
     }
-    (void)page_add(&slice->page, record); /* The page's limit applies only to transfers. */
+    (void)state_page_add(&slice->page, record); /* The page's limit applies only to transfers. */
     return buf_size(&slice->page.records) < reading->bytes_max;
 }
 
-int slice_read(struct engine *engine, struct slice *slice, size_t keys_max, size_t bytes_max)
+int slice_read(struct engine *engine, struct scrub_slice *slice, size_t keys_max, size_t bytes_max)
 {
     struct reading reading = {.slice = slice, .bytes_max = bytes_max};
     uint64_t next = slice->place;

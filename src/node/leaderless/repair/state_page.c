@@ -7,15 +7,15 @@
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/private.h"
 
-static bool takes(const struct page *page, struct bytes key)
+static bool takes_key(const struct state_page *page, struct bytes key)
 {
     return page->keyspace == KEYSPACE_NONE ||
            view_group_of_key(&page->shards->ctx->view, page->keyspace, key) == page->group;
 }
 
-bool page_add(void *context, const struct leaderless_record *record)
+bool state_page_add(void *context, const struct leaderless_record *record)
 {
-    struct page *page = context;
+    struct state_page *page = context;
     const size_t most = 4 + LEADERLESS_RECORD_HEAD_MAX + record->key.size + record->value.size;
     struct writer w = writer_of(buf_reserve(&page->records, most), most);
     uint8_t *start = w.at;
@@ -29,19 +29,19 @@ bool page_add(void *context, const struct leaderless_record *record)
     return buf_size(&page->records) < PAGE_SIZE;
 }
 
-void page_add_operation(struct page *page, struct bytes operation)
+void state_page_add_operation(struct state_page *page, struct bytes operation)
 {
-    if (takes(page, leaderless_record_key(operation))) {
+    if (takes_key(page, leaderless_record_key(operation))) {
         leaderless_append_record(&page->records, operation);
         page->count++;
     }
 }
 
-void page_take(struct page *page, struct page *other)
+void state_page_take(struct state_page *page, struct state_page *other)
 {
     if (page->keyspace != KEYSPACE_NONE) {
         for (struct reader r = reader_of(buf_bytes(&other->records)); reader_left(&r) > 0;) {
-            page_add_operation(page, read_sized(&r));
+            state_page_add_operation(page, read_sized(&r));
         }
     } else {
         buf_append(&page->records, buf_bytes(&other->records));
@@ -52,10 +52,10 @@ void page_take(struct page *page, struct page *other)
 }
 
 /* Delivers a page to a successor on this node. */
-static void deliver(const struct page *page,
-                    struct groups *groups,
-                    group_id group,
-                    const struct leaderless_message *message)
+static void deliver_locally(const struct state_page *page,
+                            struct groups *groups,
+                            group_id group,
+                            const struct leaderless_message *message)
 {
     struct leaderless_replica *replica = groups_leaderless(groups, group);
     struct origin_operation *operations = heap_alloc(page->count * sizeof *operations + 1);
@@ -70,16 +70,16 @@ static void deliver(const struct page *page,
     heap_free(operations);
 }
 
-void page_send(struct page *page,
-               struct leaderless_shards *shards,
-               node_id to,
-               group_id group,
-               struct leaderless_message *message)
+void state_page_send(struct state_page *page,
+                     struct leaderless_shards *shards,
+                     node_id to,
+                     group_id group,
+                     struct leaderless_message *message)
 {
     message->kind = LEADERLESS_MSG_STATE;
     message->record_count = page->count;
     if (to == shards->ctx->self) {
-        deliver(page, shards->groups, group, message);
+        deliver_locally(page, shards->groups, group, message);
         buf_clear(&page->records);
         page->count = 0;
         return;

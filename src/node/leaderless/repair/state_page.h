@@ -10,7 +10,7 @@
 #define PAGE_KEYS_MAX 8192
 
 /* Zeroed but for `node`: empty, and takes whatever comes. */
-struct page {
+struct state_page {
     const struct leaderless_shards *shards;
     keyspace_id keyspace; /* Only keys that belong to `group` there; KEYSPACE_NONE = all. */
     group_id group;
@@ -19,17 +19,17 @@ struct page {
 };
 
 /* A stored_visit_fn, which takes any key: false when it is full. */
-bool page_add(void *page, const struct leaderless_record *record);
+bool state_page_add(void *page, const struct leaderless_record *record);
 /* Adds an encoded record, if its key belongs to the page. */
-void page_add_operation(struct page *page, struct bytes operation);
+void state_page_add_operation(struct state_page *page, struct bytes operation);
 /* Moves those records of `other` to it whose keys belong to it, and empties `other`. */
-void page_take(struct page *page, struct page *other);
+void state_page_take(struct state_page *page, struct state_page *other);
 /* Sends it, with its number of records, and empties it. The message has the map version under which
  * the page was read. */
-void page_send(struct page *page,
-               struct leaderless_shards *shards,
-               node_id to,
-               group_id group,
-               struct leaderless_message *message);
+void state_page_send(struct state_page *page,
+                     struct leaderless_shards *shards,
+                     node_id to,
+                     group_id group,
+                     struct leaderless_message *message);
 
 #endif

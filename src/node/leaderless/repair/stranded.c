@@ -147,8 +147,8 @@ static void send_record(const struct delivery *delivery,
         confirm_key(delivery->peer, index); /* It was overwritten, or a stream has brought it. */
         return;
     }
-    struct page page = {.shards = replica->shards};
-    (void)page_add(&page, record); /* The page only encodes this record. */
+    struct state_page page = {.shards = replica->shards};
+    (void)state_page_add(&page, record); /* The page only encodes this record. */
     struct reader encoded = reader_of(buf_bytes(&page.records));
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRM,
@@ -187,12 +187,12 @@ static int send_batch(const struct delivery *delivery)
     return Q_OK;
 }
 
-static void deliver(struct leaderless_shards *shards, struct delivery *delivery)
+static void deliver_writes(struct leaderless_shards *shards, struct delivery *delivery)
 {
     struct stranded_peer *peer = delivery->peer;
     int err = peer->pending_count == 0 ? fill_batch(delivery) : Q_OK;
     err = err == Q_OK ? send_batch(delivery) : err;
-    node_judge_read(shards->ctx, err);
+    node_check_read(shards->ctx, err);
     peer->sent_at_ms = shards->ctx->now_ms;
     links_peer(shards->links, peer->node)->leaderless->stranded_sent_ms = peer->sent_at_ms;
     if (peer->pending_count == 0) {
@@ -277,7 +277,7 @@ void stranded_turn(struct leaderless_shards *shards)
         }
     }
     if (next.peer != NULL) {
-        deliver(shards, &next);
+        deliver_writes(shards, &next);
     }
     stranded->turn_at_ms =
         shards->ctx->now_ms + (stranded->is_sending ? SEND_EVERY_MS : WATCH_EVERY_MS);

@@ -63,11 +63,11 @@ static void trim_items(struct stranded_list *list, uint64_t offset)
 /* The newest write of each origin in a record. */
 static struct vector writes_in(const struct leaderless_record *record)
 {
-    struct cells cells = {0};
-    const bool is_sound = !record->is_merged || cells_read(record->value, &cells);
+    struct crdt crdt = {0};
+    const bool is_sound = !record->is_merged || crdt_read(record->value, &crdt);
     Q_CHECK(is_sound);
-    (void)vector_raise(&cells.seen, record->version.dot); /* A full one has it already. */
-    return cells.seen;
+    (void)vector_raise(&crdt.seen, record->version.dot); /* A full one has it already. */
+    return crdt.seen;
 }
 
 hlc_time stranded_time_in(const struct leaderless_record *record, origin_id origin)

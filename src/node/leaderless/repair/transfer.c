@@ -76,7 +76,7 @@ struct transfer {
 };
 
 /* Acknowledges the pages so far; with none to acknowledge, asks for the following ones again. */
-static void ask(struct leaderless_replica *replica)
+static void request_pages(struct leaderless_replica *replica)
 {
     struct transfer *transfer = replica->transfer;
     uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
@@ -117,11 +117,11 @@ void transfer_acknowledge_if_due(struct leaderless_replica *replica)
     if (due_ms > shards->ctx->now_ms) {
         shards->fill_at_ms = min_u64(shards->fill_at_ms, due_ms);
     } else {
-        ask(replica);
+        request_pages(replica);
     }
 }
 
-static void acknowledge(struct leaderless_replica *replica)
+static void acknowledge_page(struct leaderless_replica *replica)
 {
     struct transfer *transfer = replica->transfer;
     if (!transfer->owes_acknowledgement) {
@@ -135,10 +135,10 @@ static void acknowledge(struct leaderless_replica *replica)
 
 static bool has_space(const struct leaderless_replica *replica)
 {
-    return disk_intake_takes(replica->shards->groups, replica->group, INTAKE_BACKLOG, 0);
+    return disk_admission_takes(replica->shards->groups, replica->group, ADMISSION_BACKLOG, 0);
 }
 
-static void begin(struct leaderless_replica *replica, node_id from, bool only_frees)
+static void begin_transfer(struct leaderless_replica *replica, node_id from, bool only_frees)
 {
     struct leaderless_shards *shards = replica->shards;
     Q_CHECK(replica->transfer == NULL);
@@ -158,7 +158,7 @@ static void begin(struct leaderless_replica *replica, node_id from, bool only_fr
         shards->ctx->now_ms > replica->progress.tried_at_ms + GIVE_UP_MS) {
         replica->progress = (struct transfer_progress){.moved_at_ms = shards->ctx->now_ms};
     }
-    ask(replica);
+    request_pages(replica);
 }
 
 void transfer_start(struct leaderless_replica *replica, node_id from)
@@ -166,7 +166,7 @@ void transfer_start(struct leaderless_replica *replica, node_id from)
     if (has_space(replica)) {
         log_event(LOG_INFO, "transfer_begins", "shard=%u from=%u new=%d", replica->group, from,
                   !leaderless_has_state(replica));
-        begin(replica, from, false);
+        begin_transfer(replica, from, false);
     }
 }
 
@@ -177,14 +177,14 @@ static struct replica_space *space_of(const struct leaderless_replica *replica)
 
 void transfer_free_space(struct leaderless_replica *replica)
 {
-    if (!disk_intake_is_stuck(replica->shards->groups) || !space_of(replica)->is_blocked ||
+    if (!disk_admission_is_stuck(replica->shards->groups) || !space_of(replica)->is_blocked ||
         replica->ctx->now_ms < space_of(replica)->free_at_ms || !transfer_may_start(replica) ||
         replica->filling != NULL || replica_life_is_retired(&replica->life)) {
         return;
     }
     const node_id from = transfer_choose_source(replica, NODE_NONE);
     if (from != NODE_NONE) {
-        begin(replica, from, true);
+        begin_transfer(replica, from, true);
     }
 }
 
@@ -289,7 +289,7 @@ node_id transfer_choose_source(const struct leaderless_replica *replica, node_id
 
 /* Changes to another source. A link can fail in one direction, so that the present source keeps
  * offering its state and never hears the requests. */
-static void give_up(struct leaderless_replica *replica)
+static void switch_source(struct leaderless_replica *replica)
 {
     const node_id other = transfer_choose_source(replica, replica->transfer->from);
     transfer_stop(replica);
@@ -304,13 +304,13 @@ void transfer_turn(struct leaderless_replica *replica)
     const struct transfer *transfer = replica->transfer;
     if (ctx->now_ms >= or_last_piece(replica, transfer->heard_at_ms) + GIVE_UP_MS ||
         cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from))) {
-        give_up(replica);
+        switch_source(replica);
     } else if (transfer->owes_acknowledgement) {
-        acknowledge(replica);
+        acknowledge_page(replica);
     } else if (ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS &&
                resend_admit(replica->shards->links, transfer->from, transfer->asked_at_ms,
                             PAGE_SIZE)) {
-        ask(replica);
+        request_pages(replica);
     }
 }
 
@@ -325,7 +325,7 @@ static void continue_at(struct leaderless_replica *replica, uint64_t place)
     transfer->owes_acknowledgement = false;
     transfer->heard_at_ms = replica->ctx->now_ms;
     replica->resume.current = transfer->position;
-    ask(replica);
+    request_pages(replica);
 }
 
 /* The sender's streams no longer hold all writes to the keys that the scan has passed. */
@@ -343,7 +343,7 @@ static void rewind_scan(struct leaderless_replica *replica)
     continue_at(replica, 0);
 }
 
-static void finish(struct leaderless_replica *replica, const struct vector *upto)
+static void finish_transfer(struct leaderless_replica *replica, const struct vector *upto)
 {
     const struct transfer *transfer = replica->transfer;
     log_event(LOG_INFO, "transfer_ends", "shard=%u from=%u versions=%llu", replica->group,
@@ -415,10 +415,10 @@ static bool frees_space(struct leaderless_replica *replica, struct bytes encoded
         return false;
     }
     const struct disk_status disk = node_disk_status(replica->shards->groups);
-    const bool shrinks = record.value.size < merging_stored_of(replica, record.key).size;
+    const bool shrinks = record.value.size < crdt_stored_of(replica, record.key).size;
     const bool is_gone = record.version.is_tombstone || expired_values_emptied_at(&record) != 0;
     return (shrinks || (is_gone && disk_status_can_compact(&disk))) &&
-           merging_is_news(replica, &record);
+           crdt_has_unseen_write(replica, &record);
 }
 
 static void take_freeing_page(struct leaderless_replica *replica,
@@ -430,16 +430,17 @@ static void take_freeing_page(struct leaderless_replica *replica,
     const uint64_t now_ms = replica->ctx->now_ms;
     for (size_t i = 0; i < page->record_count; i++) {
         const struct bytes record = records[i].payload;
-        transfer->count += frees_space(replica, record) &&
-                           disk_intake_takes(groups, replica->group, INTAKE_FREEING, record.size) &&
-                           leaderless_log_repair(replica, record, NULL);
+        transfer->count +=
+            frees_space(replica, record) &&
+            disk_admission_takes(groups, replica->group, ADMISSION_FREEING, record.size) &&
+            leaderless_log_repair(replica, record, NULL);
     }
     transfer->position = (struct scan_position){.place = page->next, .upto = page->applied};
     transfer->page_count++;
     replica->progress.place = page->next;
     replica->progress.moved_at_ms = now_ms;
     if (page->next != 0) {
-        acknowledge(replica);
+        acknowledge_page(replica);
         return;
     }
     log_event(LOG_INFO, "deletions_fetched", "shard=%u from=%u versions=%llu", replica->group,
@@ -485,9 +486,9 @@ void transfer_answered(struct leaderless_replica *replica,
     } else if (is_behind && (!transfer->has_first || transfer->rewind_count < REWINDS_MAX)) {
         rewind_scan(replica);
     } else if (message->next == 0) {
-        finish(replica, is_current ? &message->applied : &transfer->first);
+        finish_transfer(replica, is_current ? &message->applied : &transfer->first);
     } else {
         note_position(replica);
-        acknowledge(replica);
+        acknowledge_page(replica);
     }
 }

@@ -17,7 +17,7 @@ node_id transfer_choose_source(const struct leaderless_replica *replica, node_id
 /* Fetches the state of `from`. No transfer to this replica may be running. Does nothing while the
  * disk has no room. */
 void transfer_start(struct leaderless_replica *replica, node_id from);
-/* If the disk is full of outdated values (disk_intake_is_stuck), scans another replica and takes
+/* If the disk is full of outdated values (disk_admission_is_stuck), scans another replica and takes
  * only the versions that free space. They merge like read repairs, so V stays, and no write is
  * lost.
  */

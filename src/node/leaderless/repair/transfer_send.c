@@ -30,7 +30,7 @@ struct transfer_sender {
     uint32_t acknowledged_count;
     uint32_t window;
     uint64_t round_trip_min_ms;
-    wal_ticket logged_at_start;
+    wal_lsn logged_at_start;
     struct sent_page pages[WINDOW_MAX]; /* A ring, by sequence number. */
 };
 

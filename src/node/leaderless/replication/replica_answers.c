@@ -45,7 +45,7 @@ static struct bytes record_of(struct leaderless_shards *shards,
         return bytes_of(NULL, 0);
     }
     /* All that a stable version rests on is everywhere, but for what it rests on in raft shards. */
-    token_settle(&record.deps, shards->stable.time);
+    token_drop_stable(&record.deps, shards->stable.time);
     record.has_deps = record.has_deps && token_is_kept(&record.deps, shards->stable.time);
     if (!with_value) {
         record.is_head = true;
@@ -69,7 +69,7 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
     struct stored_version stored;
     const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(shards->ctx, err);
+        node_check_read(shards->ctx, err);
         return;
     }
     const struct leaderless_message message = {
@@ -109,7 +109,7 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
     /* A heartbeat brings V up to the present, which the reader's token may require. */
     hlc_time time = 0;
     if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
-        leaderless_beat(&replica->core, time);
+        leaderless_heartbeat(&replica->core, time);
     }
     leaderless_replica_answer(replica, &answer_to, question->key, question->asks);
 }
@@ -143,10 +143,10 @@ bool leaderless_replica_repair(struct leaderless_replica *replica,
                                const struct leaderless_return *answer_to)
 {
     const bool is_awaited = answer_to != NULL && !stranded_owns_request(answer_to->request);
-    const enum intake_kind kind = leaderless_record_is_tombstone(record) ? INTAKE_FREEING
-                                  : is_awaited                           ? INTAKE_AWAITED
-                                                                         : INTAKE_BACKLOG;
-    return disk_intake_takes(replica->shards->groups, replica->group, kind, record.size) &&
+    const enum admission_kind kind = leaderless_record_is_tombstone(record) ? ADMISSION_FREEING
+                                     : is_awaited                           ? ADMISSION_AWAITED
+                                                                            : ADMISSION_BACKLOG;
+    return disk_admission_takes(replica->shards->groups, replica->group, kind, record.size) &&
            leaderless_log_repair(replica, record, answer_to);
 }
 
@@ -173,12 +173,12 @@ bool leaderless_log_repair(struct leaderless_replica *replica,
 
 /* ---- confirming ---- */
 
-static void confirm(struct leaderless_replica *replica,
-                    node_id to,
-                    uint64_t request,
-                    struct dot dot,
-                    struct dot newest,
-                    bool has_parts)
+static void confirm_write(struct leaderless_replica *replica,
+                          node_id to,
+                          uint64_t request,
+                          struct dot dot,
+                          struct dot newest,
+                          bool has_parts)
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRMED,
@@ -201,11 +201,11 @@ static void confirm_by_state(struct leaderless_replica *replica,
     struct stored_version stored;
     const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(replica->ctx, err);
+        node_check_read(replica->ctx, err);
         return;
     }
-    confirm(replica, to, request, dot, merging_newest(replica, &stored.record),
-            merging_record_has_parts(&stored.record));
+    confirm_write(replica, to, request, dot, crdt_store_newest(replica, &stored.record),
+                  crdt_store_record_has_parts(&stored.record));
     stored_release(&replica->machine, &stored);
 }
 
@@ -224,11 +224,11 @@ static bool make_receipt(struct leaderless_replica *replica,
         Q_CHECK(err == Q_OK);
         err = stored_read(&replica->machine, record.key, &stored);
         if (err != Q_OK) {
-            node_judge_read(replica->ctx, err);
+            node_check_read(replica->ctx, err);
             return false;
         }
-        newest = merging_newest(replica, &stored.record);
-        has_parts = merging_record_has_parts(&stored.record);
+        newest = crdt_store_newest(replica, &stored.record);
+        has_parts = crdt_store_record_has_parts(&stored.record);
         stored_release(&replica->machine, &stored);
     }
     const bool has_lost = dot_compare(newest, entry->dot) > 0;
@@ -265,9 +265,9 @@ void leaderless_send_receipts(struct leaderless_replica *replica,
     }
 }
 
-static void hold(struct leaderless_replica *replica,
-                 node_id from,
-                 const struct leaderless_message *question)
+static void hold_message(struct leaderless_replica *replica,
+                         node_id from,
+                         const struct leaderless_message *question)
 {
     if (replica->held_count == HELD_MAX) {
         return;
@@ -296,7 +296,7 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
         }
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
     } else {
-        hold(replica, from, question); /* It is on its way. */
+        hold_message(replica, from, question); /* It is on its way. */
     }
 }
 
@@ -351,8 +351,8 @@ void leaderless_answer_entry(struct leaderless_replica *replica,
     const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
     Q_CHECK(err == Q_OK);
     if (answer_to->number == 0) {
-        confirm(replica, answer_to->node, answer_to->request, entry->dot, entry->newest,
-                merging_has_parts(replica, record.key));
+        confirm_write(replica, answer_to->node, answer_to->request, entry->dot, entry->newest,
+                      crdt_store_has_parts(replica, record.key));
     } else {
         leaderless_replica_answer(replica, answer_to, record.key, false);
     }

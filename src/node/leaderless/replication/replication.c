@@ -35,7 +35,7 @@
 /* Deletions forgotten at a time and replica. */
 #define PURGE_MAX 1000
 
-void leaderless_set_stretch_max(struct leaderless_shards *shards, size_t size)
+void leaderless_set_range_max(struct leaderless_shards *shards, size_t size)
 {
     shards->stretch_max = size;
 }
@@ -92,9 +92,9 @@ static struct pieces_name name_of(enum leaderless_message_kind kind,
                                   group_id group,
                                   const struct leaderless_message *message)
 {
-    if (kind == LEADERLESS_MSG_STRETCH) {
+    if (kind == LEADERLESS_MSG_RANGE) {
         return (struct pieces_name){
-            {kind, (uint64_t)group << 32 | message->stretch.origin, message->stretch.prev}};
+            {kind, (uint64_t)group << 32 | message->range.origin, message->range.prev}};
     }
     if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
         return (struct pieces_name){
@@ -158,7 +158,7 @@ static struct leaderless_message message_of(const struct node_context *ctx,
 
 /* Tells a peer that waits for a drain that this node has nothing to hand over. Such an empty report
  * is never answered, or two nodes would answer each other for ever. */
-static void say_nothing_to_pass_on(struct leaderless_shards *shards, node_id to, group_id group)
+static void send_drained(struct leaderless_shards *shards, node_id to, group_id group)
 {
     struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
     message.is_done = true;
@@ -173,7 +173,7 @@ void leaderless_replica_report(struct leaderless_replica *replica, node_id to, b
     if (!leaderless_has_state(replica)) {
         /* A vector would make the peer send streams, which this replica cannot accept yet. */
         if (is_done) {
-            say_nothing_to_pass_on(replica->shards, to, replica->group);
+            send_drained(replica->shards, to, replica->group);
         }
         return;
     }
@@ -186,33 +186,33 @@ void leaderless_replica_report(struct leaderless_replica *replica, node_id to, b
     (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
 }
 
-static size_t stretch_size(struct leaderless_replica *replica, const struct stretch *stretch)
+static size_t stretch_size(struct leaderless_replica *replica, const struct origin_range *range)
 {
-    const struct origin_stream *stream = leaderless_stream(&replica->core, stretch->origin);
+    const struct origin_stream *stream = leaderless_stream(&replica->core, range->origin);
     size_t size = 0;
-    for (size_t i = 0; i < stretch->count; i++) {
-        size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
+    for (size_t i = 0; i < range->count; i++) {
+        size += 4 + origin_stream_at(stream, range->first + i)->payload.size;
     }
     return size;
 }
 
 static void send_stretch(struct leaderless_replica *replica,
                          node_id to,
-                         const struct stretch *stretch)
+                         const struct origin_range *range)
 {
-    if (hlc_to_ms(stretch->until) == replica->shards->clock.stamps.resume_ms &&
+    if (hlc_to_ms(range->until) == replica->shards->clock.stamps.resume_ms &&
         leaderless_clock_awaits_ceiling(replica->shards)) {
         return; /* The stretch is sent again, like a lost one. */
     }
-    const struct origin_stream *stream = leaderless_stream(&replica->core, stretch->origin);
-    struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_STRETCH);
-    message.stretch = *stretch;
-    message.asks = stretch->origin == replica->ctx->self && stretch->count > 0 &&
-                   replica->awaited > stretch->prev;
-    const size_t size = stretch_size(replica, stretch);
+    const struct origin_stream *stream = leaderless_stream(&replica->core, range->origin);
+    struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_RANGE);
+    message.range = *range;
+    message.asks =
+        range->origin == replica->ctx->self && range->count > 0 && replica->awaited > range->prev;
+    const size_t size = stretch_size(replica, range);
     struct buf *out = leaderless_send(replica->shards, to, replica->group, &message, size);
-    for (size_t i = 0; i < stretch->count && out != NULL; i++) {
-        leaderless_append_record(out, origin_stream_at(stream, stretch->first + i)->payload);
+    for (size_t i = 0; i < range->count && out != NULL; i++) {
+        leaderless_append_record(out, origin_stream_at(stream, range->first + i)->payload);
     }
 }
 
@@ -227,7 +227,7 @@ static struct leaderless_peer *find_peer(struct leaderless_replica *replica, nod
     return NULL;
 }
 
-static void say_gone(struct leaderless_replica *replica, node_id to)
+static void send_gone(struct leaderless_replica *replica, node_id to)
 {
     const uint64_t now_ms = replica->ctx->now_ms;
     struct leaderless_peer *peer = find_peer(replica, to);
@@ -247,11 +247,11 @@ static void pace_resend(struct leaderless_replica *replica, struct leaderless_pe
     if (peer->sent <= peer->has || ctx->now_ms < peer->resend_at_ms) {
         return;
     }
-    struct stretch stretch;
-    const enum stream_found found =
-        leaderless_relay(&replica->core, ctx->self, peer->has, RESEND_BUDGET, &stretch);
-    const bool is_whole = found == STREAM_STRETCH && stretch.until >= peer->sent;
-    const size_t size = is_whole ? stretch_size(replica, &stretch) : STRETCH_SIZE;
+    struct origin_range range;
+    const enum origin_lookup found =
+        leaderless_relay(&replica->core, ctx->self, peer->has, RESEND_BUDGET, &range);
+    const bool is_whole = found == ORIGIN_LOOKUP_RANGE && range.until >= peer->sent;
+    const size_t size = is_whole ? stretch_size(replica, &range) : STRETCH_SIZE;
     if (size > 0 && !resend_admit(replica->shards->links, peer->node, peer->sent_at_ms, size)) {
         peer->resend_at_ms = ctx->now_ms + RESEND_POLL_MS;
     }
@@ -262,28 +262,28 @@ void leaderless_replica_push(struct leaderless_replica *replica, size_t place)
     pace_resend(replica, &replica->core.peers[place]);
     const node_id to = replica->core.peers[place].node;
     const struct peer *peer = links_peer(replica->shards->links, to);
-    struct stretch stretch;
-    enum stream_found found = STREAM_NOTHING;
+    struct origin_range range;
+    enum origin_lookup found = ORIGIN_LOOKUP_NOTHING;
     while (peer != NULL && peer->connected &&
            (found = leaderless_push(&replica->core, place, replica->ctx->now_ms,
-                                    stretch_max(replica), &stretch)) == STREAM_STRETCH) {
-        send_stretch(replica, to, &stretch);
+                                    stretch_max(replica), &range)) == ORIGIN_LOOKUP_RANGE) {
+        send_stretch(replica, to, &range);
     }
-    if (found == STREAM_GONE) {
-        say_gone(replica, to);
+    if (found == ORIGIN_LOOKUP_GONE) {
+        send_gone(replica, to);
     }
 }
 
 /* ---- time ---- */
 
-void leaderless_shards_beat(struct leaderless_shards *shards)
+void leaderless_send_heartbeats(struct leaderless_shards *shards)
 {
     hlc_time time = 0;
     const bool has_time = leaderless_clock_stamp(shards, 0, &time);
     for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
         if (has_time && leaderless_replica_is_member(replica) && leaderless_has_state(replica)) {
-            leaderless_beat(&replica->core, time);
+            leaderless_heartbeat(&replica->core, time);
         }
         leaderless_replica_touch(replica); /* This also retransmits lost stretches. */
     }
@@ -320,7 +320,7 @@ static hlc_time awaited_time(const struct leaderless_shards *shards)
                                                 : hlc_from_ms(shards->clean_at_ms);
 }
 
-static void say_stable(struct leaderless_shards *shards, node_id to)
+static void send_stable_time(struct leaderless_shards *shards, node_id to)
 {
     struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_STABLE);
     message.low = shards->low;
@@ -346,7 +346,7 @@ static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
     for (size_t i = 0; i < core->peer_count; i++) {
         delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
     }
-    if (written <= delivered || !merging_is_used(replica)) {
+    if (written <= delivered || !crdt_store_is_used(replica)) {
         replica->low = (struct leaderless_replica_low){.reported = low, .next = low};
     } else if (replica->low.next_after <= delivered) {
         replica->low = (struct leaderless_replica_low){replica->low.next, low, written};
@@ -404,7 +404,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
     leaderless_await_stable(shards, hlc_from_ms(shards->clean_at_ms));
     for (size_t i = 0; i < shards->stable.count; i++) {
         if (shards->stable.reports[i].node != shards->ctx->self) {
-            say_stable(shards, shards->stable.reports[i].node);
+            send_stable_time(shards, shards->stable.reports[i].node);
         }
     }
 }
@@ -421,11 +421,11 @@ static void own_operations(struct origin_operation *operations, size_t count)
     }
 }
 
-static bool knows(const struct leaderless_replica *replica, const struct stretch *stretch)
+static bool knows_origin(const struct leaderless_replica *replica, const struct origin_range *range)
 {
-    const size_t place = vector_place(&replica->core.applied, stretch->origin);
+    const size_t place = vector_place(&replica->core.applied, range->origin);
     return place < replica->core.applied.count &&
-           replica->core.origins[place].accepted >= stretch->until;
+           replica->core.origins[place].accepted >= range->until;
 }
 
 /* Adds the origin to V if the map names it. A departed origin's stream is refused, because newer
@@ -468,8 +468,8 @@ static bool has_space_for(struct leaderless_replica *replica,
         frees = frees && (leaderless_record_is_tombstone(operations[i].payload) ||
                           expired_values_is_empty_copy(operations[i].payload));
     }
-    return disk_intake_takes(replica->shards->groups, replica->group,
-                             frees ? INTAKE_FREEING : INTAKE_BACKLOG, size);
+    return disk_admission_takes(replica->shards->groups, replica->group,
+                                frees ? ADMISSION_FREEING : ADMISSION_BACKLOG, size);
 }
 
 static void take_stretch(struct leaderless_replica *replica,
@@ -478,31 +478,31 @@ static void take_stretch(struct leaderless_replica *replica,
                          struct origin_operation *operations)
 {
     struct leaderless_shards *shards = replica->shards;
-    const struct stretch *stretch = &message->stretch;
+    const struct origin_range *range = &message->range;
     const struct leaderless_return receipt_to = {
-        .node = message->asks && from == stretch->origin ? from : NODE_NONE};
+        .node = message->asks && from == range->origin ? from : NODE_NONE};
     const bool has_no_room =
-        stretch->count > 0 &&
-        (log_is_behind(shards->ctx) || !has_space_for(replica, operations, stretch->count) ||
+        range->count > 0 &&
+        (log_is_behind(shards->ctx) || !has_space_for(replica, operations, range->count) ||
          (leaderless_shards_are_stalled(shards) && log_is_over_memory(shards->ctx)));
     /* A new replica first gets what there is: streams do not say what was deleted before. */
-    if (!leaderless_has_state(replica) || knows(replica, stretch) || has_no_room ||
-        is_held_back(shards, from) || !meet_origin(replica, stretch->origin)) {
+    if (!leaderless_has_state(replica) || knows_origin(replica, range) || has_no_room ||
+        is_held_back(shards, from) || !meet_origin(replica, range->origin)) {
         return;
     }
-    leaderless_make_stream_room(replica, stretch->origin, stretch->count);
-    own_operations(operations, stretch->count);
-    size_t new = stretch->count;
+    leaderless_make_stream_room(replica, range->origin, range->count);
+    own_operations(operations, range->count);
+    size_t new = range->count;
     const enum leaderless_taken taken =
         leaderless_take(&replica->core, &shards->clock.stamps, leaderless_clock_now_ms(shards),
-                        stretch, operations, &new);
+                        range, operations, &new);
     if (taken == LEADERLESS_GAP) {
         Q_MARK(LEADERLESS_GAP_MET);
         report_gap(replica, from);
     }
     Q_MARK_IF(LEADERLESS_AHEAD_MET, taken == LEADERLESS_AHEAD);
-    const size_t first = taken == LEADERLESS_TAKEN ? new : stretch->count;
-    for (size_t i = 0; i < stretch->count; i++) {
+    const size_t first = taken == LEADERLESS_TAKEN ? new : range->count;
+    for (size_t i = 0; i < range->count; i++) {
         struct payload *payload = payload_of(operations[i].payload);
         if (i < first) {
             payload_unref(payload);
@@ -533,7 +533,7 @@ static bool is_to_ask(struct leaderless_replica *replica, node_id from, const st
 }
 
 /* Passes on what other replicas wrote; one of them may be away. */
-static void relay(struct leaderless_replica *replica, node_id to, const struct vector *its)
+static void relay_writes(struct leaderless_replica *replica, node_id to, const struct vector *its)
 {
     struct leaderless_peer *peer = find_peer(replica, to);
     const uint64_t relayed_at_ms = peer != NULL ? peer->relayed_at_ms : 0;
@@ -541,21 +541,21 @@ static void relay(struct leaderless_replica *replica, node_id to, const struct v
     bool has_sent = false;
     for (size_t i = 0; i < replica->core.applied.count; i++) {
         const origin_id origin = replica->core.applied.entries[i].origin;
-        struct stretch stretch;
+        struct origin_range range;
         if (origin == replica->ctx->self || origin == to) {
             continue;
         }
-        const enum stream_found found = leaderless_relay(
-            &replica->core, origin, vector_time(its, origin), stretch_max(replica), &stretch);
-        const size_t size = found == STREAM_STRETCH ? stretch_size(replica, &stretch) : 0;
+        const enum origin_lookup found = leaderless_relay(
+            &replica->core, origin, vector_time(its, origin), stretch_max(replica), &range);
+        const size_t size = found == ORIGIN_LOOKUP_RANGE ? stretch_size(replica, &range) : 0;
         if (size > 0 && !resend_admit(replica->shards->links, to, relayed_at_ms, size)) {
             is_held = true;
-        } else if (found == STREAM_STRETCH) {
-            Q_MARK_IF(LEADERLESS_RELAYED, stretch.count > 0);
-            send_stretch(replica, to, &stretch);
+        } else if (found == ORIGIN_LOOKUP_RANGE) {
+            Q_MARK_IF(LEADERLESS_RELAYED, range.count > 0);
+            send_stretch(replica, to, &range);
             has_sent = has_sent || size > 0;
-        } else if (found == STREAM_GONE) {
-            say_gone(replica, to);
+        } else if (found == ORIGIN_LOOKUP_GONE) {
+            send_gone(replica, to);
         }
     }
     /* Small stretches of one origin must not keep renewing the wait of another's large one. */
@@ -581,7 +581,7 @@ static void take_report(struct leaderless_replica *replica,
         leaderless_replica_report(replica, from, asks);
     }
     if (message->asks) {
-        relay(replica, from, &message->applied);
+        relay_writes(replica, from, &message->applied);
     }
 }
 
@@ -599,7 +599,7 @@ static void take_stable(struct leaderless_shards *shards,
     shards->clock.knows_stable = true;
     leaderless_await_stable(shards, message->due);
     if (message->stable < shards->stable.time && leaderless_shards_pace_ms(shards) == 0) {
-        say_stable(shards, from); /* An idle node would not tell it otherwise. */
+        send_stable_time(shards, from); /* An idle node would not tell it otherwise. */
     }
 }
 
@@ -610,7 +610,7 @@ static void take_for_replica(struct leaderless_replica *replica,
 {
     struct leaderless_shards *shards = replica->shards;
     switch (message->kind) {
-    case LEADERLESS_MSG_STRETCH: take_stretch(replica, from, message, operations); return;
+    case LEADERLESS_MSG_RANGE: take_stretch(replica, from, message, operations); return;
     case LEADERLESS_MSG_REPORT: take_report(replica, from, message); return;
     case LEADERLESS_MSG_CONFIRM: leaderless_asked_to_confirm(replica, from, message); return;
     case LEADERLESS_MSG_ASK: leaderless_replica_asked(replica, from, message); return;
@@ -674,7 +674,7 @@ static bool take_message(struct leaderless_shards *shards,
                message.applied.count > 0 && group_is_leaderless(shards->groups, group) &&
                !groups_wants_replica(shards->ctx, group) &&
                shards->drained_ticket <= wal_durable(shards->ctx->wal)) {
-        say_nothing_to_pass_on(shards, from, group);
+        send_drained(shards, from, group);
     } else if (replica != NULL && !is_being_answered(shards, from, &message)) {
         take_for_replica(replica, from, &message, operations);
     }

@@ -22,7 +22,7 @@ void leaderless_replica_touch(struct leaderless_replica *replica)
     }
 }
 
-void leaderless_replica_hurry(struct leaderless_replica *replica, enum leaderless_level level)
+void leaderless_replica_send_now(struct leaderless_replica *replica, enum leaderless_level level)
 {
     replica->urgency = level > replica->urgency ? level : replica->urgency;
     replica->shards->is_urgent = true;

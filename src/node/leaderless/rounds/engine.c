@@ -27,11 +27,11 @@ static void describe_replica(const struct leaderless_replica *replica,
 {
     const struct version *version = &record->version;
     const bool is_there = version_exists(version);
-    struct cells_view view;
-    merging_view(record, 0, &view);
+    struct crdt_view view;
+    crdt_store_view(record, 0, &view);
     out->holds = !is_there               ? "nothing"
                  : version->is_tombstone ? "deleted"
-                                         : cells_kind_name(view.kind);
+                                         : crdt_kind_name(view.kind);
     out->size = record->value.size;
     out->time = version_stamp(version).hlc;
     out->origin = version_stamp(version).origin;
@@ -57,7 +57,7 @@ static void inspect(void *state, struct route *route, struct node_request *reque
     const int err = stored_read(&replica->machine, request->request.args[0], &stored);
     if (err != Q_OK) {
         request_fail(shards->router, request, "ERR", "storage: %s", err_text(err));
-        node_judge_read(shards->ctx, err);
+        node_check_read(shards->ctx, err);
         return;
     }
     struct inspection inspection = {0};
@@ -73,7 +73,7 @@ static void inspect(void *state, struct route *route, struct node_request *reque
 static void take(void *state, struct route *route, struct node_request *request)
 {
     struct leaderless_shards *shards = state;
-    if (!fetching_awaits_key(shards->router, request)) {
+    if (!async_read_awaits_key(shards->router, request)) {
         rounds_take(shards, route->leaderless, request);
     }
 }

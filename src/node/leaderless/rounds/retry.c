@@ -92,7 +92,7 @@ static bool may_weaken(const struct retry_policy *policy, enum level level)
     return policy->weakest != LEVEL_DEFAULT && level >= LEVEL_QUORUM && level > policy->weakest;
 }
 
-static enum level weaker(enum level level)
+static enum level weaker_level(enum level level)
 {
     return level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
 }
@@ -103,12 +103,12 @@ static uint32_t level_ms_of(const struct retry_policy *policy)
 }
 
 /* Goes below the level that has `failed`. Returns false if that is the weakest. */
-static bool weaken(struct retry_state *retry, enum level failed)
+static bool weaken_level(struct retry_state *retry, enum level failed)
 {
     if (!may_weaken(retry->whole->retry, failed)) {
         return false;
     }
-    retry->level = weaker(failed) < retry->level ? weaker(failed) : retry->level;
+    retry->level = weaker_level(failed) < retry->level ? weaker_level(failed) : retry->level;
     return true;
 }
 
@@ -127,7 +127,7 @@ static bool may_be_written(const struct retry_state *retry)
 
 /* ---- attempts ---- */
 
-static void advance(struct retry_state *retry);
+static void advance_retry(struct retry_state *retry);
 
 static void attempt_done(struct node_request *request, struct bytes reply)
 {
@@ -135,7 +135,7 @@ static void attempt_done(struct node_request *request, struct bytes reply)
     buf_append(&attempt->reply, reply);
     list_remove(&attempt->link);
     list_append(&attempt->retry->answered, &attempt->link);
-    advance(attempt->retry);
+    advance_retry(attempt->retry);
 }
 
 static void attempt_free(struct attempt *attempt)
@@ -247,7 +247,7 @@ static void send_request(struct retry_state *retry, node_id replica)
 /* ---- phases ---- */
 
 /* Abandons the attempts of the previous phase. */
-static void enter(struct retry_state *retry, enum phase phase)
+static void enter_phase(struct retry_state *retry, enum phase phase)
 {
     retry->whole->maybe_executed = may_be_written(retry);
     free_attempts(&retry->open);
@@ -270,17 +270,17 @@ static void keep_reply(struct retry_state *retry, struct attempt *attempt)
     retry->whole->forwarded_to = attempt->request.forwarded_to;
 }
 
-static void give_up(struct retry_state *retry)
+static void fail_retry(struct retry_state *retry)
 {
     if (buf_size(&retry->reply) == 0) {
         reply_error(&retry->reply, "NOREPLICAS",
                     "too few replicas have answered in time; nothing was done");
     }
     retry->whole->refused = true; /* `finish` corrects both if a write is in doubt. */
-    enter(retry, PHASE_DONE);
+    enter_phase(retry, PHASE_DONE);
 }
 
-static bool coordinates(const struct retry_state *retry)
+static bool coordinates_locally(const struct retry_state *retry)
 {
     const struct leaderless_replica *own =
         groups_leaderless(retry->shards->groups, group_of(retry));
@@ -295,11 +295,11 @@ static void choose_stamp(struct retry_state *retry)
     const bool needs_quorum =
         retry->level >= LEVEL_QUORUM && !may_weaken(retry->whole->retry, LEVEL_QUORUM);
     retry->copy = (struct write_copy){.kind = COPY_PROPOSED, .stamp.origin = shards->ctx->self};
-    const bool proposes = (!needs_quorum || coordinates(retry)) &&
+    const bool proposes = (!needs_quorum || coordinates_locally(retry)) &&
                           leaderless_clock_is_set(shards) &&
                           leaderless_clock_stamp(shards, token != NULL ? token_newest(token) : 0,
                                                  &retry->copy.stamp.hlc);
-    enter(retry, proposes ? PHASE_WRITING : PHASE_QUERYING);
+    enter_phase(retry, proposes ? PHASE_WRITING : PHASE_QUERYING);
 }
 
 static void begin_write(struct retry_state *retry)
@@ -309,16 +309,16 @@ static void begin_write(struct retry_state *retry)
     retry->copy = write_copy_of(&retry->whole->request);
     retry->callers_kind = retry->copy.kind;
     if (retry->callers_kind != COPY_NONE && retry->uses_copies) {
-        enter(retry, retry->callers_kind == COPY_QUERY ? PHASE_QUERYING : PHASE_WRITING);
+        enter_phase(retry, retry->callers_kind == COPY_QUERY ? PHASE_QUERYING : PHASE_WRITING);
     } else if (retry->callers_kind == COPY_QUERY) {
         reply_nil(&retry->reply);
-        enter(retry, PHASE_DONE);
+        enter_phase(retry, PHASE_DONE);
     } else if (retry->callers_kind != COPY_NONE) {
         reply_error(&retry->reply, "TRYAGAIN",
                     "a stamp needs --rebuild-map and quorate upgrade finalize; nothing was done");
-        give_up(retry);
+        fail_retry(retry);
     } else if (!retry->uses_copies || needs_value(retry)) {
-        enter(retry, PHASE_FINDING);
+        enter_phase(retry, PHASE_FINDING);
     } else {
         choose_stamp(retry);
     }
@@ -329,7 +329,7 @@ static void begin_write(struct retry_state *retry)
 static node_id next_replica(const struct retry_state *retry)
 {
     const group_id group = group_of(retry);
-    if (group == CLUSTER_GROUP_ROOT || coordinates(retry)) {
+    if (group == CLUSTER_GROUP_ROOT || coordinates_locally(retry)) {
         return NODE_NONE;
     }
     struct replica_set excluded = retry->refusers;
@@ -376,7 +376,7 @@ static void take_step(struct retry_state *retry)
     retry->due_ms = hedges ? now_ms(retry) + RETRY_HEDGE_MS : UINT64_MAX;
     if (now_ms(retry) >= retry->deadline_ms ||
         (replica == NODE_NONE && !is_waiting && retry->refusers.count > 0)) {
-        give_up(retry);
+        fail_retry(retry);
         return;
     }
     if (replica == NODE_NONE && is_waiting) {
@@ -386,7 +386,7 @@ static void take_step(struct retry_state *retry)
         return;
     }
     if (is_waiting && is_write(retry)) {
-        (void)weaken(retry, LEVEL_ALL); /* A silent replica has had its time already. */
+        (void)weaken_level(retry, LEVEL_ALL); /* A silent replica has had its time already. */
     }
     send_request(retry, replica);
 }
@@ -410,7 +410,7 @@ static void end_with(struct retry_state *retry, struct attempt *attempt)
 {
     keep_reply(retry, attempt);
     retry->whole->refused = attempt->request.refused;
-    enter(retry, PHASE_DONE);
+    enter_phase(retry, PHASE_DONE);
 }
 
 /* Ends a write that is done, but whose attempt has no fitting reply. */
@@ -437,15 +437,15 @@ static void take_refusal(struct retry_state *retry, struct attempt *attempt)
         return;
     }
     keep_reply(retry, attempt);
-    if (!weaken(retry, attempt->level)) {
+    if (!weaken_level(retry, attempt->level)) {
         try_elsewhere(retry, attempt);
     } else if (retry->phase == PHASE_WRITING) {
         try_again_there(retry, attempt);
     } else {
-        enter(retry, retry->phase);
+        enter_phase(retry, retry->phase);
     }
     if (retry->phase == PHASE_WRITING && !retry->uses_copies) {
-        enter(retry, PHASE_FINDING);
+        enter_phase(retry, PHASE_FINDING);
     }
 }
 
@@ -455,7 +455,7 @@ static void begin_confirming(struct retry_state *retry, const struct attempt *at
     retry->copy.stamp = attempt->request.version;
     retry->refusers.count = 0;
     try_again_there(retry, attempt);
-    enter(retry, PHASE_CONFIRMING);
+    enter_phase(retry, PHASE_CONFIRMING);
 }
 
 static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
@@ -464,7 +464,8 @@ static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
         bytes_starts_with(item_of(attempt).bytes, "OUTCOMEUNKNOWN " ROUND_UNCONFIRMED_TEXT);
     retry->whole->maybe_executed |= retry->phase == PHASE_WRITING;
     if (is_logged) {
-        (void)weaken(retry, attempt->level); /* At the weakest, the remaining time may suffice. */
+        (void)weaken_level(retry,
+                           attempt->level); /* At the weakest, the remaining time may suffice. */
     }
     if (retry->uses_copies && is_logged) {
         try_again_there(retry, attempt);
@@ -474,11 +475,11 @@ static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
         retry->writer = attempt->request.forwarded_to;
         begin_confirming(retry, attempt);
     } else if (retry->writer != NODE_NONE && retry->writer == attempt->request.forwarded_to) {
-        enter(retry, PHASE_LOST);
+        enter_phase(retry, PHASE_LOST);
         /* After this delay, every clock is past any timestamp that the writer has logged. */
         wait_for(retry, ORIGIN_CLOCK_DRIFT_MS);
     } else {
-        give_up(retry);
+        fail_retry(retry);
     }
 }
 
@@ -496,7 +497,7 @@ static void take_key(struct retry_state *retry, struct attempt *read)
         retry->writer = read->request.forwarded_to;
         retry->writer_incarnation = peer != NULL ? peer->incarnation : 0;
         retry->found_version = read->request.version;
-        enter(retry, PHASE_WRITING);
+        enter_phase(retry, PHASE_WRITING);
     }
 }
 
@@ -508,7 +509,7 @@ static void take_stamp(struct retry_state *retry, struct attempt *attempt)
     } else if (retry->callers_kind == COPY_NONE && !may_be_written(retry)) {
         retry->copy = (struct write_copy){.kind = COPY_ORDERED, .stamp = attempt->request.version};
         try_again_there(retry, attempt);
-        enter(retry, PHASE_WRITING);
+        enter_phase(retry, PHASE_WRITING);
     } else if (attempt->copy.kind == COPY_PROPOSED) {
         try_again_there(retry, attempt);
     } else {
@@ -557,7 +558,7 @@ static void take_confirmation(struct retry_state *retry, struct attempt *read)
         return;
     }
     try_again_there(retry, read);
-    if (item_of(read).kind != REPLY_ERROR || !weaken(retry, read->level)) {
+    if (item_of(read).kind != REPLY_ERROR || !weaken_level(retry, read->level)) {
         wait_for(retry, POLL_MS);
     }
 }
@@ -565,14 +566,14 @@ static void take_confirmation(struct retry_state *retry, struct attempt *read)
 static void take_survey(struct retry_state *retry, const struct attempt *read)
 {
     if (item_of(read).kind == REPLY_ERROR || read->request.forwarded_to != read->replica) {
-        enter(retry, PHASE_LOST);
+        enter_phase(retry, PHASE_LOST);
         wait_for(retry, POLL_MS);
     } else if (shows_write(retry, read)) {
         begin_confirming(retry, read);
     } else if (dot_compare(read->request.version, retry->found_version) > 0) {
-        give_up(retry); /* That version may have replaced the write. */
+        fail_retry(retry); /* That version may have replaced the write. */
     } else if (list_is_empty(&retry->open) && list_is_empty(&retry->answered)) {
-        enter(retry, PHASE_FINDING);
+        enter_phase(retry, PHASE_FINDING);
     }
 }
 
@@ -602,14 +603,14 @@ static void take_reply(struct retry_state *retry, struct attempt *attempt)
 static void retry_free(void *parts, struct node_request *whole)
 {
     struct retry_state *retry = parts;
-    enter(retry, PHASE_DONE);
+    enter_phase(retry, PHASE_DONE);
     request_body_release(whole);
     list_remove(&retry->link);
     buf_deinit(&retry->reply);
     heap_free(retry);
 }
 
-static void finish(struct retry_state *retry)
+static void finish_retry(struct retry_state *retry)
 {
     struct node_request *whole = retry->whole;
     struct buf reply = retry->reply;
@@ -627,7 +628,7 @@ static void finish(struct retry_state *retry)
 }
 
 /* Handles the replies that have come and the steps that are due. May free `retry`. */
-static void advance(struct retry_state *retry)
+static void advance_retry(struct retry_state *retry)
 {
     if (retry->is_advancing) {
         return;
@@ -648,7 +649,7 @@ static void advance(struct retry_state *retry)
             return;
         }
     }
-    finish(retry);
+    finish_retry(retry);
 }
 
 static uint32_t timeout_of(const struct node_context *ctx, const struct node_request *request)
@@ -658,7 +659,7 @@ static uint32_t timeout_of(const struct node_context *ctx, const struct node_req
     }
     uint32_t timeout_ms = ctx->options.request_timeout_ms;
     for (enum level level = request->request.level; may_weaken(request->retry, level);
-         level = weaker(level)) {
+         level = weaker_level(level)) {
         timeout_ms += level_ms_of(request->retry);
     }
     return timeout_ms;
@@ -687,7 +688,7 @@ void retry_submit(struct leaderless_shards *shards, struct node_request *request
     if (is_write(retry)) {
         begin_write(retry);
     }
-    advance(retry);
+    advance_retry(retry);
 }
 
 void retry_turn(struct leaderless_shards *shards)
@@ -705,7 +706,7 @@ void retry_turn(struct leaderless_shards *shards)
         struct list *link = shards->retries.next;
         list_remove(link);
         list_append(&shards->retries, link);
-        advance(LIST_ITEM(link, struct retry_state, link));
+        advance_retry(LIST_ITEM(link, struct retry_state, link));
     }
 }
 
@@ -718,7 +719,7 @@ void retry_stop(struct leaderless_shards *shards)
 {
     while (!list_is_empty(&shards->retries)) {
         struct retry_state *retry = LIST_ITEM(shards->retries.next, struct retry_state, link);
-        give_up(retry);
-        finish(retry);
+        fail_retry(retry);
+        finish_retry(retry);
     }
 }

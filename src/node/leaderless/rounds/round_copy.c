@@ -58,7 +58,7 @@ bool round_admit_copy(struct round *round, struct leaderless_replica *replica, h
 {
     struct version current;
     bool is_same = false;
-    if (!merging_foresee_version(replica, round, &current, &is_same)) {
+    if (!crdt_store_predict_version(replica, round, &current, &is_same)) {
         round_refuse(round, "ERR", "the storage failed");
         return false;
     }

@@ -15,7 +15,7 @@
 #define ROUND_UNCONFIRMED_TEXT "- fewer replicas than asked for have confirmed the write in time"
 
 /* Of the read that may precede a write. */
-enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
+enum query_stage { QUERY_NOT_STARTED, QUERY_ASKING, QUERY_DONE };
 
 struct round {
     struct list link;           /* In rounds->open. */
@@ -49,7 +49,7 @@ struct round {
     struct payload *record;  /* Writes: as it was logged. */
     uint64_t record_sent_ms; /* Writes: when it last went to a joining replica; 0 = never. */
     struct write_round write;
-    enum past_stage past_stage;
+    enum query_stage past_stage;
     size_t past_size;                      /* Of the local value, as an estimate of the answers. */
     uint64_t values_asked_ms;              /* When `past` last asked for values; 0 = never. */
     struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
@@ -58,13 +58,13 @@ struct round {
      * `read`. */
     union {
         struct read_round read;
-        struct past_round past;
+        struct query_phase past;
     };
 };
 
 /* round_write.c, round_read.c: goes as far as it can. True when the round is over, and gone. */
-bool round_go_on_writing(struct round *round);
-bool round_go_on_reading(struct round *round);
+bool round_advance_write(struct round *round);
+bool round_advance_read(struct round *round);
 /* Answers a write that has been made. */
 void round_end_write(struct round *round);
 
@@ -75,18 +75,20 @@ hlc_time round_copy_time(const struct round *round);
 bool round_admit_copy(struct round *round, struct leaderless_replica *replica, hlc_time time);
 
 /* round_scan.c: the same of a SCAN, whose read has found the replicas to ask. */
-bool round_go_on_scanning(struct round *round, struct leaderless_replica *replica);
+bool round_advance_scan(struct round *round, struct leaderless_replica *replica);
 void round_scan_free(struct round *round);
 /* Answers from the keys that this replica has: what others may have besides is not looked for. */
 void rounds_read_here(struct leaderless_replica *replica, struct node_request *request);
 
 /* round_query.c: brings into the replica what the write has to cover, as far as it can be reached,
  * and raises round->after. Call it until it is done. */
-enum past_outcome round_learn_past(struct round *round,
-                                   struct leaderless_replica *replica,
-                                   const struct holders *holders);
+enum query_phase_outcome round_run_query(struct round *round,
+                                         struct leaderless_replica *replica,
+                                         const struct holders *holders);
 /* An ANSWER to its question. */
-void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer);
+void round_take_query_answer(struct round *round,
+                             node_id from,
+                             const struct leaderless_message *answer);
 /* True when the client may have seen writes to merged values that the replica still lacks. */
 bool round_find_gap(const struct round *round,
                     const struct leaderless_replica *replica,
@@ -98,7 +100,7 @@ void round_await_receipts(struct round *round);
 struct leaderless_replica *round_replica(const struct round *round);
 /* This node is none of the shard's replicas any more: another one is asked, unless something was
  * written. */
-void round_move_on(struct round *round);
+void round_reroute(struct round *round);
 /* Ends it with that answer, and tells the client's token. */
 void round_finish(struct round *round, struct bytes reply);
 /* Ends it: nothing was done. */

@@ -20,7 +20,7 @@ static bool find_gap(const struct round *round,
     const struct leaderless_shards *shards = round->shards;
     const struct holders holders = leaderless_holders(shards, replica->group);
     out_gap->had = replica->core.applied;
-    if (round->past_stage != PAST_UNASKED) {
+    if (round->past_stage != QUERY_NOT_STARTED) {
         (void)vector_merge(&out_gap->had, &round->past.seen);
     }
     vector_raise_floor(&out_gap->had, shards->stable.time);
@@ -59,28 +59,28 @@ static bool must_ask(const struct round *round, const struct leaderless_replica 
            (round->level == LEADERLESS_CAUSAL && !is_covered(round, replica));
 }
 
-static void begin(struct round *round, struct leaderless_replica *replica)
+static void begin_query(struct round *round, struct leaderless_replica *replica)
 {
     const struct node_context *ctx = round->shards->ctx;
     const uint64_t deadline_ms = round->request->deadline_ms;
     const uint64_t half_ms = deadline_ms > ctx->now_ms ? (deadline_ms - ctx->now_ms) / 2 : 0;
     const uint64_t silence_ms = ctx->options.election_max_ms;
-    past_round_begin(&round->past, round->level,
-                     ctx->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
+    query_phase_begin(&round->past, round->level,
+                      ctx->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
     /* The clock is above the versions that wait in the log, but after a restart not above all that
      * read repair has stored. */
-    const struct merging_stored stored = merging_stored_of(replica, round->key);
-    const struct past_answer own = {ctx->self, ctx->view.map->version,
-                                    leaderless_replica_vector(replica), stored.time};
-    past_round_answered(&round->past, &own);
+    const struct crdt_stored stored = crdt_stored_of(replica, round->key);
+    const struct query_answer own = {ctx->self, ctx->view.map->version,
+                                     leaderless_replica_vector(replica), stored.time};
+    query_phase_answered(&round->past, &own);
     round->past.wants_values =
-        stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || merging_is_used(replica));
+        stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || crdt_store_is_used(replica));
     round->past_size = stored.size;
-    round->past_stage = PAST_ASKING;
+    round->past_stage = QUERY_ASKING;
 }
 
 /* Bit i of `places` stands for holders->members[i]. */
-static void ask(struct round *round, const struct holders *holders, uint32_t places)
+static void query_replicas(struct round *round, const struct holders *holders, uint32_t places)
 {
     const uint64_t asked_ms = round->values_asked_ms;
     const struct leaderless_message message = {
@@ -93,7 +93,7 @@ static void ask(struct round *round, const struct holders *holders, uint32_t pla
     };
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
-        if ((places >> i & 1) != 0 && !past_round_has(&round->past, holder->node) &&
+        if ((places >> i & 1) != 0 && !query_phase_has(&round->past, holder->node) &&
             resend_admit(round->shards->links, holder->node, asked_ms, round->past_size)) {
             round->values_asked_ms = message.asks ? round->shards->ctx->now_ms : 0;
             (void)leaderless_send(round->shards, holder->node, round->request->group, &message, 0);
@@ -101,41 +101,45 @@ static void ask(struct round *round, const struct holders *holders, uint32_t pla
     }
 }
 
-enum past_outcome round_learn_past(struct round *round,
-                                   struct leaderless_replica *replica,
-                                   const struct holders *holders)
+enum query_phase_outcome round_run_query(struct round *round,
+                                         struct leaderless_replica *replica,
+                                         const struct holders *holders)
 {
     const uint64_t now_ms = round->shards->ctx->now_ms;
     /* The round that gave out the stamp has asked a quorum already. */
     const bool is_ordered = round->copy.kind == COPY_ORDERED && round->level >= LEADERLESS_QUORUM;
-    if (round->past_stage == PAST_KNOWN || is_ordered) {
-        return PAST_DONE;
+    if (round->past_stage == QUERY_DONE || is_ordered) {
+        return QUERY_PHASE_DONE;
     }
-    const bool is_first = round->past_stage == PAST_UNASKED;
+    const bool is_first = round->past_stage == QUERY_NOT_STARTED;
     if (is_first) {
         if (!must_ask(round, replica)) {
-            return PAST_DONE;
+            return QUERY_PHASE_DONE;
         }
-        begin(round, replica);
+        begin_query(round, replica);
     }
     const bool covers = is_covered(round, replica);
-    const enum past_outcome outcome = past_round_judge(&round->past, holders, covers, now_ms);
-    if (outcome == PAST_DONE) {
-        round->past_stage = PAST_KNOWN;
+    const enum query_phase_outcome outcome =
+        query_phase_decide(&round->past, holders, covers, now_ms);
+    if (outcome == QUERY_PHASE_DONE) {
+        round->past_stage = QUERY_DONE;
         round->after = round->past.newest > round->after ? round->past.newest : round->after;
-    } else if (outcome == PAST_WAITS && past_round_is_due(&round->past, now_ms)) {
+    } else if (outcome == QUERY_PHASE_WAITS && query_phase_is_due(&round->past, now_ms)) {
         /* Spare replicas are asked when the others are late, or may lack the client's past. */
         const uint32_t fastest = leaderless_fastest(round->shards, holders);
         const bool suffice = is_first && covers && holders_suffice(holders, round->level, fastest);
-        ask(round, holders, suffice ? fastest : holders_live(holders));
+        query_replicas(round, holders, suffice ? fastest : holders_live(holders));
     }
     return outcome;
 }
 
-void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer)
+void round_take_query_answer(struct round *round,
+                             node_id from,
+                             const struct leaderless_message *answer)
 {
     struct leaderless_replica *replica = round_replica(round);
-    if (replica == NULL || round->past_stage != PAST_ASKING || past_round_has(&round->past, from)) {
+    if (replica == NULL || round->past_stage != QUERY_ASKING ||
+        query_phase_has(&round->past, from)) {
         return;
     }
     struct leaderless_record record = {0};
@@ -150,9 +154,9 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
         return;
     }
     const bool is_needed = record.is_merged || !is_overwrite(round);
-    if (is_needed && version_exists(&record.version) && merging_is_news(replica, &record)) {
+    if (is_needed && version_exists(&record.version) && crdt_has_unseen_write(replica, &record)) {
         if (record.is_head) {
-            past_round_want_values(&round->past);
+            query_phase_want_values(&round->past);
             return;
         }
         /* The write follows it in the log, so nothing has to wait for the disk. */
@@ -160,7 +164,7 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
             return;
         }
     }
-    const struct past_answer past = {from, answer->map_version, &answer->applied,
-                                     record.version.dot.hlc};
-    past_round_answered(&round->past, &past);
+    const struct query_answer past = {from, answer->map_version, &answer->applied,
+                                      record.version.dot.hlc};
+    query_phase_answered(&round->past, &past);
 }

@@ -13,7 +13,7 @@
 #include "node/links/resend.h"
 
 /* The record of the chosen version; one without a version if the key is missing. */
-static struct leaderless_record found(const struct round *round)
+static struct leaderless_record chosen_record(const struct round *round)
 {
     const struct read_round *read = &round->read;
     struct leaderless_record record = {.version = read->chosen};
@@ -36,7 +36,7 @@ static struct leaderless_record found(const struct round *round)
 /* The chosen version as bytes, to be written back. */
 static struct payload *whole_record(const struct round *round)
 {
-    const struct leaderless_record record = found(round);
+    const struct leaderless_record record = chosen_record(round);
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
     struct payload *payload = payload_new(most);
     struct writer w = writer_of(payload->data, most);
@@ -135,18 +135,18 @@ static bool ask_next(struct round *round,
 
 /* It depends on the write that it has read, or on all that are in the value, and on what those rest
  * on. */
-static void learn(struct round *round, const struct leaderless_record *record)
+static void add_dependencies(struct round *round, const struct leaderless_record *record)
 {
     const group_id group = round->request->group;
     const struct dot dot = record->version.dot;
-    struct cells cells = {0};
-    const bool is_sound = !record->is_merged || cells_read(record->value, &cells);
+    struct crdt crdt = {0};
+    const bool is_sound = !record->is_merged || crdt_read(record->value, &crdt);
     Q_CHECK(is_sound);
     token_saw(&round->token, group, dot, record->has_deps ? &record->deps : NULL);
-    for (size_t i = 0; i < cells.seen.count; i++) {
-        token_need(&round->token, group, cells.seen.entries[i]);
+    for (size_t i = 0; i < crdt.seen.count; i++) {
+        token_need(&round->token, group, crdt.seen.entries[i]);
     }
-    if (cells.bytes.size > 0 && !cells_are_text(&cells)) {
+    if (crdt.bytes.size > 0 && !crdt_is_text(&crdt)) {
         token_need_merged(&round->token, dot.hlc);
     }
 }
@@ -156,23 +156,23 @@ static void learn(struct round *round, const struct leaderless_record *record)
 static struct dot version_of(const struct leaderless_record *record, hlc_time now)
 {
     struct dot version = version_stamp(&record->version);
-    struct cells cells;
-    if (!record->is_merged || !cells_read(record->value, &cells)) {
+    struct crdt crdt;
+    if (!record->is_merged || !crdt_read(record->value, &crdt)) {
         return version;
     }
-    if (version_is_gone(&record->version, now) ||
-        (cells.seen.count <= 1 && cells.seen.floor == 0) || cells_show_only(&cells, version, now)) {
-        const struct version text = cells_text_version(&cells);
+    if (version_is_gone(&record->version, now) || (crdt.seen.count <= 1 && crdt.seen.floor == 0) ||
+        crdt_show_only(&crdt, version, now)) {
+        const struct version text = crdt_text_version(&crdt);
         return dot_compare(text.dot, version) == 0 ? version_stamp(&text) : version;
     }
     version.origin = (origin_id)stored_hash_one(record, now, 1) | UINT32_C(1) << 31;
     return version;
 }
 
-static void finish(struct round *round)
+static void finish_read(struct round *round)
 {
     struct leaderless_shards *shards = round->shards;
-    const struct leaderless_record record = found(round);
+    const struct leaderless_record record = chosen_record(round);
     struct buf reply = {0};
     /* What the client has seen expire must not come back because of a slow clock. */
     const uint64_t wall_ms = leaderless_clock_now_ms(shards);
@@ -182,7 +182,7 @@ static void finish(struct round *round)
     const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
     round_reply(round, &record, now_ms, &reply);
     if (version_exists(&record.version)) {
-        learn(round, &record);
+        add_dependencies(round, &record);
     }
     round->request->version = version_of(&record, hlc_from_ms(now_ms));
     if (round->request->seen != NULL) {
@@ -225,14 +225,14 @@ static bool is_missing_lost(const struct round *round, const struct holders *hol
     return true;
 }
 
-static enum read_outcome judge(struct round *round, const struct holders *holders)
+static enum read_outcome evaluate_answers(struct round *round, const struct holders *holders)
 {
     const uint64_t now_ms = round->shards->ctx->now_ms;
-    enum read_outcome outcome = read_round_judge(&round->read, holders, now_ms);
+    enum read_outcome outcome = read_round_decide(&round->read, holders, now_ms);
     while (outcome == READ_WAITS && is_missing_lost(round, holders)) {
         token_drop_origin(&round->token, round->request->group, round->read.missing.origin);
         round->read.is_short = false;
-        outcome = read_round_judge(&round->read, holders, now_ms);
+        outcome = read_round_decide(&round->read, holders, now_ms);
     }
     return outcome;
 }
@@ -253,7 +253,7 @@ static struct holders holders_to_ask(const struct round *round)
     return holders;
 }
 
-bool round_go_on_reading(struct round *round)
+bool round_advance_read(struct round *round)
 {
     struct leaderless_replica *replica = round_replica(round);
     const struct holders holders = holders_to_ask(round);
@@ -261,7 +261,7 @@ bool round_go_on_reading(struct round *round)
         return false;
     }
     if (round->scan != NULL) {
-        return round_go_on_scanning(round, replica);
+        return round_advance_scan(round, replica);
     }
     if (!round->is_begun) {
         if (replica->life.sealed != 0 && round->level >= LEADERLESS_QUORUM) {
@@ -280,15 +280,15 @@ bool round_go_on_reading(struct round *round)
         round->read.is_wide |=
             round->level == LEADERLESS_QUORUM && disk_space_has_short_peer(round->shards->groups);
     }
-    enum read_outcome outcome = judge(round, &holders);
+    enum read_outcome outcome = evaluate_answers(round, &holders);
     while (outcome == READ_WAITS && ask_next(round, replica, &holders)) {
-        outcome = judge(round, &holders);
+        outcome = evaluate_answers(round, &holders);
     }
     if (outcome == READ_DONE && round->request->request.op == OP_SCAN) {
-        return round_go_on_scanning(round, replica);
+        return round_advance_scan(round, replica);
     }
     switch (outcome) {
-    case READ_DONE: finish(round); return true;
+    case READ_DONE: finish_read(round); return true;
     case READ_UNSATISFIED: refuse_unsatisfied(round); return true;
     case READ_UNAVAILABLE:
         Q_MARK(LEADERLESS_READ_LATE);

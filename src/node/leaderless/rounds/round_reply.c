@@ -14,7 +14,7 @@
 
 /* The members of a set or the fields of a hash, ascending by name. */
 struct elements {
-    struct cells_element *items; /* Owned; names and values are borrowed. */
+    struct crdt_element *items; /* Owned; names and values are borrowed. */
     size_t count;
 };
 
@@ -23,7 +23,7 @@ struct read {
     const struct round *round;
     const struct request *request;
     const struct leaderless_record *found;
-    struct cells_view view;
+    struct crdt_view view;
     struct bytes text;        /* Of a string or a counter. */
     struct elements elements; /* Only for an operation on sets or hashes. */
     uint64_t now_ms;
@@ -32,47 +32,47 @@ struct read {
 /* ---- strings and keys ---- */
 
 /* Without any cell when it is a plain version. */
-static struct cells cells_in(const struct leaderless_record *found)
+static struct crdt cells_in(const struct leaderless_record *found)
 {
-    struct cells cells = {0};
+    struct crdt crdt = {0};
     if (found->is_merged) {
-        (void)cells_read(found->value, &cells);
+        (void)crdt_read(found->value, &crdt);
     }
-    return cells;
+    return crdt;
 }
 
 /* The newest first, which is what GET returns, with counts added. Of more than a context
  * or a reply holds, the newest that fit; once they are replaced the next read shows the others. */
 static void reply_siblings(struct read *read, struct buf *reply)
 {
-    const struct cells cells = cells_in(read->found);
-    struct cells_context context;
-    struct bytes texts[CELLS_SIBLINGS_MAX] = {{0}};
-    char text[CELLS_CONTEXT_TEXT_MAX];
-    cells_context_of(&cells, hlc_from_ms(read->now_ms), &context);
-    struct reader r = reader_of(cells.bytes);
-    struct cell cell;
+    const struct crdt crdt = cells_in(read->found);
+    struct crdt_context context;
+    struct bytes texts[CRDT_SIBLINGS_MAX] = {{0}};
+    char text[CRDT_CONTEXT_TEXT_MAX];
+    crdt_context_of(&crdt, hlc_from_ms(read->now_ms), &context);
+    struct reader r = reader_of(crdt.bytes);
+    struct crdt_entry entry;
     size_t count = 0;
     size_t size = 0;
-    while (count < context.count && cells_next(&r, &cell)) {
-        if (cell.kind == CELL_SIBLING && !cell.is_gone &&
-            dot_compare(cell.born, context.dots[count]) == 0) {
-            texts[count++] = cell.text;
-            size += cell.text.size;
+    while (count < context.count && crdt_next(&r, &entry)) {
+        if (entry.kind == CRDT_ENTRY_SIBLING && !entry.is_gone &&
+            dot_compare(entry.born, context.dots[count]) == 0) {
+            texts[count++] = entry.text;
+            size += entry.text.size;
         }
     }
-    if (read->view.kind == CELLS_STRING) {
+    if (read->view.kind == CRDT_STRING) {
         count += count == 0;
         texts[count - 1] = read->text;
     }
     size_t first = 0;
-    for (; size > CELLS_SIBLINGS_SIZE_MAX; first++) {
+    for (; size > CRDT_SIBLINGS_SIZE_MAX; first++) {
         size -= texts[first].size;
     }
     context.count -= first;
     memmove(context.dots, context.dots + first, context.count * sizeof context.dots[0]);
     reply_array(reply, 1 + count - first);
-    reply_bulk(reply, bytes_of(text, cells_context_print(&context, text)));
+    reply_bulk(reply, bytes_of(text, crdt_context_print(&context, text)));
     while (count > first) {
         reply_bulk(reply, texts[--count]);
     }
@@ -80,7 +80,7 @@ static void reply_siblings(struct read *read, struct buf *reply)
 
 static void reply_get(struct read *read, struct buf *reply)
 {
-    if (read->view.kind == CELLS_STRING) {
+    if (read->view.kind == CRDT_STRING) {
         reply_bulk(reply, read->text);
     } else {
         reply_nil(reply);
@@ -95,7 +95,7 @@ static void reply_mget(struct read *read, struct buf *reply)
 
 static void reply_exists(struct read *read, struct buf *reply)
 {
-    reply_integer(reply, read->view.kind != CELLS_NOTHING);
+    reply_integer(reply, read->view.kind != CRDT_NOTHING);
 }
 
 static void reply_strlen(struct read *read, struct buf *reply)
@@ -105,7 +105,7 @@ static void reply_strlen(struct read *read, struct buf *reply)
 
 static void reply_type(struct read *read, struct buf *reply)
 {
-    reply_status(reply, cells_kind_name(read->view.kind));
+    reply_status(reply, crdt_kind_name(read->view.kind));
 }
 
 static void reply_getrange(struct read *read, struct buf *reply)
@@ -118,20 +118,20 @@ static void reply_ttl(struct read *read, struct buf *reply)
     const uint64_t lead_ms =
         (read->request->flags & REQUEST_ABSOLUTE) != 0 ? read->round->shards->clock.lead_ms : 0;
     const uint64_t expires_ms = leaderless_time_to_real(hlc_to_ms(read->view.expires), lead_ms);
-    reply_integer(reply, read->view.kind != CELLS_NOTHING
+    reply_integer(reply, read->view.kind != CRDT_NOTHING
                              ? expiry_left(read->request, expires_ms, read->now_ms)
                              : -2);
 }
 
 /* ---- sets and hashes: each is one value, and has been read as a whole ---- */
 
-static struct elements elements_of(struct cells_parts parts)
+static struct elements elements_of(struct crdt_parts parts)
 {
     struct elements elements = {.items =
                                     heap_alloc_raw((parts.count + 1) * sizeof *elements.items)};
-    struct cells_element element = {0};
-    while (cells_parts_next(&parts, &element.name) &&
-           (parts.kind != CELL_FIELD || cells_parts_next(&parts, &element.value))) {
+    struct crdt_element element = {0};
+    while (crdt_parts_next(&parts, &element.name) &&
+           (parts.kind != CRDT_ENTRY_FIELD || crdt_parts_next(&parts, &element.value))) {
         elements.items[elements.count++] = element;
     }
     return elements;
@@ -139,11 +139,10 @@ static struct elements elements_of(struct cells_parts parts)
 
 static int compare_name(const void *name, const void *element)
 {
-    return bytes_compare(*(const struct bytes *)name,
-                         ((const struct cells_element *)element)->name);
+    return bytes_compare(*(const struct bytes *)name, ((const struct crdt_element *)element)->name);
 }
 
-static const struct cells_element *find(const struct elements *elements, struct bytes name)
+static const struct crdt_element *find_element(const struct elements *elements, struct bytes name)
 {
     return bsearch(&name, elements->items, elements->count, sizeof *elements->items, compare_name);
 }
@@ -179,12 +178,12 @@ static void reply_hgetall(struct read *read, struct buf *reply)
 
 static void reply_has(struct read *read, struct buf *reply)
 {
-    reply_integer(reply, find(&read->elements, read->request->args[1]) != NULL);
+    reply_integer(reply, find_element(&read->elements, read->request->args[1]) != NULL);
 }
 
 static void reply_hstrlen(struct read *read, struct buf *reply)
 {
-    const struct cells_element *found = find(&read->elements, read->request->args[1]);
+    const struct crdt_element *found = find_element(&read->elements, read->request->args[1]);
     reply_integer(reply, found != NULL ? (int64_t)found->value.size : 0);
 }
 
@@ -204,7 +203,7 @@ static void reply_scan(struct read *read, struct buf *reply)
     reply_array(reply, 2);
     reply_bulk(reply, bytes_of_text("0"));
     const bool has_values =
-        read->view.kind != CELLS_SET && (request->flags & REQUEST_NO_VALUES) == 0;
+        read->view.kind != CRDT_SET && (request->flags & REQUEST_NO_VALUES) == 0;
     reply_all(elements, has_values ? LIST_NAMES | LIST_VALUES : LIST_NAMES, reply);
 }
 
@@ -216,7 +215,7 @@ static void reply_hmget(struct read *read, struct buf *reply)
     const size_t size_max = min_nonzero(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
     reply_array(reply, request->arg_count - 1);
     for (size_t i = 1; i < request->arg_count && buf_size(reply) <= size_max; i++) {
-        const struct cells_element *found = find(&read->elements, request->args[i]);
+        const struct crdt_element *found = find_element(&read->elements, request->args[i]);
         if (found != NULL) {
             reply_bulk(reply, found->value);
         } else {
@@ -236,19 +235,19 @@ static void reply_hmget(struct read *read, struct buf *reply)
 
 struct read_op {
     void (*reply)(struct read *read, struct buf *reply);
-    enum cells_kind kind; /* Of the value that it needs; CELLS_NOTHING = any. */
+    enum crdt_kind kind; /* Of the value that it needs; CRDT_NOTHING = any. */
 };
 
 static const struct read_op READS[OP_FIRST_COMMAND] = {
-    [OP_GET] = {reply_get, CELLS_STRING},           [OP_STRLEN] = {reply_strlen, CELLS_STRING},
-    [OP_GETRANGE] = {reply_getrange, CELLS_STRING}, [OP_SIBLINGS] = {reply_siblings, CELLS_STRING},
-    [OP_MGET] = {reply_mget, CELLS_NOTHING},        [OP_EXISTS] = {reply_exists, CELLS_NOTHING},
-    [OP_TYPE] = {reply_type, CELLS_NOTHING},        [OP_TTL] = {reply_ttl, CELLS_NOTHING},
-    [OP_SCARD] = {reply_count, CELLS_SET},          [OP_SMEMBERS] = {reply_smembers, CELLS_SET},
-    [OP_SISMEMBER] = {reply_has, CELLS_SET},        [OP_SSCAN] = {reply_scan, CELLS_SET},
-    [OP_HLEN] = {reply_count, CELLS_HASH},          [OP_HGETALL] = {reply_hgetall, CELLS_HASH},
-    [OP_HEXISTS] = {reply_has, CELLS_HASH},         [OP_HSCAN] = {reply_scan, CELLS_HASH},
-    [OP_HMGET] = {reply_hmget, CELLS_HASH},         [OP_HSTRLEN] = {reply_hstrlen, CELLS_HASH},
+    [OP_GET] = {reply_get, CRDT_STRING},           [OP_STRLEN] = {reply_strlen, CRDT_STRING},
+    [OP_GETRANGE] = {reply_getrange, CRDT_STRING}, [OP_SIBLINGS] = {reply_siblings, CRDT_STRING},
+    [OP_MGET] = {reply_mget, CRDT_NOTHING},        [OP_EXISTS] = {reply_exists, CRDT_NOTHING},
+    [OP_TYPE] = {reply_type, CRDT_NOTHING},        [OP_TTL] = {reply_ttl, CRDT_NOTHING},
+    [OP_SCARD] = {reply_count, CRDT_SET},          [OP_SMEMBERS] = {reply_smembers, CRDT_SET},
+    [OP_SISMEMBER] = {reply_has, CRDT_SET},        [OP_SSCAN] = {reply_scan, CRDT_SET},
+    [OP_HLEN] = {reply_count, CRDT_HASH},          [OP_HGETALL] = {reply_hgetall, CRDT_HASH},
+    [OP_HEXISTS] = {reply_has, CRDT_HASH},         [OP_HSCAN] = {reply_scan, CRDT_HASH},
+    [OP_HMGET] = {reply_hmget, CRDT_HASH},         [OP_HSTRLEN] = {reply_hstrlen, CRDT_HASH},
 };
 
 void round_reply(const struct round *round,
@@ -261,17 +260,16 @@ void round_reply(const struct round *round,
     /* keyspace_admits lets no other read in. */
     Q_CHECK(read.request->op < OP_FIRST_COMMAND && READS[read.request->op].reply != NULL);
     const struct read_op *op = &READS[read.request->op];
-    merging_view(found, hlc_from_ms(now_ms), &read.view);
-    if (op->kind != CELLS_NOTHING && read.view.kind != CELLS_NOTHING &&
-        read.view.kind != op->kind) {
+    crdt_store_view(found, hlc_from_ms(now_ms), &read.view);
+    if (op->kind != CRDT_NOTHING && read.view.kind != CRDT_NOTHING && read.view.kind != op->kind) {
         reply_wrong_type(reply);
         return;
     }
     char number[24];
-    read.text = cells_text(&read.view, number);
-    if (op->kind == CELLS_SET || op->kind == CELLS_HASH) {
-        const struct cells cells = cells_in(found);
-        read.elements = elements_of(cells_parts_of(&cells, &read.view, hlc_from_ms(now_ms)));
+    read.text = crdt_text(&read.view, number);
+    if (op->kind == CRDT_SET || op->kind == CRDT_HASH) {
+        const struct crdt crdt = cells_in(found);
+        read.elements = elements_of(crdt_parts_of(&crdt, &read.view, hlc_from_ms(now_ms)));
     }
     op->reply(&read, reply);
     heap_free(read.elements.items);

@@ -78,12 +78,12 @@ static void on_answer(struct node_request *request, struct bytes reply)
         buf_append(&scan->error, reply);
     }
     if (scan->open_count == 0 || scan->has_lost_replica) {
-        rounds_hurry(round->shards);
+        rounds_wake(round->shards);
     }
 }
 
 /* Submits the next question, whose request is filled in. */
-static void ask(struct round *round)
+static void submit_question(struct round *round)
 {
     struct round_scan *scan = round->scan;
     struct question *question = &scan->questions[scan->question_count++];
@@ -118,13 +118,13 @@ static void ask_for_pages(struct round *round, size_t replica_count)
         if (round->read.places[i].answered != 0) {
             scan->questions[scan->question_count].base =
                 (struct node_request){.request = request, .only_to = round->read.places[i].node};
-            ask(round);
+            submit_question(round);
         }
     }
 }
 
 /* Ends the page where it has too many keys that not all replicas list; returns their number. */
-static size_t cut_page(struct round *round)
+static size_t truncate_page(struct round *round)
 {
     struct round_scan *scan = round->scan;
     struct scan_page *page = &scan->page;
@@ -143,7 +143,7 @@ static size_t cut_page(struct round *round)
 static void read_disputed_keys(struct round *round)
 {
     struct round_scan *scan = round->scan;
-    const size_t disputed = cut_page(round);
+    const size_t disputed = truncate_page(round);
     scan->is_reading_keys = true;
     if (disputed == 0) {
         return;
@@ -161,12 +161,12 @@ static void read_disputed_keys(struct round *round)
                                                       .level = round->request->request.level,
                                                       .args = &item->key,
                                                       .arg_count = 1};
-            ask(round);
+            submit_question(round);
         }
     }
 }
 
-static void finish(struct round *round)
+static void finish_page(struct round *round)
 {
     struct round_scan *scan = round->scan;
     struct buf reply = buf_take_spare(&scan->error);
@@ -177,7 +177,7 @@ static void finish(struct round *round)
     buf_deinit(&reply);
 }
 
-bool round_go_on_scanning(struct round *round, struct leaderless_replica *replica)
+bool round_advance_scan(struct round *round, struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = round->shards;
     struct node_request *request = round->request;
@@ -198,7 +198,7 @@ bool round_go_on_scanning(struct round *round, struct leaderless_replica *replic
         read_disputed_keys(round);
     }
     if (scan->open_count == 0 && !scan->has_lost_replica) {
-        finish(round);
+        finish_page(round);
         return true;
     }
     if (shards->ctx->now_ms >= request->deadline_ms) {

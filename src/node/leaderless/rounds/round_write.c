@@ -34,11 +34,11 @@ static struct payload *make_record(struct round *round,
         .key = round->key,
         .value = round->value,
     };
-    token_settle(&record.deps, shards->stable.time);
+    token_drop_stable(&record.deps, shards->stable.time);
     record.has_deps = token_is_kept(&record.deps, shards->stable.time);
     /* As a delta, a superseded copy would remove what was added to the key since. */
-    if (!round->is_superseded && merging_is_due(replica, round) &&
-        !merging_write(round, replica, &record)) {
+    if (!round->is_superseded && crdt_store_is_due(replica, round) &&
+        !crdt_store_write(round, replica, &record)) {
         return NULL;
     }
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
@@ -127,10 +127,10 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
 }
 
 /* Checks what can be known before anything is written. False when it is over, or has to wait. */
-static bool begin(struct round *round,
-                  struct leaderless_replica *replica,
-                  const struct holders *holders,
-                  bool *over)
+static bool begin_write(struct round *round,
+                        struct leaderless_replica *replica,
+                        const struct holders *holders,
+                        bool *over)
 {
     const int err = write_round_begin(&round->write, round->level, holders,
                                       round->token.map_version, round->request->deadline_ms);
@@ -141,17 +141,17 @@ static bool begin(struct round *round,
     if (err != Q_OK) {
         return false;
     }
-    merging_begin(round);
-    gathering_note_write(round->shards->groups);
+    crdt_store_begin(round);
+    group_commit_note_write(round->shards->groups);
     /* A sealed replica writes nothing, so it asks nothing either. */
-    const enum past_outcome past =
-        replica->life.sealed == 0 ? round_learn_past(round, replica, holders) : PAST_DONE;
-    if (past == PAST_UNAVAILABLE) {
+    const enum query_phase_outcome past =
+        replica->life.sealed == 0 ? round_run_query(round, replica, holders) : QUERY_PHASE_DONE;
+    if (past == QUERY_PHASE_UNAVAILABLE) {
         round_refuse(round, "NOREPLICAS",
                      "too few replicas have answered in time; nothing was done");
         *over = true;
     }
-    if (past != PAST_DONE) {
+    if (past != QUERY_PHASE_DONE) {
         return false;
     }
     const enum written written = write_once(round, replica);
@@ -218,7 +218,7 @@ static void call_on_peers(struct round *round,
             ask_to_confirm(round, holder, sent_ms);
         }
     }
-    leaderless_replica_hurry(replica, expects_receipts ? round->level : LEADERLESS_ALL);
+    leaderless_replica_send_now(replica, expects_receipts ? round->level : LEADERLESS_ALL);
     round->is_streamed = true;
 }
 
@@ -226,7 +226,7 @@ void round_end_write(struct round *round)
 {
     struct buf reply = {0};
     const struct request *request = &round->request->request;
-    if (round->op->changes != CELLS_NOTHING) {
+    if (round->op->changes != CRDT_NOTHING) {
         reply_integer(&reply, round->answer);
     } else if (request->op == OP_DEL || (request->flags & REQUEST_SAY_REPLACED) != 0) {
         reply_integer(&reply, round->has_replaced);
@@ -245,24 +245,24 @@ void round_end_write(struct round *round)
     buf_deinit(&reply);
 }
 
-bool round_go_on_writing(struct round *round)
+bool round_advance_write(struct round *round)
 {
     struct leaderless_shards *shards = round->shards;
     struct leaderless_replica *replica = round_replica(round);
     const struct holders holders = leaderless_holders(shards, round->request->group);
     bool is_over = false;
     if (replica != NULL && !round->is_begun && !leaderless_replica_may_serve(replica)) {
-        round_move_on(round);
+        round_reroute(round);
         return true;
     }
-    if (replica == NULL || (!round->is_begun && !begin(round, replica, &holders, &is_over))) {
+    if (replica == NULL || (!round->is_begun && !begin_write(round, replica, &holders, &is_over))) {
         return is_over;
     }
-    switch (write_round_judge(&round->write, &holders, shards->ctx->now_ms)) {
+    switch (write_round_decide(&round->write, &holders, shards->ctx->now_ms)) {
     case WRITE_DONE:
         if (round->level == LEADERLESS_QUORUM) {
             leaderless_note_quorum(shards, &holders, &round->write);
-            gathering_note_answer(shards->groups);
+            group_commit_note_answer(shards->groups);
         }
         round_end_write(round);
         return true;

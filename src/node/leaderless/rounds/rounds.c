@@ -107,7 +107,7 @@ static bool has_successor_taken_over(const struct round *round)
            sealed != 0 && sealed == keyspace->filled;
 }
 
-void round_move_on(struct round *round)
+void round_reroute(struct round *round)
 {
     struct router *router = round->shards->router;
     struct node_request *request = round->request;
@@ -116,7 +116,7 @@ void round_move_on(struct round *round)
         if (has_successor_taken_over(round)) {
             round_end_write(round);
         } else {
-            request_say_unknown(router, request);
+            request_finish_unknown(router, request);
         }
         return;
     }
@@ -135,7 +135,7 @@ void round_finish(struct round *round, struct bytes reply)
     struct leaderless_shards *shards = round->shards;
     struct node_request *request = round->request;
     round->token.map_version = shards->ctx->view.map->version;
-    token_settle(&round->token, shards->stable.time);
+    token_drop_stable(&round->token, shards->stable.time);
     if (request->token != NULL) {
         token_merge(request->token, &round->token);
     }
@@ -228,7 +228,7 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
     const struct request *asked = &request->request;
     const bool has_key = !op_has(asked->op, COMMAND_OF_SHARD);
     Q_CHECK(asked->arg_count > 0 || !has_key);
-    const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
+    const size_t write_size = offsetof(struct round, past) + sizeof(struct query_phase);
     struct round *round = heap_alloc_raw(op_writes(asked->op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
     round->shards = shards;
@@ -304,14 +304,14 @@ static bool wait_for_past(struct round *round)
  * majority of the new replicas could miss an acknowledged write, so all are asked again. */
 static void forget_old_answers(struct round *round)
 {
-    const bool is_asking = round->is_write ? round->past_stage == PAST_ASKING
+    const bool is_asking = round->is_write ? round->past_stage == QUERY_ASKING
                                            : round->is_begun && !round->read.is_chosen;
     if (!is_asking || round->epoch == epoch_of(round)) {
         return;
     }
     take_number(round);
     round->is_begun = false;
-    round->past_stage = PAST_UNASKED;
+    round->past_stage = QUERY_NOT_STARTED;
     for (size_t i = 0; i < REPLICAS_MAX; i++) {
         drop_answer(round, i);
     }
@@ -326,10 +326,10 @@ static bool take_step(struct round *round)
     if (!round->is_write && !round->is_begun && holds_too_much(round->shards)) {
         return false;
     }
-    return round->is_write ? round_go_on_writing(round) : round_go_on_reading(round);
+    return round->is_write ? round_advance_write(round) : round_advance_read(round);
 }
 
-static void go_on(struct round *round)
+static void advance_round(struct round *round)
 {
     if (round->is_going_on) {
         return;
@@ -346,14 +346,14 @@ void rounds_read_here(struct leaderless_replica *replica, struct node_request *r
     struct leaderless_shards *shards = replica->shards;
     replica->machine.meta.shard_time = hlc_from_ms(leaderless_clock_now_ms(shards));
     if (op_has(request->request.op, COMMAND_COUNTS)) {
-        counting_begin(shards->router, &replica->machine, request);
+        key_count_begin(shards->router, &replica->machine, request);
         return;
     }
     struct buf reply = {0};
     const int err = machine_read(&replica->machine, &request->request, &reply);
     request_finish(shards->router, request, buf_bytes(&reply));
     buf_deinit(&reply);
-    node_judge_read(shards->ctx, err);
+    node_check_read(shards->ctx, err);
 }
 
 static bool needs_round(const struct node_context *ctx, const struct node_request *request)
@@ -413,7 +413,7 @@ void rounds_take(struct leaderless_shards *shards,
                    !admission_takes_write(shards->router, request)) {
             return;
         } else if (needs_round(shards->ctx, request)) {
-            go_on(round_new(shards, request));
+            advance_round(round_new(shards, request));
         } else {
             rounds_read_here(replica, request);
         }
@@ -437,7 +437,7 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
     struct round *round = request->round;
     const struct holders holders = leaderless_holders(shards, request->group);
     if (round->is_begun) {
-        go_on(round); /* The rounds of core/leaderless know the same deadline. */
+        advance_round(round); /* The rounds of core/leaderless know the same deadline. */
     } else if (round->token.map_version > holders.map_version) {
         round_refuse(round, "TRYAGAIN",
                      "this node has an older cluster map than the client has met; nothing was "
@@ -448,7 +448,7 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
                      "answer; nothing was done");
     } else if (!round->is_write && shards->ctx->shared.memory.limit != 0) {
         round_refuse(round, "BUSY", "other reads held the memory for values for too long");
-    } else if (round->past_stage == PAST_ASKING) {
+    } else if (round->past_stage == QUERY_ASKING) {
         round_refuse(round, "NOREPLICAS",
                      "too few replicas have answered in time; nothing was done");
     } else {
@@ -460,7 +460,7 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
 
 /* ---- events ---- */
 
-static struct round *find(const struct leaderless_shards *shards, uint64_t number)
+static struct round *find_round(const struct leaderless_shards *shards, uint64_t number)
 {
     for (struct hash_entry *link = hash_table_chain(&shards->rounds->by_number, number);
          link != NULL; link = link->next) {
@@ -472,27 +472,27 @@ static struct round *find(const struct leaderless_shards *shards, uint64_t numbe
     return NULL;
 }
 
-static void confirmed(struct leaderless_shards *shards,
-                      uint64_t number,
-                      const struct write_confirm *confirm)
+static void on_confirmation(struct leaderless_shards *shards,
+                            uint64_t number,
+                            const struct write_confirm *confirm)
 {
-    struct round *round = find(shards, number);
+    struct round *round = find_round(shards, number);
     if (round != NULL && round->is_write && round->is_begun) {
         write_round_confirmed(&round->write, confirm);
-        go_on(round);
+        advance_round(round);
     }
 }
 
 void rounds_written(struct leaderless_shards *shards, const struct leaderless_entry *entry)
 {
-    struct round *round = find(shards, entry->answer_to.request);
+    struct round *round = find_round(shards, entry->answer_to.request);
     const struct write_confirm confirm = {.node = shards->ctx->self,
                                           .map_version = shards->ctx->view.map->version,
                                           .dot = entry->dot};
     if (round != NULL && round->copy.kind == COPY_NONE) {
         round->has_replaced = entry->has_replaced;
     }
-    confirmed(shards, entry->answer_to.request, &confirm);
+    on_confirmation(shards, entry->answer_to.request, &confirm);
 }
 
 void rounds_confirmed(struct leaderless_shards *shards,
@@ -501,7 +501,7 @@ void rounds_confirmed(struct leaderless_shards *shards,
 {
     const struct write_confirm confirm = {
         .node = from, .map_version = message->map_version, .dot = message->dot};
-    confirmed(shards, message->request, &confirm);
+    on_confirmation(shards, message->request, &confirm);
 }
 
 /* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
@@ -543,7 +543,7 @@ void rounds_applied(struct leaderless_shards *shards,
                                               .map_version = message->map_version,
                                               .dot = {receipt.time, shards->ctx->self}};
         write_round_confirmed(&round->write, &confirm);
-        go_on(round);
+        advance_round(round);
     }
 }
 
@@ -584,10 +584,10 @@ void rounds_answered(struct leaderless_shards *shards,
                      node_id from,
                      const struct leaderless_message *message)
 {
-    struct round *round = find(shards, message->request);
+    struct round *round = find_round(shards, message->request);
     if (round != NULL && round->is_write) {
-        round_take_past(round, from, message);
-        go_on(round);
+        round_take_query_answer(round, from, message);
+        advance_round(round);
         return;
     }
     if (round == NULL || !round->is_begun) {
@@ -601,9 +601,9 @@ void rounds_answered(struct leaderless_shards *shards,
     if (round->level >= LEADERLESS_QUORUM && is_from_the_future(shards, &record.version)) {
         return;
     }
-    struct cells cells = {0};
+    struct crdt crdt = {0};
     if (record.is_merged) {
-        (void)cells_read(record.value, &cells);
+        (void)crdt_read(record.value, &crdt);
     }
     const struct read_answer answer = {
         .node = from,
@@ -611,13 +611,13 @@ void rounds_answered(struct leaderless_shards *shards,
         .map_version = message->map_version,
         .applied = &message->applied,
         .version = record.version,
-        .state = record.is_merged ? &cells.seen : NULL,
+        .state = record.is_merged ? &crdt.seen : NULL,
         .has_value = !record.is_head,
     };
     if (read_round_answered(&round->read, &answer) && message->record.size > 0) {
         keep_answer(round, from, message->record, !record.is_head);
     }
-    go_on(round);
+    advance_round(round);
 }
 
 void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sealed)
@@ -637,14 +637,14 @@ void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sea
     }
     link = list_first(&left);
     while (link != NULL) {
-        round_move_on(LIST_ITEM(link, struct round, link));
+        round_reroute(LIST_ITEM(link, struct round, link));
         link = list_first(&left);
     }
 }
 
 /* ---- time ---- */
 
-void rounds_hurry(struct leaderless_shards *shards)
+void rounds_wake(struct leaderless_shards *shards)
 {
     shards->rounds->look_at_ms = shards->ctx->now_ms;
 }
@@ -668,7 +668,7 @@ void rounds_turn(struct leaderless_shards *shards)
     while (link != NULL) {
         list_remove(link);
         list_append(&rounds->open, link);
-        go_on(LIST_ITEM(link, struct round, link));
+        advance_round(LIST_ITEM(link, struct round, link));
         link = list_first(&due);
     }
     rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : shards->ctx->now_ms + LOOK_MS;

@@ -51,7 +51,7 @@ uint64_t rounds_deadline(const struct leaderless_shards *shards);
  * asked, or the outcome is not known. */
 void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sealed);
 /* Something has changed that many may wait for. */
-void rounds_hurry(struct leaderless_shards *shards);
+void rounds_wake(struct leaderless_shards *shards);
 
 /* engine.c */
 struct leaderless_ops;

@@ -6,8 +6,8 @@
 #include "db/op.h"
 
 struct write_op {
-    /* It changes a part of a value of this kind, and replies with a number; else CELLS_NOTHING. */
-    enum cells_kind changes;
+    /* It changes a part of a value of this kind, and replies with a number; else CRDT_NOTHING. */
+    enum crdt_kind changes;
     uint8_t value_arg; /* The argument that holds the value; 0 = none. */
     bool deletes;      /* Without a value it deletes the key. */
     bool overwrites;   /* It replaces any string without reading it. */

@@ -38,30 +38,30 @@ static bool is_watched(const struct leaderless_replica *replica)
     return replica->feed.changes.source.node != NODE_NONE;
 }
 
-static void add(struct leaderless_replica *replica, struct change change)
+static void add_change(struct leaderless_replica *replica, struct recent_change change)
 {
     change.index = replica->feed.changes.last + 1;
     changes_add(replica->shards->groups, &replica->feed.changes, &change);
 }
 
 /* Infers a write's operation from its cells; OP_NOTHING when there are none. */
-static enum op op_of(const struct cells *cells, struct dot write)
+static enum op op_of(const struct crdt *crdt, struct dot write)
 {
     enum op op = OP_NOTHING;
-    struct reader r = reader_of(cells->bytes);
-    struct cell cell;
-    while (cells_next(&r, &cell)) {
-        if (dot_compare(cell.dot, write) != 0) {
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
+    while (crdt_next(&r, &entry)) {
+        if (dot_compare(entry.dot, write) != 0) {
             continue;
         }
-        switch (cell.kind) {
-        case CELL_TEXT:
-        case CELL_SIBLING: op = cell.is_gone ? op : OP_SET; break;
-        case CELL_COUNT: op = OP_INCRBY; break;
-        case CELL_MEMBER: op = cell.is_gone ? OP_SREM : OP_SADD; break;
-        case CELL_FIELD: op = cell.is_gone ? OP_HDEL : OP_HSET; break;
-        case CELL_HISTORY:
-        case CELL_COVER: break;
+        switch (entry.kind) {
+        case CRDT_ENTRY_TEXT:
+        case CRDT_ENTRY_SIBLING: op = entry.is_gone ? op : OP_SET; break;
+        case CRDT_ENTRY_COUNTER: op = OP_INCRBY; break;
+        case CRDT_ENTRY_MEMBER: op = entry.is_gone ? OP_SREM : OP_SADD; break;
+        case CRDT_ENTRY_FIELD: op = entry.is_gone ? OP_HDEL : OP_HSET; break;
+        case CRDT_ENTRY_HISTORY:
+        case CRDT_ENTRY_COVER: break;
         }
         if (op == OP_SET) {
             break; /* Its other cells are what it has replaced. */
@@ -84,32 +84,33 @@ void leaderless_feed_note(struct leaderless_replica *replica,
     if (!news->is_merged && expired_values_emptied_at(news) != 0) {
         return; /* The expiry is reported when the key is purged. */
     }
-    struct change change = {.op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
-    struct cells cells = {0};
-    const bool is_sound = !news->is_merged || cells_read(news->value, &cells);
+    struct recent_change change = {
+        .op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
+    struct crdt crdt = {0};
+    const bool is_sound = !news->is_merged || crdt_read(news->value, &crdt);
     Q_CHECK(is_sound);
     /* The whole value of another replica may bring writes of several origins. */
-    for (size_t i = 0; i < cells.seen.count; i++) {
-        change.version = cells.seen.entries[i];
+    for (size_t i = 0; i < crdt.seen.count; i++) {
+        change.version = crdt.seen.entries[i];
         if (dot_compare(change.version, news->version.dot) != 0 &&
             !vector_covers(leaderless_replica_vector(replica), change.version)) {
-            change.op = op_of(&cells, change.version);
-            add(replica, change);
+            change.op = op_of(&crdt, change.version);
+            add_change(replica, change);
         }
     }
     change.version = version_stamp(&news->version);
-    change.op = news->is_merged ? op_of(&cells, news->version.dot) : OP_SET;
-    add(replica, change);
+    change.op = news->is_merged ? op_of(&crdt, news->version.dot) : OP_SET;
+    add_change(replica, change);
 }
 
 void leaderless_feed_note_purged(void *context, const struct leaderless_record *record)
 {
     struct leaderless_replica *replica = context;
     if (is_watched(replica) && !record->version.is_tombstone) {
-        add(replica, (struct change){.version = expired_values_version(record),
-                                     .op = OP_TICK,
-                                     .is_gone = true,
-                                     .key = record->key});
+        add_change(replica, (struct recent_change){.version = expired_values_version(record),
+                                                   .op = OP_TICK,
+                                                   .is_gone = true,
+                                                   .key = record->key});
         leaderless_replica_touch(replica);
     }
 }

@@ -15,7 +15,7 @@ struct conflicts {
     struct node_conflict ring[NODE_CONFLICTS_MAX];
 };
 
-static size_t keep(uint8_t *to, size_t room, struct bytes from)
+static size_t copy_truncated(uint8_t *to, size_t room, struct bytes from)
 {
     if (from.size > 0) {
         memcpy(to, from.data, from.size < room ? from.size : room);
@@ -34,14 +34,14 @@ static bool is_conflict(const struct leaderless_replica *replica,
     return own.origin == replica->core.self && other.origin != replica->core.self &&
            dot_compare(version_stamp(&arrived->version), version_stamp(&stored->version)) < 0 &&
            !vector_covers(leaderless_replica_vector(replica), other) &&
-           merging_newest_is_set_or_del(stored) && merging_newest_is_set_or_del(arrived) &&
+           crdt_store_newest_is_set_or_del(stored) && crdt_store_newest_is_set_or_del(arrived) &&
            expired_values_emptied_at(stored) == 0 && expired_values_emptied_at(arrived) == 0 &&
            !(stored->has_deps && token_has(&stored->deps, replica->group, other));
 }
 
-void conflicts_look(const struct leaderless_replica *replica,
-                    const struct leaderless_record *won,
-                    const struct leaderless_record *lost)
+void conflicts_detect(const struct leaderless_replica *replica,
+                      const struct leaderless_record *won,
+                      const struct leaderless_record *lost)
 {
     if (!replica->ctx->booted || !is_conflict(replica, won, lost)) {
         return;
@@ -56,8 +56,8 @@ void conflicts_look(const struct leaderless_replica *replica,
     if (shards->conflicts == NULL) {
         shards->conflicts = heap_alloc(sizeof *shards->conflicts);
     }
-    struct cells_view view;
-    merging_view(lost, 0, &view); /* At time 0 no value has expired. */
+    struct crdt_view view;
+    crdt_store_view(lost, 0, &view); /* At time 0 no value has expired. */
     char number[24];
     struct node_conflict *conflict =
         &shards->conflicts->ring[shards->conflicts->total++ % NODE_CONFLICTS_MAX];
@@ -68,10 +68,11 @@ void conflicts_look(const struct leaderless_replica *replica,
         .won_ms = hlc_to_ms(version_stamp(&won->version).hlc),
         .lost_by = lost->version.dot.origin,
         .lost_ms = hlc_to_ms(version_stamp(&lost->version).hlc),
-        .was_deletion = view.kind == CELLS_NOTHING,
+        .was_deletion = view.kind == CRDT_NOTHING,
     };
-    conflict->key_size = keep(conflict->key, sizeof conflict->key, lost->key);
-    conflict->value_size = keep(conflict->value, sizeof conflict->value, cells_text(&view, number));
+    conflict->key_size = copy_truncated(conflict->key, sizeof conflict->key, lost->key);
+    conflict->value_size =
+        copy_truncated(conflict->value, sizeof conflict->value, crdt_text(&view, number));
 }
 
 void conflicts_free(struct conflicts *conflicts)

@@ -38,9 +38,9 @@ struct node_conflict {
 
 /* Records a conflict if `lost`, a write that is being applied, loses to `won`, the stored record of
  * its key. */
-void conflicts_look(const struct leaderless_replica *replica,
-                    const struct leaderless_record *won,
-                    const struct leaderless_record *lost);
+void conflicts_detect(const struct leaderless_replica *replica,
+                      const struct leaderless_record *won,
+                      const struct leaderless_record *lost);
 void conflicts_free(struct conflicts *conflicts);
 
 /* Since the start; those kept, oldest first. Borrowed until the next turn. */

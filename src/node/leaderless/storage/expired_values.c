@@ -33,13 +33,13 @@ static size_t string_of(const struct leaderless_record *record, struct version *
         *out_version = record->version;
         return record->value.size;
     }
-    struct cells cells;
-    const bool is_sound = cells_read(record->value, &cells); /* Decoding has checked them. */
+    struct crdt crdt;
+    const bool is_sound = crdt_read(record->value, &crdt); /* Decoding has checked them. */
     Q_CHECK(is_sound);
-    struct reader r = reader_of(cells.bytes);
-    struct cell first;
-    *out_version = cells_text_version(&cells);
-    if (!cells_next(&r, &first) || first.kind != CELL_TEXT) {
+    struct reader r = reader_of(crdt.bytes);
+    struct crdt_entry first;
+    *out_version = crdt_text_version(&crdt);
+    if (!crdt_next(&r, &first) || first.kind != CRDT_ENTRY_TEXT) {
         return 0;
     }
     out_version->expires = first.expires;
@@ -56,7 +56,7 @@ static bool write_copy(struct leaderless_replica *replica,
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + key.size;
     const hlc_time after = max_u64(max_u64(version.dot.hlc, version.expires), replica->since);
     hlc_time time = 0;
-    if (!disk_intake_takes(shards->groups, replica->group, INTAKE_FREEING, key.size) ||
+    if (!disk_admission_takes(shards->groups, replica->group, ADMISSION_FREEING, key.size) ||
         !leaderless_clock_stamp(shards, after, &time)) {
         return false;
     }
@@ -66,7 +66,7 @@ static bool write_copy(struct leaderless_replica *replica,
     /* A reader that finds the key expired depends on what the string's writer had seen. */
     if (expired->has_deps) {
         record.deps = expired->deps;
-        token_settle(&record.deps, shards->stable.time);
+        token_drop_stable(&record.deps, shards->stable.time);
         record.has_deps = token_is_kept(&record.deps, shards->stable.time);
     }
     struct buf *scratch = &shards->ctx->scratch;
@@ -80,7 +80,7 @@ static bool write_copy(struct leaderless_replica *replica,
     return true;
 }
 
-static bool visit(void *context, const struct leaderless_record *record)
+static bool visit_record(void *context, const struct leaderless_record *record)
 {
     struct batch *batch = context;
     if (batch->read_count == READ_KEYS_MAX || batch->read_size >= READ_SIZE_MAX) {
@@ -125,8 +125,8 @@ void expired_values_tick(struct leaderless_replica *replica)
     const uint64_t from_ms = max_u64(meta->expiring_from_ms, hlc_to_ms(shards->stable.time) + 1);
     const uint64_t until_ms = minus_u64(leaderless_clock_earliest_ms(shards), delay_ms(replica));
     struct batch batch = {.replica = replica, .until = hlc_from_ms(until_ms)};
-    node_judge_read(ctx, stored_walk_expiring(&replica->machine, &replica->expired_position,
-                                              from_ms, until_ms, visit, &batch));
+    node_check_read(ctx, stored_walk_expiring(&replica->machine, &replica->expired_position,
+                                              from_ms, until_ms, visit_record, &batch));
 }
 
 hlc_time expired_values_emptied_at(const struct leaderless_record *record)
@@ -158,7 +158,7 @@ bool expired_values_is_obsolete(struct leaderless_replica *replica, struct bytes
     struct stored_version stored;
     const int err = stored_read(&replica->machine, copy.key, &stored);
     if (err != Q_OK) {
-        node_judge_read(replica->ctx, err);
+        node_check_read(replica->ctx, err);
         return true;
     }
     struct version held;

@@ -30,7 +30,7 @@ struct leaderless_return {
 
 struct leaderless_entry {
     struct payload *payload; /* One reference. */
-    wal_ticket ticket;       /* Durable then. */
+    wal_lsn ticket;          /* Durable then. */
     enum leaderless_entry_kind kind;
     uint32_t key_tag; /* A hash of its key, once a search has passed it; else 0. */
     struct dot dot;   /* Of its record. */

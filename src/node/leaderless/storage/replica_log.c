@@ -198,9 +198,9 @@ void leaderless_log_jump(struct leaderless_replica *replica, const struct vector
     replica->jump_index = replica->last;
 }
 
-void leaderless_log_again(struct leaderless_replica *replica,
-                          enum leaderless_entry_kind kind,
-                          struct payload *payload)
+void leaderless_log_restore(struct leaderless_replica *replica,
+                            enum leaderless_entry_kind kind,
+                            struct payload *payload)
 {
     (void)add_entry(replica, kind, payload);
 }
@@ -264,27 +264,27 @@ bool leaderless_log_next_record(const struct leaderless_replica *replica,
 }
 
 /* An operation comes once, whatever a vector of the state says; what else comes may be repeated. */
-static void merge(struct leaderless_replica *replica,
-                  struct leaderless_entry *entry,
-                  const struct leaderless_record *before,
-                  const struct leaderless_record *news)
+static void merge_entry(struct leaderless_replica *replica,
+                        struct leaderless_entry *entry,
+                        const struct leaderless_record *before,
+                        const struct leaderless_record *news)
 {
     if (entry->kind != LEADERLESS_ENTRY_WRITE ||
         !vector_covers(leaderless_replica_vector(replica), news->version.dot)) {
-        entry->has_changed = merging_store(replica, before, news);
+        entry->has_changed = crdt_store_store(replica, before, news);
     }
     entry->has_replaced =
         !version_is_gone(&before->version, replica->shards->clock.stamps.hlc.last);
     entry->was_merged = true;
-    entry->newest = merging_newest(replica, news);
+    entry->newest = crdt_store_newest(replica, news);
     if (version_exists(&before->version)) {
-        const struct dot newest = merging_newest(replica, before);
+        const struct dot newest = crdt_store_newest(replica, before);
         entry->newest = dot_compare(newest, entry->newest) > 0 ? newest : entry->newest;
     }
 }
 
 /* Decides by that, and by what the key is by now. */
-static int store(struct leaderless_replica *replica, struct leaderless_entry *entry)
+static int store_entry(struct leaderless_replica *replica, struct leaderless_entry *entry)
 {
     struct leaderless_record record;
     int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
@@ -296,10 +296,10 @@ static int store(struct leaderless_replica *replica, struct leaderless_entry *en
     }
     const struct version current = before.record.version;
     if (entry->kind == LEADERLESS_ENTRY_WRITE) {
-        conflicts_look(replica, &before.record, &record);
+        conflicts_detect(replica, &before.record, &record);
     }
     if ((record.is_merged || before.record.is_merged) && entry->kind != LEADERLESS_ENTRY_RESTORE) {
-        merge(replica, entry, &before.record, &record);
+        merge_entry(replica, entry, &before.record, &record);
         stored_release(&replica->machine, &before);
         return Q_OK;
     }
@@ -321,7 +321,7 @@ static int store(struct leaderless_replica *replica, struct leaderless_entry *en
 static int apply_entry(struct leaderless_replica *replica, raft_index index)
 {
     struct leaderless_entry *entry = leaderless_entry_at(replica, index);
-    const int err = entry->kind == LEADERLESS_ENTRY_JUMP ? Q_OK : store(replica, entry);
+    const int err = entry->kind == LEADERLESS_ENTRY_JUMP ? Q_OK : store_entry(replica, entry);
     if (err != Q_OK) {
         return err;
     }
@@ -440,8 +440,7 @@ bool leaderless_replica_is_backlogged(const struct leaderless_replica *replica)
     if (next > replica->last) {
         return false;
     }
-    const wal_ticket done =
-        min_u64(leaderless_entry_at(replica, next)->ticket, wal_durable(ctx->wal));
+    const wal_lsn done = min_u64(leaderless_entry_at(replica, next)->ticket, wal_durable(ctx->wal));
     return leaderless_entry_at(replica, replica->last)->ticket > done + BACKLOG_SIZE_MAX;
 }
 
@@ -495,7 +494,9 @@ static int apply_batch(struct leaderless_replica *replica, raft_index limit, raf
 
 /* Answers the requests that wait for these entries, and reports to their origins, so that their
  * streams continue. */
-static void tell_of(struct leaderless_replica *replica, raft_index first, raft_index last)
+static void acknowledge_entries(struct leaderless_replica *replica,
+                                raft_index first,
+                                raft_index last)
 {
     node_id origins[VECTOR_MAX];
     size_t count = 0;
@@ -571,7 +572,7 @@ static void apply_up_to(struct leaderless_replica *replica, raft_index limit)
             return;
         }
         apply_timer_end(&ctx->apply_timer, began_us);
-        tell_of(replica, first, last);
+        acknowledge_entries(replica, first, last);
         scrub_schedule(replica);
     }
 }
@@ -678,7 +679,7 @@ int leaderless_log_replay(struct leaderless_replica *shadow,
     Q_CHECK(bytes.size > 0 && shadow->first > shadow->last);
     struct payload *payload = payload_new(bytes.size);
     memcpy(payload->data, bytes.data, bytes.size);
-    leaderless_log_again(shadow, kind, payload);
+    leaderless_log_restore(shadow, kind, payload);
     const bool is_applied = shadow->last <= shadow->machine.meta.applied_index;
     const int err = is_applied ? Q_OK : apply_entry(shadow, shadow->last);
     if (err == Q_OK) {
@@ -784,7 +785,7 @@ void leaderless_shards_trim(struct leaderless_shards *shards, uint64_t keep_byte
     }
 }
 
-void leaderless_log_let_go(struct leaderless_replica *replica, raft_index index)
+void leaderless_log_release(struct leaderless_replica *replica, raft_index index)
 {
     drop_entries(replica, UINT64_MAX, index);
     if (replica->released < replica->first - 1) {

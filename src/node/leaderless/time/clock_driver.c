@@ -101,7 +101,7 @@ static void carry_out(struct leaderless_shards *shards, struct median_effects ef
     }
 }
 
-Q_NOINLINE static void adjust(struct leaderless_shards *shards)
+Q_NOINLINE static void adjust_clock(struct leaderless_shards *shards)
 {
     struct median_clock *clock = &shards->clock;
     /* This comes first, because reading cluster time can change its vote. */
@@ -128,7 +128,7 @@ Q_NOINLINE static void adjust(struct leaderless_shards *shards)
 uint64_t leaderless_clock_now_ms(struct leaderless_shards *shards)
 {
     if (median_clock_is_due(&shards->clock, shards->ctx->now_ms)) {
-        adjust(shards);
+        adjust_clock(shards);
     }
     return leaderless_clock_peek_ms(shards);
 }
@@ -296,7 +296,7 @@ void leaderless_clock_reserved(struct leaderless_shards *shards)
     if (shards->clock_ticket != 0 && shards->clock_ticket <= wal_durable(shards->ctx->wal)) {
         shards->clock_ticket = 0;
         origin_clock_reserved(&shards->clock.stamps, shards->clock.saved.ceiling);
-        rounds_hurry(shards);
+        rounds_wake(shards);
     }
 }
 

@@ -1,7 +1,7 @@
 /* Fast convergence of version vectors after a peer reconnects (node_options.replaces_stopped).
  *
  * Beats are not logged, so a restarted replica reports an older vector than it did before. Without
- * this option its peers believe that only after LEADERLESS_ANEW_MS of reports, and an idle cluster
+ * this option its peers believe that only after LEADERLESS_RESET_MS of reports, and an idle cluster
  * sends none: the vectors differ until the next write. No data is missing then, but a supervisor
  * that compares vectors to see whether a node has caught up cannot tell.
  */

@@ -29,24 +29,24 @@
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'O', 'R', 'D', 'E', 'R'};
 
-static const struct whole_file order_kind = {.path = RESCUE_ORDER_PATH,
-                                             .path_new = RESCUE_ORDER_PATH_NEW,
+static const struct whole_file order_kind = {.path = RECOVER_ORDER_PATH,
+                                             .path_new = RECOVER_ORDER_PATH_NEW,
                                              .magic = magic,
                                              .version = 1,
                                              .body_max = 8};
 
 /* What is being done to which directory. */
-struct rescue {
-    const struct rescue_disk *disk;
-    const struct rescue_plan *plan;
-    const struct rescue_survey *survey; /* Of this directory. */
+struct recover_job {
+    const struct recover_disk *disk;
+    const struct recover_plan *plan;
+    const struct recover_survey *survey; /* Of this directory. */
     struct identity identity;
     bool has_begun; /* An earlier try was interrupted. */
     char *error;
     size_t error_size;
 };
 
-static int complain(const struct rescue *rescue, const char *what, int err)
+static int set_error(const struct recover_job *rescue, const char *what, int err)
 {
     (void)snprintf(rescue->error, rescue->error_size,
                    "%s failed: %s; when that is mended, apply the same plan again", what,
@@ -56,7 +56,7 @@ static int complain(const struct rescue *rescue, const char *what, int err)
 
 /* ---- the order ---- */
 
-static int load_order(struct rescue *rescue)
+static int load_order(struct recover_job *rescue)
 {
     struct buf body = {0};
     uint16_t version = 0;
@@ -68,7 +68,7 @@ static int load_order(struct rescue *rescue)
         return Q_OK;
     }
     if (err != Q_OK) {
-        return complain(rescue, "reading the file " RESCUE_ORDER_PATH, err);
+        return set_error(rescue, "reading the file " RECOVER_ORDER_PATH, err);
     }
     if (r.failed || hash != rescue->plan->hash) {
         (void)snprintf(rescue->error, rescue->error_size,
@@ -82,7 +82,7 @@ static int load_order(struct rescue *rescue)
     return Q_OK;
 }
 
-static int store_order(const struct rescue *rescue)
+static int store_order(const struct recover_job *rescue)
 {
     uint8_t body[8];
     struct writer w = writer_of(body, sizeof body);
@@ -143,11 +143,11 @@ static int keep_copy(struct files *files, const char *directory, const char *pat
     return err == Q_ENOTFOUND ? Q_OK : err; /* A founder has no map of its own at first. */
 }
 
-static int keep_copies(const struct rescue *rescue)
+static int keep_copies(const struct recover_job *rescue)
 {
     struct files *files = rescue->disk->files;
     char directory[KEPT_PATH_MAX];
-    (void)snprintf(directory, sizeof directory, RESCUE_KEPT_FORMAT,
+    (void)snprintf(directory, sizeof directory, RECOVER_KEPT_FORMAT,
                    (unsigned long long)rescue->plan->former_id);
     int err = files->make_directory(files->context, directory);
     if (err == Q_OK) {
@@ -165,11 +165,11 @@ static int keep_copies(const struct rescue *rescue)
 /* ---- the log ---- */
 
 /* The directory is what the plan was made from. */
-static bool is_as_surveyed(const struct node *node, const struct rescue_survey *survey)
+static bool is_as_surveyed(const struct node *node, const struct recover_survey *survey)
 {
     bool is_same = groups_replica_count(node->groups) == survey->row_count;
     for (size_t i = 0; is_same && i < survey->row_count; i++) {
-        const struct rescue_row *row = &survey->rows[i];
+        const struct recover_row *row = &survey->rows[i];
         const struct raft *raft = &groups_replica_at(node->groups, i)->raft;
         is_same = groups_replica_at(node->groups, i)->group == row->group &&
                   raft->hard.term == row->term && raft->log.last_index == row->last_index &&
@@ -184,7 +184,7 @@ static bool is_as_surveyed(const struct node *node, const struct rescue_survey *
 }
 
 /* From here on this replica votes alone. */
-static void take_over(struct replica *replica, raft_term term)
+static void make_sole_voter(struct replica *replica, raft_term term)
 {
     const struct raft *raft = &replica->raft;
     if (raft_log_last_term(&raft->log) == term) {
@@ -208,9 +208,9 @@ static void take_over(struct replica *replica, raft_term term)
 /* Retires whatever this directory has of the group. If the log goes on elsewhere, a later replica
  * here votes only for a log that has the source's new term. That replaces any earlier promise,
  * which the source's shorter log might never reach. */
-static void give_up(struct node_context *ctx, const struct rescue_group *group)
+static void discard_group(struct node_context *ctx, const struct recover_group *group)
 {
-    const bool goes_on = group->fate == RESCUE_FORCED && group->group != CLUSTER_GROUP_ROOT;
+    const bool goes_on = group->fate == RECOVER_FORCED && group->group != CLUSTER_GROUP_ROOT;
     const raft_term term = goes_on ? group->term : 0;
     const struct group_state state = {.hard.term = term, .promised_term = term, .is_retired = true};
     uint8_t bytes[GROUP_STATE_SIZE_MAX];
@@ -223,25 +223,25 @@ static void give_up(struct node_context *ctx, const struct rescue_group *group)
 
 /* Whether this directory drops what it has of the group: the group begins anew, or goes on from a
  * log that a retired replica here, or a quarantined one, may be ahead of. */
-static bool is_given_up(const struct rescue *rescue, const struct rescue_group *group)
+static bool is_discarded(const struct recover_job *rescue, const struct recover_group *group)
 {
-    const struct rescue_row *row = rescue_survey_row(rescue->survey, group->group);
+    const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
     if (group->is_leaderless) {
         return false;
     }
-    if (group->group == CLUSTER_GROUP_ROOT || group->fate == RESCUE_EMPTY) {
+    if (group->group == CLUSTER_GROUP_ROOT || group->fate == RECOVER_EMPTY) {
         return true;
     }
-    if (group->fate == RESCUE_WHOLE || group->source == rescue->survey->self) {
+    if (group->fate == RECOVER_WHOLE || group->source == rescue->survey->self) {
         return false;
     }
     if (row == NULL) {
         return true; /* A survey does not list retired replicas. */
     }
     for (size_t i = 0; i < rescue->plan->survey_count; i++) {
-        const struct rescue_survey *survey = &rescue->plan->surveys[i];
+        const struct recover_survey *survey = &rescue->plan->surveys[i];
         if (survey->self == group->source) {
-            return rescue_compare_logs(row, rescue_survey_row(survey, group->group)) > 0;
+            return recover_compare_logs(row, recover_survey_row(survey, group->group)) > 0;
         }
     }
     return false;
@@ -249,47 +249,47 @@ static bool is_given_up(const struct rescue *rescue, const struct rescue_group *
 
 /* The replicas that are left have to compare what they have of those that are not. Where none has
  * ever had everything, what one has is the whole now. */
-static void go_on_with_copy(const struct rescue *rescue,
-                            const struct rescue_group *group,
-                            const struct groups *groups)
+static void keep_leaderless_copy(const struct recover_job *rescue,
+                                 const struct recover_group *group,
+                                 const struct groups *groups)
 {
     struct leaderless_replica *replica = groups_leaderless(groups, group->group);
     if (replica == NULL || !cluster_members_have(&group->leaderless, rescue->survey->self)) {
         return;
     }
-    life_driver_rescued(replica);
+    life_driver_on_recover(replica);
 }
 
-static void change_log(const struct rescue *rescue, struct node *node)
+static void change_log(const struct recover_job *rescue, struct node *node)
 {
     for (size_t i = 0; i < rescue->plan->group_count; i++) {
-        const struct rescue_group *group = &rescue->plan->groups[i];
+        const struct recover_group *group = &rescue->plan->groups[i];
         if (group->is_leaderless) {
-            go_on_with_copy(rescue, group, node->groups);
-        } else if (is_given_up(rescue, group)) {
-            give_up(node->ctx, group);
-        } else if (group->fate == RESCUE_FORCED && group->source == rescue->survey->self) {
+            keep_leaderless_copy(rescue, group, node->groups);
+        } else if (is_discarded(rescue, group)) {
+            discard_group(node->ctx, group);
+        } else if (group->fate == RECOVER_FORCED && group->source == rescue->survey->self) {
             struct replica *replica = groups_replica(node->groups, group->group);
             Q_CHECK(replica != NULL);
-            take_over(replica, group->term);
+            make_sole_voter(replica, group->term);
         }
     }
 }
 
 /* After the log: rows without a record that ends them would be taken for a lost log. The removal of
  * a staged snapshot is made durable first, or the next start could install it in their place. */
-static int delete_rows(const struct rescue *rescue, struct node_context *ctx)
+static int delete_rows(const struct recover_job *rescue, struct node_context *ctx)
 {
     int err = snapshot_sync_names(ctx);
     for (size_t i = 0; i < rescue->plan->group_count && err == Q_OK; i++) {
-        if (is_given_up(rescue, &rescue->plan->groups[i])) {
+        if (is_discarded(rescue, &rescue->plan->groups[i])) {
             err = groups_delete_rows(ctx, rescue->plan->groups[i].group);
         }
     }
     return err == Q_OK ? ctx->engine->ops->flush(ctx->engine, true) : err;
 }
 
-static int begin(const struct rescue *rescue, const struct node *node)
+static int begin_recovery(const struct recover_job *rescue, const struct node *node)
 {
     if (!is_as_surveyed(node, rescue->survey)) {
         (void)snprintf(rescue->error, rescue->error_size,
@@ -299,39 +299,40 @@ static int begin(const struct rescue *rescue, const struct node *node)
     }
     int err = keep_copies(rescue);
     if (err != Q_OK) {
-        return complain(rescue, "keeping copies of " IDENTITY_PATH " and " VIEW_PATH, err);
+        return set_error(rescue, "keeping copies of " IDENTITY_PATH " and " VIEW_PATH, err);
     }
     err = store_order(rescue);
-    return err == Q_OK ? Q_OK : complain(rescue, "writing the file " RESCUE_ORDER_PATH, err);
+    return err == Q_OK ? Q_OK : set_error(rescue, "writing the file " RECOVER_ORDER_PATH, err);
 }
 
-static int change_groups(const struct rescue *rescue)
+static int change_groups(const struct recover_job *rescue)
 {
-    struct jar jar;
-    int err = jar_open(&jar, rescue->disk, &rescue->identity, rescue->error, rescue->error_size);
+    struct offline_node jar;
+    int err =
+        offline_node_open(&jar, rescue->disk, &rescue->identity, rescue->error, rescue->error_size);
     if (err != Q_OK) {
         return err;
     }
     if (!rescue->has_begun) {
-        err = begin(rescue, jar.node);
+        err = begin_recovery(rescue, jar.node);
     }
     if (err == Q_OK) {
         change_log(rescue, jar.node);
-        err = jar_write_log(&jar);
-        err = err == Q_OK ? Q_OK : complain(rescue, "writing the log", err);
+        err = offline_node_write_log(&jar);
+        err = err == Q_OK ? Q_OK : set_error(rescue, "writing the log", err);
     }
     if (err == Q_OK) {
         err = delete_rows(rescue, jar.node->ctx);
-        err = err == Q_OK ? Q_OK : complain(rescue, "deleting from db/", err);
+        err = err == Q_OK ? Q_OK : set_error(rescue, "deleting from db/", err);
     }
-    jar_close(&jar);
+    offline_node_close(&jar);
     return err;
 }
 
 /* ---- map and identity ---- */
 
 /* The stored map is the new cluster's: the log was changed before it was written. */
-static bool has_new_map(const struct rescue *rescue)
+static bool has_new_map(const struct recover_job *rescue)
 {
     struct view view;
     view_init(&view);
@@ -341,31 +342,31 @@ static bool has_new_map(const struct rescue *rescue)
     return is_new;
 }
 
-static int change_files(struct rescue *rescue)
+static int change_files(struct recover_job *rescue)
 {
     struct files *files = rescue->disk->files;
     const struct view view = {.map = rescue->plan->map};
     int err = data_version_raise(files, view.map->cluster_version);
     if (err != Q_OK) {
-        return complain(rescue, "writing the file " DATA_VERSION_PATH, err);
+        return set_error(rescue, "writing the file " DATA_VERSION_PATH, err);
     }
     err = view_store(&view, files);
     if (err != Q_OK) {
-        return complain(rescue, "writing the file " VIEW_PATH, err);
+        return set_error(rescue, "writing the file " VIEW_PATH, err);
     }
-    err = rescued_store(files, rescue->plan);
+    err = excluded_nodes_store(files, rescue->plan);
     if (err != Q_OK) {
-        return complain(rescue, "writing the file " RESCUED_PATH, err);
+        return set_error(rescue, "writing the file " EXCLUDED_NODES_PATH, err);
     }
     struct identity *identity = &rescue->identity;
     identity->cluster_id = rescue->plan->map->cluster_id;
     memset(&identity->map, 0, sizeof identity->map); /* It has founded another one. */
     err = identity_store(files, identity);
-    return err == Q_OK ? Q_OK : complain(rescue, "writing the file " IDENTITY_PATH, err);
+    return err == Q_OK ? Q_OK : set_error(rescue, "writing the file " IDENTITY_PATH, err);
 }
 
 /* NULL when the plan does not know the directory. */
-static const struct rescue_survey *find_survey(const struct rescue *rescue)
+static const struct recover_survey *find_survey(const struct recover_job *rescue)
 {
     for (size_t i = 0; i < rescue->plan->survey_count; i++) {
         if (rescue->plan->surveys[i].nonce == rescue->identity.nonce) {
@@ -375,15 +376,16 @@ static const struct rescue_survey *find_survey(const struct rescue *rescue)
     return NULL;
 }
 
-int rescue_apply(const struct rescue_disk *disk,
-                 const struct rescue_plan *plan,
-                 char *error,
-                 size_t error_size)
+int recover_apply(const struct recover_disk *disk,
+                  const struct recover_plan *plan,
+                  char *error,
+                  size_t error_size)
 {
-    struct rescue rescue = {.disk = disk, .plan = plan, .error = error, .error_size = error_size};
+    struct recover_job rescue = {
+        .disk = disk, .plan = plan, .error = error, .error_size = error_size};
     int err = identity_load(disk->files, &rescue.identity);
     if (err != Q_OK) {
-        return complain(&rescue, "reading the file " IDENTITY_PATH, err);
+        return set_error(&rescue, "reading the file " IDENTITY_PATH, err);
     }
     rescue.survey = find_survey(&rescue);
     if (rescue.survey == NULL) {
@@ -407,8 +409,8 @@ int rescue_apply(const struct rescue_disk *disk,
         err = change_files(&rescue);
     }
     if (err == Q_OK) {
-        err = whole_file_remove(disk->files, RESCUE_ORDER_PATH);
-        err = err == Q_OK ? Q_OK : complain(&rescue, "removing the file " RESCUE_ORDER_PATH, err);
+        err = whole_file_remove(disk->files, RECOVER_ORDER_PATH);
+        err = err == Q_OK ? Q_OK : set_error(&rescue, "removing the file " RECOVER_ORDER_PATH, err);
     }
     return err;
 }

@@ -5,8 +5,8 @@
 #include "base/mark.h"
 #include "node/control/disaster/recover.h"
 
-const struct rescue_leaderless *rescue_survey_leaderless(const struct rescue_survey *survey,
-                                                         group_id group)
+const struct recover_leaderless *recover_survey_leaderless(const struct recover_survey *survey,
+                                                           group_id group)
 {
     for (size_t i = 0; i < survey->leaderless_count; i++) {
         if (survey->leaderless[i].group == group) {
@@ -16,20 +16,20 @@ const struct rescue_leaderless *rescue_survey_leaderless(const struct rescue_sur
     return NULL;
 }
 
-static const struct rescue_leaderless *copy_at(const struct rescue_plan *plan,
-                                               node_id id,
-                                               group_id group)
+static const struct recover_leaderless *copy_at(const struct recover_plan *plan,
+                                                node_id id,
+                                                group_id group)
 {
     for (size_t i = 0; i < plan->survey_count; i++) {
         if (plan->surveys[i].self == id) {
-            return rescue_survey_leaderless(&plan->surveys[i], group);
+            return recover_survey_leaderless(&plan->surveys[i], group);
         }
     }
     return NULL;
 }
 
 /* It has had everything, or has it as a replica of a shard that has just taken over. */
-static bool is_whole(const struct rescue_plan *plan, const struct rescue_leaderless *copy)
+static bool is_whole(const struct recover_plan *plan, const struct recover_leaderless *copy)
 {
     const struct cluster_shard *shard = cluster_map_shard(plan->old_map, copy->group);
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(plan->old_map, shard->keyspace);
@@ -37,13 +37,13 @@ static bool is_whole(const struct rescue_plan *plan, const struct rescue_leaderl
 }
 
 /* Those of the set who have all that there was once, in its order. Returns how many. */
-static size_t add_whole(const struct rescue_plan *plan,
+static size_t add_whole(const struct recover_plan *plan,
                         const struct cluster_members *set,
-                        struct rescue_group *group)
+                        struct recover_group *group)
 {
     size_t count = 0;
     for (size_t i = 0; i < set->count; i++) {
-        const struct rescue_leaderless *copy = copy_at(plan, set->nodes[i], group->group);
+        const struct recover_leaderless *copy = copy_at(plan, set->nodes[i], group->group);
         if (copy == NULL || !is_whole(plan, copy)) {
             continue;
         }
@@ -57,12 +57,12 @@ static size_t add_whole(const struct rescue_plan *plan,
 }
 
 /* A copy that had not been given everything yet is better than none. */
-static void add_best_part(const struct rescue_plan *plan, struct rescue_group *group)
+static void add_best_part(const struct recover_plan *plan, struct recover_group *group)
 {
-    const struct rescue_leaderless *best = NULL;
+    const struct recover_leaderless *best = NULL;
     for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct rescue_leaderless *copy =
-            rescue_survey_leaderless(&plan->surveys[i], group->group);
+        const struct recover_leaderless *copy =
+            recover_survey_leaderless(&plan->surveys[i], group->group);
         if (copy != NULL && (best == NULL || copy->last_index > best->last_index)) {
             best = copy;
             group->leaderless =
@@ -71,9 +71,9 @@ static void add_best_part(const struct rescue_plan *plan, struct rescue_group *g
     }
 }
 
-void rescue_judge_copies(const struct rescue_plan *plan,
-                         const struct cluster_shard *shard,
-                         struct rescue_group *group)
+void recover_plan_leaderless(const struct recover_plan *plan,
+                             const struct cluster_shard *shard,
+                             struct recover_group *group)
 {
     const size_t now = add_whole(plan, &shard->replicas, group);
     const size_t next = add_whole(plan, &shard->target, group);
@@ -82,18 +82,18 @@ void rescue_judge_copies(const struct rescue_plan *plan,
         add_best_part(plan, group);
     }
     const bool have_quorum = now > shard->replicas.count / 2 && next > shard->target.count / 2;
-    group->fate = group->leaderless.count == 0 ? RESCUE_EMPTY
-                  : have_quorum                ? RESCUE_WHOLE
-                                               : RESCUE_FORCED;
+    group->fate = group->leaderless.count == 0 ? RECOVER_EMPTY
+                  : have_quorum                ? RECOVER_WHOLE
+                                               : RECOVER_FORCED;
     group->source = group->leaderless.count > 0
                         ? group->leaderless.nodes[0]
                         : plan->surveys[group->group % plan->survey_count].self;
     for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct rescue_leaderless *copy =
-            rescue_survey_leaderless(&plan->surveys[i], group->group);
+        const struct recover_leaderless *copy =
+            recover_survey_leaderless(&plan->surveys[i], group->group);
         if (copy != NULL && copy->last_ms > group->certain_ms) {
             group->certain_ms = copy->last_ms;
         }
     }
-    Q_MARK_IF(RESCUE_COPIES, group->fate != RESCUE_EMPTY);
+    Q_MARK_IF(RESCUE_COPIES, group->fate != RECOVER_EMPTY);
 }

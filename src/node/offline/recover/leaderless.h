@@ -5,8 +5,8 @@
 #include "node/control/disaster/recover.h"
 
 /* Fills in the rest of the group, whose shard this is in the old map. */
-void rescue_judge_copies(const struct rescue_plan *plan,
-                         const struct cluster_shard *shard,
-                         struct rescue_group *group);
+void recover_plan_leaderless(const struct recover_plan *plan,
+                             const struct cluster_shard *shard,
+                             struct recover_group *group);
 
 #endif

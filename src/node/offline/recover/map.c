@@ -9,7 +9,7 @@
 
 /* ---- the old one ---- */
 
-static const struct cluster_map *newest_seen(const struct rescue_survey *surveys, size_t count)
+static const struct cluster_map *newest_seen(const struct recover_survey *surveys, size_t count)
 {
     const struct cluster_map *newest = surveys[0].map;
     for (size_t i = 1; i < count; i++) {
@@ -21,14 +21,14 @@ static const struct cluster_map *newest_seen(const struct rescue_survey *surveys
 }
 
 /* What the best log of group 0 leads to; NULL when there is none. */
-static const struct cluster_map *newest_logged(const struct rescue_survey *surveys, size_t count)
+static const struct cluster_map *newest_logged(const struct recover_survey *surveys, size_t count)
 {
-    const struct rescue_row *best = NULL;
+    const struct recover_row *best = NULL;
     const struct cluster_map *map = NULL;
     for (size_t i = 0; i < count; i++) {
-        const struct rescue_row *row = rescue_survey_row(&surveys[i], CLUSTER_GROUP_ROOT);
+        const struct recover_row *row = recover_survey_row(&surveys[i], CLUSTER_GROUP_ROOT);
         if (row != NULL && surveys[i].root_map != NULL &&
-            (best == NULL || rescue_compare_logs(row, best) > 0)) {
+            (best == NULL || recover_compare_logs(row, best) > 0)) {
             best = row;
             map = surveys[i].root_map;
         }
@@ -56,7 +56,7 @@ static bool leads_to(const struct cluster_map *map, const struct cluster_map *la
     return is_same;
 }
 
-struct cluster_map *rescue_last_map(const struct rescue_survey *surveys, size_t count)
+struct cluster_map *recover_last_map(const struct recover_survey *surveys, size_t count)
 {
     const struct cluster_map *seen = newest_seen(surveys, count);
     const struct cluster_map *logged = newest_logged(surveys, count);
@@ -69,7 +69,7 @@ struct cluster_map *rescue_last_map(const struct rescue_survey *surveys, size_t 
 
 /* ---- the new one ---- */
 
-static const struct rescue_survey *survey_of(const struct rescue_plan *plan, node_id id)
+static const struct recover_survey *survey_of(const struct recover_plan *plan, node_id id)
 {
     for (size_t i = 0; i < plan->survey_count; i++) {
         if (plan->surveys[i].self == id) {
@@ -79,7 +79,7 @@ static const struct rescue_survey *survey_of(const struct rescue_plan *plan, nod
     return NULL;
 }
 
-static void add_member(const struct rescue_plan *plan, struct cluster_members *members, node_id id)
+static void add_member(const struct recover_plan *plan, struct cluster_members *members, node_id id)
 {
     if (survey_of(plan, id) != NULL && !cluster_members_have_process(plan->old_map, members, id) &&
         members->count < CLUSTER_REPLICAS_MAX) {
@@ -89,11 +89,12 @@ static void add_member(const struct rescue_plan *plan, struct cluster_members *m
 
 /* Those that vote by the log of the source and are there, in the old order: the first one is
  * preferred as leader. */
-static struct cluster_members voters_left(const struct rescue_plan *plan,
-                                          const struct rescue_group *group,
+static struct cluster_members voters_left(const struct recover_plan *plan,
+                                          const struct recover_group *group,
                                           const struct cluster_shard *shard)
 {
-    const struct rescue_row *row = rescue_survey_row(survey_of(plan, group->source), group->group);
+    const struct recover_row *row =
+        recover_survey_row(survey_of(plan, group->source), group->group);
     const struct raft_configuration *all = &row->members;
     struct cluster_members members = {0};
     for (size_t i = 0; i < shard->replicas.count; i++) {
@@ -111,22 +112,23 @@ static struct cluster_members voters_left(const struct rescue_plan *plan,
 }
 
 /* The source, and all that can follow it with what they have. */
-static struct cluster_members followers(const struct rescue_plan *plan,
-                                        const struct rescue_group *group)
+static struct cluster_members followers_of(const struct recover_plan *plan,
+                                           const struct recover_group *group)
 {
-    const struct rescue_row *best = rescue_survey_row(survey_of(plan, group->source), group->group);
+    const struct recover_row *best =
+        recover_survey_row(survey_of(plan, group->source), group->group);
     struct cluster_members members = {0};
     add_member(plan, &members, group->source);
     for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct rescue_row *row = rescue_survey_row(&plan->surveys[i], group->group);
-        if (row != NULL && rescue_compare_logs(row, best) <= 0) {
+        const struct recover_row *row = recover_survey_row(&plan->surveys[i], group->group);
+        if (row != NULL && recover_compare_logs(row, best) <= 0) {
             add_member(plan, &members, plan->surveys[i].self);
         }
     }
     return members;
 }
 
-static bool all_are_left(const struct rescue_plan *plan, const struct cluster_members *members)
+static bool all_are_left(const struct recover_plan *plan, const struct cluster_members *members)
 {
     for (size_t i = 0; i < members->count; i++) {
         if (survey_of(plan, members->nodes[i]) == NULL) {
@@ -138,7 +140,7 @@ static bool all_are_left(const struct rescue_plan *plan, const struct cluster_me
 
 /* Of two copies in one process, as a move between its cells leaves them, one is a replica; the
  * other passes on what only it has, and goes. */
-static void place_copies(const struct rescue_plan *plan,
+static void place_copies(const struct recover_plan *plan,
                          const struct cluster_members *copies,
                          struct cluster_shard *shard)
 {
@@ -152,28 +154,28 @@ static void place_copies(const struct rescue_plan *plan,
     shard->target = shard->replicas;
 }
 
-static void place_shard(const struct rescue_plan *plan,
-                        const struct rescue_group *group,
+static void place_shard(const struct recover_plan *plan,
+                        const struct recover_group *group,
                         uint64_t version,
                         struct cluster_shard *shard)
 {
     const struct cluster_members source = {.count = 1, .nodes = {group->source}};
     const bool is_root = group->group == CLUSTER_GROUP_ROOT;
-    if (!is_root && group->fate == RESCUE_WHOLE && all_are_left(plan, &shard->replicas) &&
+    if (!is_root && group->fate == RECOVER_WHOLE && all_are_left(plan, &shard->replicas) &&
         all_are_left(plan, &shard->target) && all_are_left(plan, &shard->abandoned)) {
         return; /* Nothing has happened to it. */
     }
     shard->abandoned = (struct cluster_members){0};
-    if (group->is_leaderless && group->fate != RESCUE_EMPTY) {
+    if (group->is_leaderless && group->fate != RECOVER_EMPTY) {
         place_copies(plan, &group->leaderless, shard);
-    } else if (is_root || group->fate == RESCUE_EMPTY) {
+    } else if (is_root || group->fate == RECOVER_EMPTY) {
         /* No replica of before counts any more: the group begins with this one. */
         shard->replicas = source;
         shard->target = source;
         shard->first = source;
-    } else if (group->fate == RESCUE_FORCED) {
+    } else if (group->fate == RECOVER_FORCED) {
         shard->replicas = source;
-        shard->target = followers(plan, group);
+        shard->target = followers_of(plan, group);
     } else {
         shard->replicas = voters_left(plan, group, shard);
         shard->target = shard->replicas;
@@ -182,7 +184,7 @@ static void place_shard(const struct rescue_plan *plan,
     shard->changed = version;
 }
 
-static void keep_survivors(const struct rescue_plan *plan, struct cluster_map *map)
+static void keep_survivors(const struct recover_plan *plan, struct cluster_map *map)
 {
     for (size_t i = map->node_count; i > 0; i--) {
         struct cluster_node *node = &map->nodes[i - 1];
@@ -201,7 +203,7 @@ static void keep_survivors(const struct rescue_plan *plan, struct cluster_map *m
 }
 
 /* Those of leaderless keyspaces: what their successors have fetched may be from lost nodes only. */
-static void call_reshards_off(struct cluster_map *map)
+static void cancel_reshards(struct cluster_map *map)
 {
     for (size_t i = map->keyspace_count; i > 0; i--) {
         const struct cluster_keyspace successor = map->keyspaces[i - 1];
@@ -216,21 +218,21 @@ static void call_reshards_off(struct cluster_map *map)
     }
 }
 
-struct cluster_map *rescue_new_map(const struct rescue_plan *plan, uint64_t cluster_id)
+struct cluster_map *recover_new_map(const struct recover_plan *plan, uint64_t cluster_id)
 {
     struct cluster_map *map = map_new();
     cluster_map_copy(map, plan->old_map);
     map->cluster_id = cluster_id;
     map->version++;
     for (size_t i = 0; i < plan->group_count; i++) {
-        const struct rescue_group *group = &plan->groups[i];
+        const struct recover_group *group = &plan->groups[i];
         struct cluster_shard *shard =
             group->group == CLUSTER_GROUP_ROOT ? &map->root : map_edit_shard(map, group->group);
         Q_CHECK(shard != NULL);
         place_shard(plan, group, map->version, shard);
     }
     keep_survivors(plan, map);
-    call_reshards_off(map);
+    cancel_reshards(map);
     if (!cluster_map_is_valid(map)) {
         heap_free(map);
         return NULL;

@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-int rescue_compare_logs(const struct rescue_row *a, const struct rescue_row *b)
+int recover_compare_logs(const struct recover_row *a, const struct recover_row *b)
 {
     if (a->last_term != b->last_term) {
         return a->last_term < b->last_term ? -1 : 1;
@@ -23,16 +23,16 @@ int rescue_compare_logs(const struct rescue_row *a, const struct rescue_row *b)
 
 /* Would the survivors make it their leader? As Raft decides: each voter gives its vote to whoever's
  * log is not behind its own, and a quorum is one of the candidate's configuration. */
-static bool can_lead(const struct rescue_plan *plan, const struct rescue_row *candidate)
+static bool can_lead(const struct recover_plan *plan, const struct recover_row *candidate)
 {
     struct raft_tally votes[REPLICAS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct rescue_row *row = rescue_survey_row(&plan->surveys[i], candidate->group);
+        const struct recover_row *row = recover_survey_row(&plan->surveys[i], candidate->group);
         const node_id id = plan->surveys[i].self;
         if (row != NULL && !row->is_behind &&
             raft_configuration_has_voter(&candidate->members, id) &&
-            rescue_compare_logs(row, candidate) <= 0) {
+            recover_compare_logs(row, candidate) <= 0) {
             Q_CHECK(count < REPLICAS_MAX);
             votes[count++] = (struct raft_tally){.id = id, .value = 1};
         }
@@ -42,22 +42,22 @@ static bool can_lead(const struct rescue_plan *plan, const struct rescue_row *ca
 }
 
 /* A state that is known to be wrong is no source as long as there is another. */
-static bool is_better(const struct rescue_row *row, const struct rescue_row *than)
+static bool is_better(const struct recover_row *row, const struct recover_row *than)
 {
     if (row->is_fenced != than->is_fenced) {
         return !row->is_fenced;
     }
-    const int order = rescue_compare_logs(row, than);
+    const int order = recover_compare_logs(row, than);
     return order > 0;
 }
 
-static void judge_group(const struct rescue_plan *plan, struct rescue_group *group)
+static void plan_group(const struct recover_plan *plan, struct recover_group *group)
 {
-    const struct rescue_row *best = NULL;
+    const struct recover_row *best = NULL;
     bool best_leads = false;
-    group->fate = RESCUE_EMPTY;
+    group->fate = RECOVER_EMPTY;
     for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct rescue_row *row = rescue_survey_row(&plan->surveys[i], group->group);
+        const struct recover_row *row = recover_survey_row(&plan->surveys[i], group->group);
         if (row == NULL) {
             continue;
         }
@@ -76,24 +76,24 @@ static void judge_group(const struct rescue_plan *plan, struct rescue_group *gro
     }
     group->term++;
     if (best != NULL) {
-        group->fate = best_leads ? RESCUE_WHOLE : RESCUE_FORCED;
+        group->fate = best_leads ? RECOVER_WHOLE : RECOVER_FORCED;
     } else {
         /* Dealt out: all of them at one node would be much to move later. */
         group->source = plan->surveys[group->group % plan->survey_count].self;
         if (group->group == CLUSTER_GROUP_ROOT) {
-            group->fate = RESCUE_FORCED; /* Every node knows a map. */
+            group->fate = RECOVER_FORCED; /* Every node knows a map. */
         }
     }
     if (best_leads) {
         group->certain_index = best->last_index;
         group->certain_ms = best->last_ms;
     }
-    Q_MARK_IF(RESCUE_WHOLE, group->fate == RESCUE_WHOLE);
-    Q_MARK_IF(RESCUE_FORCED, group->fate == RESCUE_FORCED);
-    Q_MARK_IF(RESCUE_EMPTY, group->fate == RESCUE_EMPTY);
+    Q_MARK_IF(RECOVER_WHOLE, group->fate == RECOVER_WHOLE);
+    Q_MARK_IF(RECOVER_FORCED, group->fate == RECOVER_FORCED);
+    Q_MARK_IF(RECOVER_EMPTY, group->fate == RECOVER_EMPTY);
 }
 
-static void judge_groups(struct rescue_plan *plan)
+static void plan_groups(struct recover_plan *plan)
 {
     const struct cluster_map *map = plan->old_map;
     plan->groups = heap_alloc((map->shard_count + 1) * sizeof *plan->groups);
@@ -102,23 +102,23 @@ static void judge_groups(struct rescue_plan *plan)
         plan->groups[plan->group_count++].group = map->shards[i].group;
     }
     for (size_t i = 0; i < plan->group_count; i++) {
-        struct rescue_group *group = &plan->groups[i];
+        struct recover_group *group = &plan->groups[i];
         const struct cluster_shard *shard = cluster_map_shard(map, group->group);
         group->is_leaderless = shard != NULL && cluster_shard_is_leaderless(map, shard);
         if (group->is_leaderless) {
-            rescue_judge_copies(plan, shard, group);
+            recover_plan_leaderless(plan, shard, group);
         } else {
-            judge_group(plan, group);
+            plan_group(plan, group);
         }
     }
 }
 
 /* ---- surveys ---- */
 
-static void sort(struct rescue_survey *surveys, size_t count)
+static void sort_surveys(struct recover_survey *surveys, size_t count)
 {
     for (size_t i = 1; i < count; i++) {
-        const struct rescue_survey survey = surveys[i];
+        const struct recover_survey survey = surveys[i];
         size_t place = i;
         while (place > 0 && surveys[place - 1].self > survey.self) {
             surveys[place] = surveys[place - 1];
@@ -128,10 +128,10 @@ static void sort(struct rescue_survey *surveys, size_t count)
     }
 }
 
-static int expect_one_cluster(const struct rescue_plan *plan, char *error, size_t error_size)
+static int expect_one_cluster(const struct recover_plan *plan, char *error, size_t error_size)
 {
     for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct rescue_survey *survey = &plan->surveys[i];
+        const struct recover_survey *survey = &plan->surveys[i];
         const struct cluster_node *node = cluster_map_node(plan->old_map, survey->self);
         if (survey->cluster_id != plan->former_id) {
             (void)snprintf(error, error_size,
@@ -160,11 +160,11 @@ static int expect_one_cluster(const struct rescue_plan *plan, char *error, size_
 }
 
 /* The same surveys give the same cluster, and others another one. */
-static uint64_t new_cluster_id(const struct rescue_plan *plan)
+static uint64_t new_cluster_id(const struct recover_plan *plan)
 {
     struct buf bytes = {0};
     for (size_t i = 0; i < plan->survey_count; i++) {
-        rescue_survey_write(&plan->surveys[i], &bytes);
+        recover_survey_write(&plan->surveys[i], &bytes);
     }
     uint64_t id = hash_bytes_seeded(buf_bytes(&bytes), plan->former_id);
     while (id == 0 || id == plan->former_id) {
@@ -174,12 +174,12 @@ static uint64_t new_cluster_id(const struct rescue_plan *plan)
     return id;
 }
 
-static uint64_t hash_of(const struct rescue_plan *plan)
+static uint64_t hash_of(const struct recover_plan *plan)
 {
     struct buf bytes = {0};
     map_append(&bytes, plan->map, 0);
     for (size_t i = 0; i < plan->group_count; i++) {
-        const struct rescue_group *group = &plan->groups[i];
+        const struct recover_group *group = &plan->groups[i];
         buf_append_uint(&bytes, group->group, 4);
         buf_append_uint(&bytes, (uint64_t)group->fate, 1);
         buf_append_uint(&bytes, group->source, 4);
@@ -190,29 +190,29 @@ static uint64_t hash_of(const struct rescue_plan *plan)
     return hash;
 }
 
-int rescue_plan_make(struct rescue_survey *surveys,
-                     size_t count,
-                     struct rescue_plan *out_plan,
-                     char *error,
-                     size_t error_size)
+int recover_plan_make(struct recover_survey *surveys,
+                      size_t count,
+                      struct recover_plan *out_plan,
+                      char *error,
+                      size_t error_size)
 {
     Q_CHECK(count > 0 && count <= CLUSTER_NODES_MAX);
-    sort(surveys, count);
-    struct rescue_plan plan = {.surveys = surveys,
-                               .survey_count = count,
-                               .former_id = surveys[0].cluster_id,
-                               .old_map = rescue_last_map(surveys, count)};
+    sort_surveys(surveys, count);
+    struct recover_plan plan = {.surveys = surveys,
+                                .survey_count = count,
+                                .former_id = surveys[0].cluster_id,
+                                .old_map = recover_last_map(surveys, count)};
     int err = expect_one_cluster(&plan, error, error_size);
     if (err == Q_OK) {
-        judge_groups(&plan);
-        plan.map = rescue_new_map(&plan, new_cluster_id(&plan));
+        plan_groups(&plan);
+        plan.map = recover_new_map(&plan, new_cluster_id(&plan));
         if (plan.map == NULL) {
             (void)snprintf(error, error_size, "no cluster map can be made of what is left");
             err = Q_EINVAL;
         }
     }
     if (err != Q_OK) {
-        rescue_plan_deinit(&plan);
+        recover_plan_deinit(&plan);
         return err;
     }
     plan.hash = hash_of(&plan);
@@ -220,10 +220,10 @@ int rescue_plan_make(struct rescue_survey *surveys,
     return Q_OK;
 }
 
-void rescue_plan_deinit(struct rescue_plan *plan)
+void recover_plan_deinit(struct recover_plan *plan)
 {
     heap_free(plan->old_map);
     heap_free(plan->map);
     heap_free(plan->groups);
-    *plan = (struct rescue_plan){0};
+    *plan = (struct recover_plan){0};
 }

@@ -50,27 +50,27 @@ static raft_index committed_of(const struct replica *replica)
     return noted > applied ? noted : applied;
 }
 
-static struct rescue_row look_at_replica(const struct replica *replica)
+static struct recover_row survey_replica(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     const raft_index committed = committed_of(replica);
     const raft_term last_term = raft_log_last_term(&raft->log);
-    return (struct rescue_row){.group = replica->group,
-                               .term = raft->hard.term,
-                               .last_term = last_term,
-                               .last_index = raft->log.last_index,
-                               .last_ms = time_of(replica, raft->log.last_index),
-                               .committed_index = committed,
-                               .committed_ms = time_of(replica, committed),
-                               .is_fenced = replica->fence.is_up,
-                               .is_behind =
-                                   !raft_keeps_promise(raft, last_term, raft->log.last_index),
-                               .members = raft->configuration};
+    return (struct recover_row){.group = replica->group,
+                                .term = raft->hard.term,
+                                .last_term = last_term,
+                                .last_index = raft->log.last_index,
+                                .last_ms = time_of(replica, raft->log.last_index),
+                                .committed_index = committed,
+                                .committed_ms = time_of(replica, committed),
+                                .is_fenced = replica->fence.is_up,
+                                .is_behind =
+                                    !raft_keeps_promise(raft, last_term, raft->log.last_index),
+                                .members = raft->configuration};
 }
 
-static struct rescue_leaderless look_at_leaderless(const struct leaderless_status *status)
+static struct recover_leaderless survey_leaderless_replica(const struct leaderless_status *status)
 {
-    struct rescue_leaderless copy = {
+    struct recover_leaderless copy = {
         .group = status->group,
         .is_whole = status->is_whole,
         .filled = status->filled,
@@ -83,13 +83,14 @@ static struct rescue_leaderless look_at_leaderless(const struct leaderless_statu
     return copy;
 }
 
-static void look_at_copies(const struct leaderless_shards *leaderless, struct rescue_survey *out)
+static void survey_leaderless_replicas(const struct leaderless_shards *leaderless,
+                                       struct recover_survey *out)
 {
     out->leaderless = heap_alloc((node_leaderless_count(leaderless) + 1) * sizeof *out->leaderless);
     for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
         struct leaderless_status status;
         node_leaderless_status(leaderless, i, &status);
-        const struct rescue_leaderless copy = look_at_leaderless(&status);
+        const struct recover_leaderless copy = survey_leaderless_replica(&status);
         size_t at = out->leaderless_count++;
         for (; at > 0 && out->leaderless[at - 1].group > copy.group; at--) {
             out->leaderless[at] = out->leaderless[at - 1];
@@ -119,27 +120,27 @@ static struct cluster_map *replay_root(struct groups *groups)
     return is_there ? copy_map(root->machine.map) : NULL;
 }
 
-static void look(struct node *node, struct rescue_survey *out)
+static void survey_node(struct node *node, struct recover_survey *out)
 {
-    *out = (struct rescue_survey){.self = node->ctx->self,
-                                  .nonce = node->ctx->identity.nonce,
-                                  .cluster_id = node->ctx->identity.cluster_id,
-                                  .map = copy_map(node->ctx->view.map)};
+    *out = (struct recover_survey){.self = node->ctx->self,
+                                   .nonce = node->ctx->identity.nonce,
+                                   .cluster_id = node->ctx->identity.cluster_id,
+                                   .map = copy_map(node->ctx->view.map)};
     out->rows = heap_alloc((groups_replica_count(node->groups) + 1) * sizeof *out->rows);
     for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
-        out->rows[out->row_count++] = look_at_replica(groups_replica_at(node->groups, i));
+        out->rows[out->row_count++] = survey_replica(groups_replica_at(node->groups, i));
     }
-    look_at_copies(node->leaderless, out);
+    survey_leaderless_replicas(node->leaderless, out);
     struct removal removal;
     out->is_removed = removal_is_pending(node->ctx->files, &removal);
     /* The log of a removed node may lead to a map that has dropped its replicas. */
     out->root_map = out->is_removed ? NULL : replay_root(node->groups);
 }
 
-int rescue_survey_take(const struct rescue_disk *disk,
-                       struct rescue_survey *out_survey,
-                       char *error,
-                       size_t error_size)
+int recover_survey_take(const struct recover_disk *disk,
+                        struct recover_survey *out_survey,
+                        char *error,
+                        size_t error_size)
 {
     struct identity identity;
     int err = identity_load(disk->files, &identity);
@@ -151,29 +152,29 @@ int rescue_survey_take(const struct rescue_disk *disk,
         (void)snprintf(error, error_size, "its identity file cannot be read: %s", err_text(err));
         return err;
     }
-    struct frozen_files frozen;
-    frozen_files_init(&frozen, disk->files);
-    struct jar jar;
-    struct rescue_disk looked_at = *disk;
+    struct dry_run_files frozen;
+    dry_run_files_init(&frozen, disk->files);
+    struct offline_node jar;
+    struct recover_disk looked_at = *disk;
     looked_at.files = &frozen.files;
-    err = jar_open(&jar, &looked_at, &identity, error, error_size);
+    err = offline_node_open(&jar, &looked_at, &identity, error, error_size);
     if (err == Q_OK) {
-        look(jar.node, out_survey);
-        jar_close(&jar);
+        survey_node(jar.node, out_survey);
+        offline_node_close(&jar);
     }
     return err;
 }
 
-void rescue_survey_deinit(struct rescue_survey *survey)
+void recover_survey_deinit(struct recover_survey *survey)
 {
     heap_free(survey->map);
     heap_free(survey->root_map);
     heap_free(survey->rows);
     heap_free(survey->leaderless);
-    *survey = (struct rescue_survey){0};
+    *survey = (struct recover_survey){0};
 }
 
-const struct rescue_row *rescue_survey_row(const struct rescue_survey *survey, group_id group)
+const struct recover_row *recover_survey_row(const struct recover_survey *survey, group_id group)
 {
     for (size_t i = 0; i < survey->row_count; i++) {
         if (survey->rows[i].group == group) {
@@ -185,7 +186,7 @@ const struct rescue_row *rescue_survey_row(const struct rescue_survey *survey, g
 
 /* ---- bytes ---- */
 
-static void write_row(const struct rescue_row *row, struct buf *out)
+static void write_row(const struct recover_row *row, struct buf *out)
 {
     struct writer w = writer_of(buf_reserve(out, ROW_SIZE_MAX), ROW_SIZE_MAX);
     write_u32(&w, row->group);
@@ -201,7 +202,7 @@ static void write_row(const struct rescue_row *row, struct buf *out)
     buf_added(out, writer_size(&w));
 }
 
-static bool read_row(struct reader *r, struct rescue_row *out)
+static bool read_row(struct reader *r, struct recover_row *out)
 {
     out->group = read_u32(r);
     out->term = read_u64(r);
@@ -242,7 +243,7 @@ static struct cluster_map *read_map(struct reader *r)
     return map;
 }
 
-void rescue_survey_write(const struct rescue_survey *survey, struct buf *out)
+void recover_survey_write(const struct recover_survey *survey, struct buf *out)
 {
     struct writer w = writer_of(buf_reserve(out, HEAD_SIZE), HEAD_SIZE);
     write_u8(&w, survey->is_removed ? SURVEY_FORMAT_REMOVED : SURVEY_FORMAT);
@@ -259,7 +260,7 @@ void rescue_survey_write(const struct rescue_survey *survey, struct buf *out)
     }
     buf_append_uint(out, survey->leaderless_count, 4);
     for (size_t i = 0; i < survey->leaderless_count; i++) {
-        const struct rescue_leaderless *copy = &survey->leaderless[i];
+        const struct recover_leaderless *copy = &survey->leaderless[i];
         buf_append_uint(out, copy->group, 4);
         buf_append_uint(out, copy->is_whole, 1);
         buf_append_uint(out, copy->filled, 8);
@@ -268,7 +269,7 @@ void rescue_survey_write(const struct rescue_survey *survey, struct buf *out)
     }
 }
 
-static bool read_rows(struct reader *r, struct rescue_survey *survey)
+static bool read_rows(struct reader *r, struct recover_survey *survey)
 {
     const uint32_t count = read_u32(r);
     if (r->failed || count > CLUSTER_SHARDS_MAX + 1) {
@@ -276,7 +277,7 @@ static bool read_rows(struct reader *r, struct rescue_survey *survey)
     }
     survey->rows = heap_alloc(((size_t)count + 1) * sizeof *survey->rows);
     for (uint32_t i = 0; i < count; i++) {
-        struct rescue_row *row = &survey->rows[survey->row_count++];
+        struct recover_row *row = &survey->rows[survey->row_count++];
         if (!read_row(r, row) || (i > 0 && row[-1].group >= row->group)) {
             return false;
         }
@@ -284,7 +285,7 @@ static bool read_rows(struct reader *r, struct rescue_survey *survey)
     return true;
 }
 
-static bool read_copies(struct reader *r, struct rescue_survey *survey)
+static bool read_copies(struct reader *r, struct recover_survey *survey)
 {
     const uint32_t count = read_u32(r);
     if (r->failed || count > reader_left(r) / COPY_SIZE) {
@@ -292,7 +293,7 @@ static bool read_copies(struct reader *r, struct rescue_survey *survey)
     }
     survey->leaderless = heap_alloc(((size_t)count + 1) * sizeof *survey->leaderless);
     for (uint32_t i = 0; i < count; i++) {
-        struct rescue_leaderless *copy = &survey->leaderless[survey->leaderless_count++];
+        struct recover_leaderless *copy = &survey->leaderless[survey->leaderless_count++];
         copy->group = read_u32(r);
         const uint8_t is_whole = read_u8(r);
         copy->is_whole = is_whole == 1;
@@ -306,12 +307,12 @@ static bool read_copies(struct reader *r, struct rescue_survey *survey)
     return reader_is_done(r);
 }
 
-int rescue_survey_read(struct bytes in, struct rescue_survey *out_survey)
+int recover_survey_read(struct bytes in, struct recover_survey *out_survey)
 {
     struct reader r = reader_of(in);
     const uint8_t format = read_u8(&r);
-    struct rescue_survey survey = {.self = read_u32(&r),
-                                   .is_removed = format == SURVEY_FORMAT_REMOVED};
+    struct recover_survey survey = {.self = read_u32(&r),
+                                    .is_removed = format == SURVEY_FORMAT_REMOVED};
     survey.nonce = read_u64(&r);
     survey.cluster_id = read_u64(&r);
     survey.map = read_map(&r);
@@ -320,7 +321,7 @@ int rescue_survey_read(struct bytes in, struct rescue_survey *out_survey)
                           survey.map != NULL && survey.map->cluster_id == survey.cluster_id &&
                           survey.self != NODE_NONE;
     if (!is_known || !read_rows(&r, &survey) || !read_copies(&r, &survey)) {
-        rescue_survey_deinit(&survey);
+        recover_survey_deinit(&survey);
         return Q_ECORRUPT;
     }
     *out_survey = survey;

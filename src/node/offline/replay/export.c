@@ -14,12 +14,12 @@ struct exported_shard {
 static bool owns_key(const void *context, struct bytes key)
 {
     const struct exported_shard *exported = context;
-    const struct handover *handover = &exported->shard->machine.handover;
-    if (!handover_has(handover, key)) {
+    const struct slot_ownership *ownership = &exported->shard->machine.ownership;
+    if (!slot_ownership_has(ownership, key)) {
         return false;
     }
-    const uint16_t target = (uint16_t)placement_index_of_key(&handover->tables->after, key);
-    return target == handover->index ||
+    const uint16_t target = (uint16_t)placement_index_of_key(&ownership->tables->after, key);
+    return target == ownership->index ||
            slot_of_key(key) >= replay_slots_received(exported->replay, exported->shard, target);
 }
 
@@ -33,22 +33,22 @@ int replay_export(struct replay *replay,
     const struct machine *machine = &exported.shard->machine;
     const uint64_t until_ms = replay->options.until_ms;
     const bool is_idle = until_ms != REPLAY_ALL_TIMES && until_ms > machine_ms(machine);
-    struct cut_stream stream = {.engine = machine->engine,
-                                .group = group,
-                                .includes = machine->handover.tables != NULL ? owns_key : NULL,
-                                .includes_context = &exported,
-                                .content = CUT_RECORDS,
-                                .alive_ms = is_idle ? until_ms : machine_ms(machine)};
+    struct backup_stream stream = {.engine = machine->engine,
+                                   .group = group,
+                                   .includes = machine->ownership.tables != NULL ? owns_key : NULL,
+                                   .includes_context = &exported,
+                                   .content = BACKUP_RECORDS,
+                                   .alive_ms = is_idle ? until_ms : machine_ms(machine)};
     struct buf page = {0};
     int err = Q_OK;
-    cut_stream_begin(&stream, 0, SLOT_COUNT);
+    backup_stream_begin(&stream, 0, SLOT_COUNT);
     while (err == Q_OK && !stream.is_over) {
         buf_clear(&page);
-        err = cut_stream_slice(&stream, &page);
+        err = backup_stream_slice(&stream, &page);
         buf_chop_to(&page, buf_size(&page) - (stream.is_over ? RECORD_END_SIZE : 0));
         err = err == Q_OK ? take(context, buf_bytes(&page)) : err;
     }
-    cut_stream_end(&stream);
+    backup_stream_end(&stream);
     buf_deinit(&page);
     return err;
 }

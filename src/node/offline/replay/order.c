@@ -126,16 +126,16 @@ uint16_t replay_slots_received(const struct replay *replay,
                                const struct replay_shard *source,
                                uint16_t target)
 {
-    const uint64_t job = handover_job(&source->machine.handover);
+    const uint64_t job = migration_job(&source->machine.ownership);
     const struct replay_shard *shard = find_in_reshard(replay, source->keyspace, job, target);
-    if (shard == NULL || handover_job(&shard->machine.handover) > job) {
+    if (shard == NULL || migration_job(&shard->machine.ownership) > job) {
         /* The reshard is over. If it was cancelled, the source keeps its plan but froze nothing. */
-        return source->machine.handover.frozen;
+        return source->machine.ownership.frozen;
     }
-    const struct handover *handover = &shard->machine.handover;
+    const struct slot_ownership *ownership = &shard->machine.ownership;
     const bool may_have =
-        handover_job(handover) == job && source->index < handover->tables->before.shard_count;
-    return may_have ? handover->received[source->index] : 0;
+        migration_job(ownership) == job && source->index < ownership->tables->before.shard_count;
+    return may_have ? ownership->received[source->index] : 0;
 }
 
 /* Whether the keys that leave `source` from slots below `end` are in their new shards. */
@@ -143,19 +143,19 @@ static bool slots_have_arrived(const struct replay *replay,
                                const struct replay_shard *source,
                                uint16_t end)
 {
-    const struct handover *handover = &source->machine.handover;
-    if (end == 0 || handover->tables == NULL ||
-        handover->index >= handover->tables->before.shard_count) {
+    const struct slot_ownership *ownership = &source->machine.ownership;
+    if (end == 0 || ownership->tables == NULL ||
+        ownership->index >= ownership->tables->before.shard_count) {
         return true;
     }
     bool takes[CLUSTER_SHARDS_MAX];
     bool lacks[CLUSTER_SHARDS_MAX];
-    handover_takers(handover, 0, end, takes);
-    for (size_t i = 0; i < handover->tables->after.shard_count; i++) {
+    migration_takers(ownership, 0, end, takes);
+    for (size_t i = 0; i < ownership->tables->after.shard_count; i++) {
         const uint16_t received =
             takes[i] ? replay_slots_received(replay, source, (uint16_t)i) : end;
         if (received < end) {
-            handover_takers(handover, received, end, lacks);
+            migration_takers(ownership, received, end, lacks);
         }
         if (received < end && lacks[i]) {
             return false;
@@ -166,24 +166,24 @@ static bool slots_have_arrived(const struct replay *replay,
 
 bool replay_moves_agree(const struct replay *replay, const struct replay_shard *shard)
 {
-    const struct handover *handover = &shard->machine.handover;
-    const struct handover_tables *tables = handover->tables;
+    const struct slot_ownership *ownership = &shard->machine.ownership;
+    const struct migration_tables *tables = ownership->tables;
     for (size_t i = 0; tables != NULL && i < tables->before.shard_count; i++) {
         const struct replay_shard *source =
-            handover->received[i] > 0
+            ownership->received[i] > 0
                 ? find_in_reshard(replay, shard->keyspace, tables->job, (uint16_t)i)
                 : NULL;
-        if (source == NULL || handover_job(&source->machine.handover) >= tables->job) {
+        if (source == NULL || migration_job(&source->machine.ownership) >= tables->job) {
             continue;
         }
         bool takes[CLUSTER_SHARDS_MAX] = {false};
-        placement_takers(&tables->before, &tables->after, source->index, 0, handover->received[i],
+        placement_takers(&tables->before, &tables->after, source->index, 0, ownership->received[i],
                          takes);
         if (takes[shard->index]) {
             return false;
         }
     }
-    return slots_have_arrived(replay, shard, handover->passed);
+    return slots_have_arrived(replay, shard, ownership->passed);
 }
 
 static bool may_take(const struct replay *replay,
@@ -191,21 +191,21 @@ static bool may_take(const struct replay *replay,
                      const struct request *part,
                      uint64_t job)
 {
-    const struct handover *own = &target->machine.handover;
-    struct handover_head head;
-    if (!handover_head_read(part->args[1], &head) || !head.is_last || job < handover_job(own)) {
+    const struct slot_ownership *own = &target->machine.ownership;
+    struct migration_head head;
+    if (!migration_head_read(part->args[1], &head) || !head.is_last || job < migration_job(own)) {
         return true;
     }
-    if (own->tables != NULL && job == handover_job(own) &&
+    if (own->tables != NULL && job == migration_job(own) &&
         (head.giver >= own->tables->before.shard_count || head.end <= own->received[head.giver])) {
         return true; /* A repeat. */
     }
     const struct replay_shard *source = find_in_reshard(replay, target->keyspace, job, head.giver);
-    if (source == NULL || handover_job(&source->machine.handover) > job) {
+    if (source == NULL || migration_job(&source->machine.ownership) > job) {
         return true;
     }
-    const struct handover *giving = &source->machine.handover;
-    return handover_job(giving) == job && giving->frozen >= head.end &&
+    const struct slot_ownership *giving = &source->machine.ownership;
+    return migration_job(giving) == job && giving->frozen >= head.end &&
            (giving->passed >= head.end || !locks_hold_frozen_keys(&source->machine));
 }
 
@@ -221,9 +221,9 @@ static bool may_move_slots(const struct replay *replay,
     if (request->op != OP_HAND_OVER) {
         return may_take(replay, shard, request, job);
     }
-    const struct handover *handover = &shard->machine.handover;
+    const struct slot_ownership *ownership = &shard->machine.ownership;
     const uint16_t passed = (uint16_t)request->b;
-    return job != handover_job(handover) || passed <= handover->passed || passed > SLOT_COUNT ||
+    return job != migration_job(ownership) || passed <= ownership->passed || passed > SLOT_COUNT ||
            slots_have_arrived(replay, shard, passed);
 }
 

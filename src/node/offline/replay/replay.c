@@ -117,7 +117,9 @@ static bool is_ignored(const struct replay *replay, const struct replay_shard *s
 
 /* ---- applying ---- */
 
-static int apply(struct replay *replay, struct replay_shard *shard, const struct raft_entry *entry)
+static int apply_entry(struct replay *replay,
+                       struct replay_shard *shard,
+                       const struct raft_entry *entry)
 {
     struct machine *machine = &shard->machine;
     const raft_index index = machine->meta.applied_index + 1;
@@ -171,7 +173,7 @@ static int apply_first(struct replay *replay, struct replay_shard *shard)
     }
     shard->command_count +=
         entry.kind == RAFT_ENTRY_COMMAND && request_peek_op(entry.payload) != OP_CHECKSUM;
-    err = apply(replay, shard, &entry);
+    err = apply_entry(replay, shard, &entry);
     err = err == Q_OK ? pass_stops(replay, shard, &entry) : err;
     /* The next write may start a flush, which copies each large row several times. */
     buf_recycle(&replay->entry_room, BATCH_SIZE_MAX);
@@ -251,7 +253,9 @@ static bool rewinds_into_limit(const struct replay *replay, const struct raft_en
 /* ---- the end ---- */
 
 /* Applies the COMMIT that the home's leader would send. It does nothing where one was applied. */
-static int deliver(struct replay *replay, struct attempt_id id, const struct delivery *delivery)
+static int deliver_commit(struct replay *replay,
+                          struct attempt_id id,
+                          const struct delivery *delivery)
 {
     struct replay_shard *shard = replay_find(replay, delivery->group);
     if (shard == NULL || lock_owner_find(&shard->machine, id) == NULL) {
@@ -273,7 +277,7 @@ static int deliver(struct replay *replay, struct attempt_id id, const struct del
                                      .kind = RAFT_ENTRY_COMMAND,
                                      .payload = bytes_of(payload, size)};
     machine_borrow(&shard->machine, &replay->scratch);
-    int err = apply(replay, shard, &entry);
+    int err = apply_entry(replay, shard, &entry);
     if (err == Q_OK) {
         err = machine_commit(&shard->machine);
         machine_give_back(&shard->machine, &replay->scratch);
@@ -294,7 +298,7 @@ static int roll_forward(struct replay *replay, const struct machine *home)
         err = lock_owner_read_deliveries(home, decision, &deliveries);
         struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&deliveries));
         for (struct delivery delivery; err == Q_OK && delivery_next(&iterator, &delivery);) {
-            err = deliver(replay, decision->head.id, &delivery);
+            err = deliver_commit(replay, decision->head.id, &delivery);
         }
     }
     buf_deinit(&deliveries);

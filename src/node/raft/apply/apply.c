@@ -82,7 +82,7 @@ static ledger_claim_id claim_for(const struct replica *replica)
 }
 
 /* After an entry, or a read before it, has returned `err`. A suspended entry keeps its claim. */
-static void settle_claim(struct replica *replica, int err)
+static void update_memory_claim(struct replica *replica, int err)
 {
     if (err == METER_WAITS) {
         replica->awaits_memory = true;
@@ -174,7 +174,7 @@ static int apply_entry(struct replica *replica,
     } else if (bytes <= ledger->room || ledger_reserve(ledger, claim_for(replica), bytes, 0)) {
         err = machine_try_apply(&replica->machine, index, entry, &replica->groups->replies);
     }
-    settle_claim(replica, err);
+    update_memory_claim(replica, err);
     return err;
 }
 
@@ -240,7 +240,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         changes_note(replica, i);
         const struct bytes replies = buf_bytes(&groups->replies);
         const struct bytes reply = bytes_of(replies.data + start, replies.size - start);
-        outcomes_note(replica, i, &entry, time_before, reply);
+        reply_cache_note(replica, i, &entry, time_before, reply);
         recent_messages_note(replica, &entry, reply);
         groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
         if (is_long) {
@@ -262,7 +262,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             checksum_written(replica, i);
         }
         if (ends_batch && i < last) {
-            last = disk_is_stalled(groups) ? i : disk_intake_applicable(replica, i + 1, last);
+            last = disk_is_stalled(groups) ? i : disk_admission_applicable(replica, i + 1, last);
             began_us = apply_timer_begin(&groups->ctx->apply_timer);
         }
     }
@@ -286,9 +286,9 @@ static bool read_before(struct replica *replica,
     const int read_err = machine_read_before(machine, entry, read, reply);
     machine->meter.claim = 0;
     if (claim != 0) {
-        settle_claim(replica, read_err);
+        update_memory_claim(replica, read_err);
     }
-    node_judge_read(replica->ctx, read_err);
+    node_check_read(replica->ctx, read_err);
     return read_err != METER_WAITS;
 }
 
@@ -314,7 +314,7 @@ static void announce_long_entry(const struct replica *replica)
     struct groups *groups = replica->groups;
     if (replica->machine.meter.long_entry != NULL &&
         groups->ctx->now_ms >= groups->long_entry_began_ms + BUSY_MS) {
-        busy_announce(groups);
+        stall_announce(groups);
     }
 }
 
@@ -324,7 +324,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     if (snapshot_is_installing(replica) || replica->fence.is_up) {
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
-    last = disk_intake_applicable(replica, first, last);
+    last = disk_admission_applicable(replica, first, last);
     replica->awaits_scan = false;
     if (last >= first) {
         announce_long_entry(replica);

@@ -20,18 +20,18 @@ static bool may_switch(const struct replica *replica)
 
 /* A write may show the finalization before this node's map does. message_stamp_bound relies on the
  * switch by any write that can publish. */
-static bool switches(const struct replica *replica, const struct request *write)
+static bool switches_layout(const struct replica *replica, const struct request *write)
 {
     return !machine_has_trees(&replica->machine) &&
            (may_switch(replica) || (write->op == OP_EXEC && write->follows_version_4));
 }
 
-struct payload *maintenance_entry(struct replica *replica,
-                                  const struct request *write,
-                                  struct payload *encoded)
+struct payload *layout_migration_entry(struct replica *replica,
+                                       const struct request *write,
+                                       struct payload *encoded)
 {
-    const uint32_t flags =
-        recent_messages_entry_flags(replica) | (switches(replica, write) ? REQUEST_USE_TREES : 0);
+    const uint32_t flags = recent_messages_entry_flags(replica) |
+                           (switches_layout(replica, write) ? REQUEST_USE_TREES : 0);
     if (flags == 0) {
         return payload_ref(encoded);
     }
@@ -47,14 +47,14 @@ struct payload *maintenance_entry(struct replica *replica,
 /* An empty shard waits for its first write, so that idle groups stay quiet. */
 static bool has_old_keys(struct replica *replica)
 {
-    struct maintenance *maintenance = &replica->maintenance;
+    struct layout_migration *maintenance = &replica->maintenance;
     const raft_index applied = replica->raft.applied_index;
     if (!may_switch(replica) || applied < replica->raft.log.last_index ||
         applied == maintenance->empty_index) {
         return false;
     }
     const int err = machine_find_any_key(&replica->machine);
-    node_judge_read(replica->ctx, err);
+    node_check_read(replica->ctx, err);
     maintenance->empty_index = err == Q_ENOTFOUND ? applied : 0;
     return maintenance->empty_index == 0;
 }
@@ -62,7 +62,7 @@ static bool has_old_keys(struct replica *replica)
 static bool has_work(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    const struct maintenance *maintenance = &replica->maintenance;
+    const struct layout_migration *maintenance = &replica->maintenance;
     return raft->role == RAFT_LEADER && raft->applied_index >= raft->term_start_index &&
            raft->transfer_target == NODE_NONE && !snapshot_is_installing(replica) &&
            !replica->fence.is_up &&
@@ -70,7 +70,7 @@ static bool has_work(struct replica *replica)
            (machine_needs_maintenance(&replica->machine) || has_old_keys(replica));
 }
 
-bool maintenance_is_converting(const struct replica *replica)
+bool layout_migration_is_converting(const struct replica *replica)
 {
     const struct shard_meta *meta = &replica->machine.meta;
     return node_has_version(replica->ctx, CLUSTER_VERSION_2) &&
@@ -78,7 +78,7 @@ bool maintenance_is_converting(const struct replica *replica)
             (meta->layout.is_on && meta->layout.counted_to < KEY_PLACE_END));
 }
 
-void maintenance_follow_map(struct groups *groups)
+void layout_migration_follow_map(struct groups *groups)
 {
     for (size_t i = 0; i < groups_replica_count(groups); i++) {
         struct replica *replica = groups_replica_at(groups, i);
@@ -88,10 +88,10 @@ void maintenance_follow_map(struct groups *groups)
     }
 }
 
-void maintenance_turn(struct replica *replica)
+void layout_migration_turn(struct replica *replica)
 {
-    struct maintenance *maintenance = &replica->maintenance;
-    const bool is_converting = maintenance_is_converting(replica);
+    struct layout_migration *maintenance = &replica->maintenance;
+    const bool is_converting = layout_migration_is_converting(replica);
     if (maintenance->was_converting && !is_converting) {
         log_event(LOG_INFO, "conversion_done", "group=%u", replica->group);
     }
@@ -106,7 +106,7 @@ void maintenance_turn(struct replica *replica)
     }
 }
 
-uint64_t maintenance_deadline(struct replica *replica)
+uint64_t layout_migration_deadline(struct replica *replica)
 {
     const uint64_t at_ms = replica->maintenance.at_ms;
     const uint64_t now_ms = replica->ctx->now_ms;

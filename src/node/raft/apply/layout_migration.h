@@ -10,7 +10,7 @@ struct payload;
 struct replica;
 struct request;
 
-struct maintenance {
+struct layout_migration {
     raft_term term;         /* In which `index` was proposed. */
     raft_index index;       /* Of the last OP_MAINTAIN. */
     raft_index empty_index; /* The applied index at which the shard was found to have no keys. */
@@ -20,16 +20,16 @@ struct maintenance {
 
 /* The log entry for an encoded write: the same, or a copy that switches the layout or the message
  * stamp on. The caller owns a reference. */
-struct payload *maintenance_entry(struct replica *replica,
-                                  const struct request *write,
-                                  struct payload *encoded);
+struct payload *layout_migration_entry(struct replica *replica,
+                                       const struct request *write,
+                                       struct payload *encoded);
 
 /* The cluster is finalized, and the replica still has keys of release 0.1.0 to count or convert. */
-bool maintenance_is_converting(const struct replica *replica);
+bool layout_migration_is_converting(const struct replica *replica);
 /* Wakes the leaders that have keys to count and convert, now that the cluster may be finalized. */
-void maintenance_follow_map(struct groups *groups);
-void maintenance_turn(struct replica *replica);
-/* When maintenance_turn will have something to do; UINT64_MAX = not before more is applied. */
-uint64_t maintenance_deadline(struct replica *replica);
+void layout_migration_follow_map(struct groups *groups);
+void layout_migration_turn(struct replica *replica);
+/* When layout_migration_turn will have something to do; UINT64_MAX = not before more is applied. */
+uint64_t layout_migration_deadline(struct replica *replica);
 
 #endif

@@ -32,7 +32,7 @@ static bool is_to_be_asked(const struct groups *groups, const struct peer *peer)
            peer->raft->memory_incarnation != peer->incarnation;
 }
 
-static void send(struct groups *groups, node_id to, bool wants_answer)
+static void send_limit(struct groups *groups, node_id to, bool wants_answer)
 {
     struct buf *out = links_send_begin(groups->links, to, PEER_MEMORY);
     if (out != NULL) {
@@ -61,7 +61,7 @@ void memory_limits_tick(struct groups *groups)
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
         const struct peer *peer = links_peer_at(groups->links, i);
         if (is_to_be_asked(groups, peer)) {
-            send(groups, peer->id, true);
+            send_limit(groups, peer->id, true);
         }
     }
 }
@@ -88,7 +88,7 @@ void memory_limits_receive(struct groups *groups,
     groups->memory_limits.is_in_use |= limit != 0;
     groups->memory_limits.changes++;
     if (wants_answer) {
-        send(groups, from, false);
+        send_limit(groups, from, false);
     }
 }
 
@@ -194,10 +194,10 @@ static bool affords_copies(struct replica *replica, uint64_t size, uint64_t limi
            meter_affords(&replica->ctx->shared.memory, copies, COPIES_AT_ADMISSION * size);
 }
 
-Q_NOINLINE static enum memory_verdict admit(struct replica *replica,
-                                            const struct request *write,
-                                            size_t size,
-                                            uint64_t *out_limit)
+Q_NOINLINE static enum memory_verdict admit_write(struct replica *replica,
+                                                  const struct request *write,
+                                                  size_t size,
+                                                  uint64_t *out_limit)
 {
     replica->groups->memory_limits.is_in_use = true;
     /* Before cluster version 4 no limit can be logged, so the leader tries the write out. */
@@ -224,7 +224,7 @@ enum memory_verdict memory_limits_admit(struct replica *replica,
         is_in_use(replica->groups) || replica->machine.meta.layout.memory_limit != 0;
     return !has_limits || replica->group == CLUSTER_GROUP_ROOT
                ? MEMORY_FITS
-               : admit(replica, write, size, out_limit);
+               : admit_write(replica, write, size, out_limit);
 }
 
 void memory_limits_fail(struct node_context *ctx, const struct machine *machine)

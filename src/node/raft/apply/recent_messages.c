@@ -39,7 +39,7 @@ static bool may_have_messages(const struct replica *replica)
            upgrade_required_version(replica->groups->links) >= CLUSTER_VERSION_4;
 }
 
-static void forget(struct message_memory *memory, struct kept_record *record)
+static void forget_record(struct message_memory *memory, struct kept_record *record)
 {
     if (record->size > MESSAGE_RECORD_EMPTY_SIZE) {
         record->owner->complete_after = record->stamp;
@@ -51,7 +51,7 @@ static void forget(struct message_memory *memory, struct kept_record *record)
 }
 
 /* The newest record of the node stays, whatever its size. */
-static void keep(struct replica *replica, hlc_time stamp, struct bytes encoded)
+static void keep_record(struct replica *replica, hlc_time stamp, struct bytes encoded)
 {
     struct message_memory *memory = &replica->groups->message_memory;
     struct kept_record *record = heap_alloc_raw(sizeof *record + encoded.size);
@@ -62,7 +62,7 @@ static void keep(struct replica *replica, hlc_time stamp, struct bytes encoded)
     for (struct list *at = memory->records.next, *next = at->next;
          at != &memory->records && memory->bytes > replica->groups->change_memory.bytes_max;
          at = next, next = at->next) {
-        forget(memory, LIST_ITEM(at, struct kept_record, age_link));
+        forget_record(memory, LIST_ITEM(at, struct kept_record, age_link));
     }
     list_append(&replica->messages.records, &record->link);
     list_append(&memory->records, &record->age_link);
@@ -72,7 +72,7 @@ void recent_messages_clear(struct replica *replica)
 {
     const struct list *end = &replica->messages.records;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
-        forget(&replica->groups->message_memory, record_at(at));
+        forget_record(&replica->groups->message_memory, record_at(at));
     }
 }
 
@@ -124,7 +124,7 @@ Q_NOINLINE static void note_record(struct replica *replica,
     if (record.messages.size > 0) {
         replica->messages.published_ms = clock_ms(replica);
     }
-    keep(replica, entry->hlc, buf_bytes(&encoded));
+    keep_record(replica, entry->hlc, buf_bytes(&encoded));
     buf_deinit(&encoded);
 }
 
@@ -150,7 +150,7 @@ bool recent_messages_have_news(struct replica *replica, hlc_time from)
 }
 
 /* The first record from that stamp on, or the end of the list. */
-static struct list *seek(struct recent_messages *messages, hlc_time from)
+static struct list *seek_record(struct recent_messages *messages, hlc_time from)
 {
     struct list *end = &messages->records;
     struct list *at = end;
@@ -166,7 +166,7 @@ void recent_messages_print(struct replica *replica, hlc_time from, struct buf *r
     recent_messages_follow_state(replica);
     Q_MARK_IF(MESSAGE_GAP, from != 0 && from <= messages->complete_after);
     struct list *end = &messages->records;
-    struct list *first = from > messages->complete_after ? seek(messages, from) : end;
+    struct list *first = from > messages->complete_after ? seek_record(messages, from) : end;
     struct list *stop = first;
     size_t size = 0;
     for (; stop != end && size < PAGE_SIZE_FULL; stop = stop->next) {

@@ -19,7 +19,7 @@ struct record {
     uint32_t reply_size; /* 0 = the reply was too large. */
 } __attribute__((packed));
 
-struct outcome_block {
+struct reply_block {
     struct list link;
     hlc_time newest;        /* Version of its last record, ... */
     uint64_t written_at_ms; /* ... and when that was added. */
@@ -29,27 +29,27 @@ struct outcome_block {
 };
 
 /* The replies of a replica that has left this node. */
-struct kept_outcomes {
+struct kept_reply_cache {
     struct list link;
-    struct outcomes outcomes;
+    struct reply_cache outcomes;
     hlc_time applied_to;
     uint64_t until_ms;
     group_id group;
 };
 
-static struct kept_outcomes *kept_at(struct list *link)
+static struct kept_reply_cache *kept_at(struct list *link)
 {
-    return LIST_ITEM(link, struct kept_outcomes, link);
+    return LIST_ITEM(link, struct kept_reply_cache, link);
 }
 
-static struct outcome_block *block_at(struct list *link)
+static struct reply_block *block_at(struct list *link)
 {
-    return LIST_ITEM(link, struct outcome_block, link);
+    return LIST_ITEM(link, struct reply_block, link);
 }
 
-void outcomes_init(struct outcomes *outcomes)
+void reply_cache_init(struct reply_cache *outcomes)
 {
-    *outcomes = (struct outcomes){0};
+    *outcomes = (struct reply_cache){0};
     list_init(&outcomes->blocks);
 }
 
@@ -58,9 +58,9 @@ static uint64_t keep_ms(const struct node_context *ctx)
     return (uint64_t)2 * ctx->options.request_timeout_ms;
 }
 
-static void drop_oldest(struct groups *groups, struct outcomes *outcomes)
+static void drop_oldest(struct groups *groups, struct reply_cache *outcomes)
 {
-    struct outcome_block *block = block_at(outcomes->blocks.next);
+    struct reply_block *block = block_at(outcomes->blocks.next);
     outcomes->complete_after = block->newest;
     outcomes->bytes -= block->capacity;
     groups->outcome_bytes -= block->capacity;
@@ -68,7 +68,7 @@ static void drop_oldest(struct groups *groups, struct outcomes *outcomes)
     heap_free(block);
 }
 
-void outcomes_clear(struct replica *replica)
+void reply_cache_clear(struct replica *replica)
 {
     while (!list_is_empty(&replica->outcomes.blocks)) {
         drop_oldest(replica->groups, &replica->outcomes);
@@ -81,14 +81,14 @@ void outcomes_clear(struct replica *replica)
 static void make_room(struct replica *replica, size_t size)
 {
     const struct groups *groups = replica->groups;
-    struct outcomes *outcomes = &replica->outcomes;
+    struct reply_cache *outcomes = &replica->outcomes;
     const size_t replica_count = groups->replica_count;
-    const size_t share = OUTCOMES_BYTES_MAX / (replica_count > 0 ? replica_count : 1);
+    const size_t share = REPLY_CACHE_BYTES_MAX / (replica_count > 0 ? replica_count : 1);
     while (!list_is_empty(&outcomes->blocks)) {
         const bool is_old = block_at(outcomes->blocks.next)->written_at_ms + keep_ms(groups->ctx) <
                             groups->ctx->now_ms;
         const bool is_full =
-            groups->outcome_bytes + size > OUTCOMES_BYTES_MAX && outcomes->bytes + size > share;
+            groups->outcome_bytes + size > REPLY_CACHE_BYTES_MAX && outcomes->bytes + size > share;
         if (!is_old && !is_full) {
             return;
         }
@@ -97,11 +97,11 @@ static void make_room(struct replica *replica, size_t size)
 }
 
 /* The last block, with room for `size` more bytes. Blocks grow with the rate of writes. */
-static struct outcome_block *block_for(struct replica *replica, size_t size)
+static struct reply_block *block_for(struct replica *replica, size_t size)
 {
-    struct outcomes *outcomes = &replica->outcomes;
+    struct reply_cache *outcomes = &replica->outcomes;
     if (!list_is_empty(&outcomes->blocks)) {
-        struct outcome_block *last = block_at(outcomes->blocks.previous);
+        struct reply_block *last = block_at(outcomes->blocks.previous);
         if (last->capacity - last->size >= size) {
             return last;
         }
@@ -110,23 +110,23 @@ static struct outcome_block *block_for(struct replica *replica, size_t size)
     capacity = capacity < BLOCK_SIZE_MAX ? capacity : BLOCK_SIZE_MAX;
     capacity = capacity > size ? capacity : size;
     make_room(replica, capacity);
-    struct outcome_block *block = heap_alloc_raw(sizeof *block + capacity);
-    *block = (struct outcome_block){.capacity = capacity};
+    struct reply_block *block = heap_alloc_raw(sizeof *block + capacity);
+    *block = (struct reply_block){.capacity = capacity};
     list_append(&outcomes->blocks, &block->link);
     outcomes->bytes += capacity;
     replica->groups->outcome_bytes += capacity;
     return block;
 }
 
-void outcomes_note(struct replica *replica,
-                   raft_index index,
-                   const struct raft_entry *entry,
-                   hlc_time time_before,
-                   struct bytes reply)
+void reply_cache_note(struct replica *replica,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      hlc_time time_before,
+                      struct bytes reply)
 {
-    struct outcomes *outcomes = &replica->outcomes;
+    struct reply_cache *outcomes = &replica->outcomes;
     if (outcomes->last == 0 || index != outcomes->last + 1) {
-        outcomes_clear(replica);
+        reply_cache_clear(replica);
         outcomes->complete_after = time_before;
     }
     outcomes->last = index;
@@ -141,7 +141,7 @@ void outcomes_note(struct replica *replica,
     if (record.origin.process == 0) {
         return;
     }
-    struct outcome_block *block = block_for(replica, sizeof record + record.reply_size);
+    struct reply_block *block = block_for(replica, sizeof record + record.reply_size);
     memcpy(block->data + block->size, &record, sizeof record);
     if (record.reply_size > 0) {
         memcpy(block->data + block->size + sizeof record, reply.data, record.reply_size);
@@ -154,29 +154,27 @@ void outcomes_note(struct replica *replica,
 static int compare_sequence(const void *key, const void *element)
 {
     const uint64_t sequence = *(const uint64_t *)key;
-    const struct outcome_lookup *question = element;
+    const struct reply_lookup *question = element;
     return (sequence > question->sequence) - (sequence < question->sequence);
 }
 
-struct outcome_lookup *outcome_lookup_of(uint64_t sequence,
-                                         struct outcome_lookup *lookups,
-                                         size_t count)
+struct reply_lookup *reply_lookup_of(uint64_t sequence, struct reply_lookup *lookups, size_t count)
 {
     return bsearch(&sequence, lookups, count, sizeof *lookups, compare_sequence);
 }
 
 /* A write can have several entries, of which only the last one had an effect. */
-static void search_block(const struct outcome_block *block,
+static void search_block(const struct reply_block *block,
                          uint64_t process,
-                         struct outcome_lookup *questions,
+                         struct reply_lookup *questions,
                          size_t count)
 {
     struct record record;
     for (size_t at = 0; at < block->size; at += sizeof record + record.reply_size) {
         memcpy(&record, block->data + at, sizeof record);
-        struct outcome_lookup *question =
+        struct reply_lookup *question =
             record.origin.process == process
-                ? outcome_lookup_of(record.origin.sequence, questions, count)
+                ? reply_lookup_of(record.origin.sequence, questions, count)
                 : NULL;
         if (question != NULL && record.version > question->after) {
             question->kind = record.reply_size > 0 ? OUTCOME_APPLIED : OUTCOME_FORGOTTEN;
@@ -187,11 +185,11 @@ static void search_block(const struct outcome_block *block,
 }
 
 /* `is_current`: `outcomes` ends with the last entry that its replica has applied. */
-static void search(const struct outcomes *outcomes,
-                   bool is_current,
-                   uint64_t process,
-                   struct outcome_lookup *questions,
-                   size_t count)
+static void search_cache(const struct reply_cache *outcomes,
+                         bool is_current,
+                         uint64_t process,
+                         struct reply_lookup *questions,
+                         size_t count)
 {
     hlc_time earliest = UINT64_MAX;
     for (size_t i = 0; i < count; i++) {
@@ -213,12 +211,12 @@ static bool is_current(const struct replica *replica)
            replica->outcomes.last == replica->machine.meta.applied_index;
 }
 
-void outcomes_find(const struct replica *replica,
-                   uint64_t process,
-                   struct outcome_lookup *questions,
-                   size_t count)
+void reply_cache_find(const struct replica *replica,
+                      uint64_t process,
+                      struct reply_lookup *questions,
+                      size_t count)
 {
-    search(&replica->outcomes, is_current(replica), process, questions, count);
+    search_cache(&replica->outcomes, is_current(replica), process, questions, count);
 }
 
 static bool is_sound(const struct replica *replica)
@@ -229,9 +227,9 @@ static bool is_sound(const struct replica *replica)
 /* A reshard removes its shard and has frozen all its keys: no later entry can change one. */
 static bool is_closed(const struct replica *replica)
 {
-    const struct handover *handover = &replica->machine.handover;
-    return handover->tables != NULL && handover->frozen == SLOT_COUNT &&
-           handover->index >= handover->tables->after.shard_count;
+    const struct slot_ownership *ownership = &replica->machine.ownership;
+    return ownership->tables != NULL && ownership->frozen == SLOT_COUNT &&
+           ownership->index >= ownership->tables->after.shard_count;
 }
 
 /* The stamp up to which the replica has applied every write that had an effect. */
@@ -242,9 +240,9 @@ static hlc_time applied_to(const struct replica *replica)
 
 /* Answers the open questions that `found`, a search of replies up to the stamp `end`, settles. For
  * a write that had no effect up to there, the next search begins at `end`. */
-static void take_found(struct outcome_lookup *found,
+static void take_found(struct reply_lookup *found,
                        hlc_time end,
-                       struct outcome_lookup *questions,
+                       struct reply_lookup *questions,
                        size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -253,7 +251,7 @@ static void take_found(struct outcome_lookup *found,
         }
         /* Only after ELSEWHERE does a write get another entry. */
         const bool is_last_entry = found[i].kind == OUTCOME_APPLIED &&
-                                   reply_outcome_of(found[i].reply) != REPLY_OUTCOME_ELSEWHERE;
+                                   reply_outcome_of(found[i].reply) != REPLY_OUTCOME_REDIRECT;
         if (is_last_entry || end >= found[i].resolved) {
             questions[i] = found[i];
         } else {
@@ -262,13 +260,13 @@ static void take_found(struct outcome_lookup *found,
     }
 }
 
-void outcomes_recall(const struct groups *groups,
-                     group_id group,
-                     uint64_t process,
-                     struct outcome_lookup *questions,
-                     size_t count)
+void reply_cache_recall(const struct groups *groups,
+                        group_id group,
+                        uint64_t process,
+                        struct reply_lookup *questions,
+                        size_t count)
 {
-    struct outcome_lookup *found = heap_alloc_raw((count + 1) * sizeof *found);
+    struct reply_lookup *found = heap_alloc_raw((count + 1) * sizeof *found);
     for (size_t i = 0; i < count; i++) {
         questions[i].kind = OUTCOME_FORGOTTEN;
         found[i] = questions[i];
@@ -276,13 +274,13 @@ void outcomes_recall(const struct groups *groups,
     const struct list *all = &groups->kept_outcomes;
     for (struct list *link = all->next; link != all; link = link->next) {
         if (kept_at(link)->group == group) {
-            search(&kept_at(link)->outcomes, true, process, found, count);
+            search_cache(&kept_at(link)->outcomes, true, process, found, count);
             take_found(found, kept_at(link)->applied_to, questions, count);
         }
     }
     const struct replica *replica = groups_replica(groups, group);
     if (replica != NULL && is_sound(replica)) {
-        outcomes_find(replica, process, found, count);
+        reply_cache_find(replica, process, found, count);
         take_found(found, applied_to(replica), questions, count);
     }
     for (size_t i = 0; i < count; i++) {
@@ -294,13 +292,13 @@ void outcomes_recall(const struct groups *groups,
     heap_free(found);
 }
 
-void outcomes_leave(struct replica *replica)
+void reply_cache_leave(struct replica *replica)
 {
     if (!is_sound(replica)) {
-        outcomes_clear(replica);
+        reply_cache_clear(replica);
         return;
     }
-    struct kept_outcomes *kept = heap_alloc(sizeof *kept);
+    struct kept_reply_cache *kept = heap_alloc(sizeof *kept);
     kept->outcomes = replica->outcomes;
     kept->until_ms = replica->ctx->now_ms + keep_ms(replica->ctx);
     kept->applied_to = applied_to(replica);
@@ -311,15 +309,15 @@ void outcomes_leave(struct replica *replica)
         list_remove(link);
         list_append(&kept->outcomes.blocks, link);
     }
-    outcomes_init(&replica->outcomes);
+    reply_cache_init(&replica->outcomes);
     list_append(&replica->groups->kept_outcomes, &kept->link);
 }
 
-void outcomes_expire(struct groups *groups, uint64_t now_ms)
+void reply_cache_expire(struct groups *groups, uint64_t now_ms)
 {
     struct list *all = &groups->kept_outcomes;
     while (!list_is_empty(all) && kept_at(all->next)->until_ms <= now_ms) {
-        struct kept_outcomes *kept = kept_at(all->next);
+        struct kept_reply_cache *kept = kept_at(all->next);
         while (!list_is_empty(&kept->outcomes.blocks)) {
             drop_oldest(groups, &kept->outcomes);
         }
@@ -328,7 +326,7 @@ void outcomes_expire(struct groups *groups, uint64_t now_ms)
     }
 }
 
-uint64_t outcomes_deadline(const struct groups *groups)
+uint64_t reply_cache_deadline(const struct groups *groups)
 {
     const struct list *all = &groups->kept_outcomes;
     return list_is_empty(all) ? UINT64_MAX : kept_at(all->next)->until_ms;

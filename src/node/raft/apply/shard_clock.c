@@ -101,7 +101,7 @@ static bool may_purge(const struct replica *replica)
 }
 
 /* One tick after the other, without the usual pause: a jump may have expired most of the keys. */
-static void purge(struct replica *replica)
+static void purge_expired(struct replica *replica)
 {
     if (may_purge(replica) && shard_clock_propose(replica, &(struct request){.op = OP_TICK})) {
         replica->shard_clock.purge_index = replica->raft.log.last_index;
@@ -134,7 +134,7 @@ Q_NOINLINE static void rewind_if_ahead(struct replica *replica)
         change_offset(replica, &(struct request){.op = OP_CLOCK, .a = (int64_t)now_ms});
     } else {
         Q_MARK(CLOCK_REWIND_WAITS);
-        purge(replica);
+        purge_expired(replica);
     }
 }
 
@@ -173,7 +173,8 @@ void shard_clock_observe_giver(struct replica *replica, const struct request *ta
 {
     const hlc_time stamp = (hlc_time)take->a;
     hlc_observe(&replica->clock, stamp);
-    hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, handover_giver_ms(take)));
+    hlc_observe(&replica->clock,
+                shard_time_stamp(&replica->machine.time, migration_giver_ms(take)));
 }
 
 void shard_clock_applied(struct replica *replica)

@@ -30,7 +30,7 @@
 #define SPACING_PART 60
 
 /* A step under way. Steps are done one after the other. */
-struct checksumming {
+struct checksum_job {
     struct list link; /* In groups->checksums. */
     struct replica *replica;
     raft_term term;
@@ -46,7 +46,7 @@ struct checksumming {
     struct buf last; /* Owned: where it began; when it is done the last key hashed. */
 };
 
-void checks_init(struct checks *checks)
+void checksum_init(struct replica_checksums *checks)
 {
     list_init(&checks->due_link);
     list_init(&checks->report_link);
@@ -56,13 +56,13 @@ void checks_init(struct checks *checks)
 static void request_slice(struct groups *groups)
 {
     if (!list_is_empty(&groups->checksums)) {
-        struct checksumming *step = LIST_ITEM(groups->checksums.next, struct checksumming, link);
+        struct checksum_job *step = LIST_ITEM(groups->checksums.next, struct checksum_job, link);
         bulk_scan_set_urgency(step->scan, (unsigned)groups->checksum_count - 1);
         bulk_scan_request(step->scan, BULK_SCAN_PATIENT);
     }
 }
 
-static void checksumming_free(struct groups *groups, struct checksumming *step)
+static void checksum_job_free(struct groups *groups, struct checksum_job *step)
 {
     list_remove(&step->link);
     step->replica->checks.is_hashing = false;
@@ -79,20 +79,20 @@ void checksum_stop(struct groups *groups)
 {
     struct list *link = list_first(&groups->checksums);
     while (link != NULL) {
-        checksumming_free(groups, LIST_ITEM(link, struct checksumming, link));
+        checksum_job_free(groups, LIST_ITEM(link, struct checksum_job, link));
         link = list_first(&groups->checksums);
     }
 }
 
-void checks_leave(struct replica *replica)
+void checksum_leave(struct replica *replica)
 {
     struct groups *groups = replica->groups;
     struct list *link = groups->checksums.next;
     while (link != &groups->checksums) {
-        struct checksumming *step = LIST_ITEM(link, struct checksumming, link);
+        struct checksum_job *step = LIST_ITEM(link, struct checksum_job, link);
         link = link->next;
         if (step->replica == replica) {
-            checksumming_free(groups, step);
+            checksum_job_free(groups, step);
         }
     }
     list_remove(&replica->checks.due_link);
@@ -103,10 +103,10 @@ void checks_leave(struct replica *replica)
 /* ---- hashing ---- */
 
 /* The step ends behind the last row hashed, or with the group. */
-static void finish(struct groups *groups, struct checksumming *step, bool is_end)
+static void finish_step(struct groups *groups, struct checksum_job *step, bool is_end)
 {
     struct replica *replica = step->replica;
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     Q_MARK_IF(CHECKSUM_ROUND_ENDS, is_end);
     Q_MARK_IF(CHECKSUM_STEP_ENDS, !is_end);
     buf_clear(&checks->cursor);
@@ -116,11 +116,11 @@ static void finish(struct groups *groups, struct checksumming *step, bool is_end
     }
     checks->result =
         (struct checksum_result){.term = step->term, .index = step->index, .hash = step->hash};
-    checksumming_free(groups, step);
+    checksum_job_free(groups, step);
     checksum_deliver(replica);
 }
 
-static void hash_row(struct checksumming *step, struct bytes key, struct bytes value)
+static void hash_row(struct checksum_job *step, struct bytes key, struct bytes value)
 {
     Q_CHECK(key.size > 4);
     const struct bytes inner = bytes_of(key.data + 4, key.size - 4);
@@ -133,7 +133,7 @@ static void hash_row(struct checksumming *step, struct bytes key, struct bytes v
 
 static int hash_slice(void *owner, struct engine *view)
 {
-    struct checksumming *step = owner;
+    struct checksum_job *step = owner;
     const struct engine_ops *ops = view->ops;
     const int err = step->iterator == NULL
                         ? checksum_rows_open(view, step->group, buf_bytes(&step->last), &step->hash,
@@ -151,12 +151,12 @@ static int hash_slice(void *owner, struct engine *view)
 
 static void on_slice_hashed(void *owner, int err)
 {
-    struct checksumming *step = owner;
+    struct checksum_job *step = owner;
     struct groups *groups = step->replica->groups;
     if (err != Q_OK) {
-        checksumming_free(groups, step);
+        checksum_job_free(groups, step);
     } else if (step->is_at_end || step->bytes_left <= 0) {
-        finish(groups, step, step->is_at_end);
+        finish_step(groups, step, step->is_at_end);
     } else {
         request_slice(groups);
     }
@@ -175,12 +175,12 @@ void checksum_written(struct replica *replica, raft_index index)
     replica->checks.written_index = index;
 }
 
-static void begin(struct replica *replica, raft_index index, const struct request *request)
+static void begin_step(struct replica *replica, raft_index index, const struct request *request)
 {
     static const struct bulk_scan_ops ops = {.read = hash_slice, .end = on_slice_hashed};
     struct groups *groups = replica->groups;
-    struct checks *checks = &replica->checks;
-    struct checksumming *step = heap_alloc(sizeof *step);
+    struct replica_checksums *checks = &replica->checks;
+    struct checksum_job *step = heap_alloc(sizeof *step);
     list_init(&step->link);
     step->replica = replica;
     step->term = replica->machine.meta.applied_term;
@@ -199,7 +199,7 @@ static void begin(struct replica *replica, raft_index index, const struct reques
 void checksum_applied(struct replica *replica, raft_index index, const struct raft_entry *entry)
 {
     struct groups *groups = replica->groups;
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     struct request request;
     if (request_decode(entry->payload, &request, groups->ctx->args) != Q_OK || request.a <= 0 ||
         request.args[0].size + 4 > STORAGE_KEY_MAX) {
@@ -214,7 +214,7 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
     const bool is_full = checks->is_hashing || groups->checksum_count >= CHECKSUMS_MAX;
     Q_MARK_IF(CHECKSUM_SKIPPED, is_full);
     if (!is_full) {
-        begin(replica, index, &request);
+        begin_step(replica, index, &request);
     }
 }
 
@@ -288,16 +288,16 @@ static bool all_are_heard(const struct replica *replica)
 /* Every member has the same for the last step. */
 static bool step_is_unanimous(const struct replica *replica)
 {
-    const struct checks *checks = &replica->checks;
+    const struct replica_checksums *checks = &replica->checks;
     return checks->comparison.index == checks->step_index &&
            checks->result.index == checks->step_index &&
-           comparison_is_unanimous(&checks->comparison, &replica->raft.configuration);
+           checksum_compare_is_unanimous(&checks->comparison, &replica->raft.configuration);
 }
 
 /* A step of its own is not applied yet, or results of the last one may still come. */
 static bool step_is_open(const struct replica *replica)
 {
-    const struct checks *checks = &replica->checks;
+    const struct replica_checksums *checks = &replica->checks;
     const struct raft *raft = &replica->raft;
     if (checks->is_hashing || checks->proposed_index > raft->applied_index ||
         raft->applied_index < raft->term_start_index) {
@@ -308,9 +308,9 @@ static bool step_is_open(const struct replica *replica)
 }
 
 /* What came of the last step. */
-static void settle_step(struct replica *replica)
+static void conclude_step(struct replica *replica)
 {
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     checks->round_is_whole = checks->round_is_whole && step_is_unanimous(replica);
     if (checks->round_is_whole && buf_size(&checks->cursor) == 0) {
         checks->whole_index = checks->round_index;
@@ -318,13 +318,13 @@ static void settle_step(struct replica *replica)
     }
 }
 
-enum wish { WISH_NOTHING, WISH_LATER, WISH_STEP };
+enum checksum_request { WISH_NOTHING, WISH_LATER, WISH_STEP };
 
 /* A round is gone through to its end; a new one begins when something was written since the last
  * began, or when that has missed someone who is there now. */
-static enum wish wish_of(const struct replica *replica)
+static enum checksum_request wish_of(const struct replica *replica)
 {
-    const struct checks *checks = &replica->checks;
+    const struct replica_checksums *checks = &replica->checks;
     if (buf_size(&checks->cursor) > 0 || checks->written_index > checks->round_index) {
         return WISH_STEP;
     }
@@ -338,7 +338,7 @@ static enum wish wish_of(const struct replica *replica)
 static void link_due(struct replica *replica, uint64_t wait_ms)
 {
     struct groups *groups = replica->groups;
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     checks->due_ms = groups->ctx->now_ms + wait_ms;
     struct list *before = &groups->checks_due;
     while (before->previous != &groups->checks_due &&
@@ -353,7 +353,7 @@ static void link_due(struct replica *replica, uint64_t wait_ms)
 static void cancel_backoff(struct replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     if (checks->due_ms > ctx->now_ms + ctx->options.checksum_every_ms &&
         (replica->raft.role != RAFT_LEADER || checks->written_index > checks->round_index)) {
         list_remove(&checks->due_link);
@@ -362,7 +362,7 @@ static void cancel_backoff(struct replica *replica)
 
 void checksum_schedule(struct replica *replica)
 {
-    const struct checks *checks = &replica->checks;
+    const struct replica_checksums *checks = &replica->checks;
     cancel_backoff(replica);
     if (replica->ctx->options.checksum_every_ms > 0 && may_propose(replica) &&
         list_is_empty(&checks->due_link) && wish_of(replica) != WISH_NOTHING) {
@@ -371,9 +371,9 @@ void checksum_schedule(struct replica *replica)
 }
 
 /* The replica's time has come. */
-static void consider(struct replica *replica)
+static void propose_if_due(struct replica *replica)
 {
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     uint64_t wait_ms = replica->ctx->options.checksum_every_ms;
     if (!may_propose(replica)) {
         return; /* It is scheduled again when it leads. */
@@ -382,10 +382,10 @@ static void consider(struct replica *replica)
         link_due(replica, wait_ms);
         return;
     }
-    settle_step(replica);
+    conclude_step(replica);
     const bool repeats =
         buf_size(&checks->cursor) == 0 && checks->written_index <= checks->round_index;
-    const enum wish wish = wish_of(replica);
+    const enum checksum_request wish = wish_of(replica);
     if (wish == WISH_NOTHING) {
         return;
     }
@@ -420,7 +420,7 @@ void checksum_turn(struct groups *groups)
         list_remove(&replica->checks.due_link);
         groups->checks_at_ms =
             groups->ctx->now_ms + groups->ctx->options.checksum_every_ms / SPACING_PART;
-        consider(replica);
+        propose_if_due(replica);
     }
 }
 

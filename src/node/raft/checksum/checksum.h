@@ -35,7 +35,7 @@ struct checksum_result {
 };
 
 /* What a replica knows of its checks. */
-struct checks {
+struct replica_checksums {
     struct list due_link; /* In groups->checks_due: it leads, and has something to check. */
     uint64_t due_ms;
     struct buf cursor;         /* Owned: where the next step begins; empty = at the beginning. */
@@ -50,12 +50,12 @@ struct checks {
     bool is_hashing;           /* In groups->checksums. */
     struct checksum_result result;
     struct list report_link; /* In groups->reports: the result has no answer yet. */
-    struct comparison comparison;
+    struct checksum_compare comparison;
 };
 
-void checks_init(struct checks *checks);
+void checksum_init(struct replica_checksums *checks);
 /* The replica goes. */
-void checks_leave(struct replica *replica);
+void checksum_leave(struct replica *replica);
 
 /* checksum.c */
 bool checksum_is_entry(const struct raft_entry *entry);

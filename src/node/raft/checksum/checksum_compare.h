@@ -14,39 +14,39 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct comparison_result {
+struct checksum_compare_result {
     node_id node;
     uint64_t hash;
     bool is_told; /* What it came to has been acted on. */
 };
 
 /* All zero: of no entry. */
-struct comparison {
+struct checksum_compare {
     raft_term term;
     raft_index index;
-    struct comparison_result results[REPLICAS_MAX];
+    struct checksum_compare_result results[REPLICAS_MAX];
     size_t count;
     bool is_split; /* It has been said that nobody can tell. */
 };
 
-enum comparison_answer {
+enum checksum_compare_answer {
     COMPARISON_OPEN,    /* No majority yet. */
     COMPARISON_DECIDED, /* A majority of the voters has the same. */
     COMPARISON_SPLIT    /* All voters have spoken, and no majority agrees. */
 };
 
 /* Begins anew with the entry, unless it is the one under way. */
-void comparison_begin(struct comparison *comparison, raft_term term, raft_index index);
+void checksum_compare_begin(struct checksum_compare *comparison, raft_term term, raft_index index);
 /* Takes a node's result; the first of a node counts. NULL when there is no room. */
-struct comparison_result *comparison_add(struct comparison *comparison,
-                                         node_id node,
-                                         uint64_t hash);
+struct checksum_compare_result *checksum_compare_add(struct checksum_compare *comparison,
+                                                     node_id node,
+                                                     uint64_t hash);
 /* What it has come to; *out_hash is the majority's when decided. */
-enum comparison_answer comparison_judge(const struct comparison *comparison,
-                                        const struct raft_configuration *configuration,
-                                        uint64_t *out_hash);
+enum checksum_compare_answer checksum_compare_decide(const struct checksum_compare *comparison,
+                                                     const struct raft_configuration *configuration,
+                                                     uint64_t *out_hash);
 /* True when every member has spoken, and all said the same. */
-bool comparison_is_unanimous(const struct comparison *comparison,
-                             const struct raft_configuration *configuration);
+bool checksum_compare_is_unanimous(const struct checksum_compare *comparison,
+                                   const struct raft_configuration *configuration);
 
 #endif

@@ -61,7 +61,7 @@ static void send_verdict(struct replica *replica,
 /* ---- the leader ---- */
 
 static void report_divergence(struct replica *replica,
-                              const struct comparison_result *result,
+                              const struct checksum_compare_result *result,
                               uint64_t hash)
 {
     struct node_context *ctx = replica->ctx;
@@ -74,10 +74,12 @@ static void report_divergence(struct replica *replica,
 }
 
 /* Acts on one result of a comparison with a majority. */
-static void tell(struct replica *replica, struct comparison_result *result, uint64_t hash)
+static void act_on_result(struct replica *replica,
+                          struct checksum_compare_result *result,
+                          uint64_t hash)
 {
     struct node_context *ctx = replica->ctx;
-    const struct comparison *comparison = &replica->checks.comparison;
+    const struct checksum_compare *comparison = &replica->checks.comparison;
     const bool diverges = result->hash != hash;
     const struct checksum_report report = {
         .group = replica->group, .term = comparison->term, .index = comparison->index};
@@ -87,7 +89,7 @@ static void tell(struct replica *replica, struct comparison_result *result, uint
     result->is_told = true;
     if (result->node == ctx->self) {
         if (diverges) {
-            fence_raise(replica);
+            quarantine_raise(replica);
         }
     } else {
         send_verdict(replica, result->node, &report, diverges ? CHECKSUM_DIVERGES : CHECKSUM_EQUAL,
@@ -95,17 +97,17 @@ static void tell(struct replica *replica, struct comparison_result *result, uint
     }
 }
 
-static void tell_split(struct replica *replica)
+static void report_split(struct replica *replica)
 {
     struct node_context *ctx = replica->ctx;
-    struct comparison *comparison = &replica->checks.comparison;
+    struct checksum_compare *comparison = &replica->checks.comparison;
     const struct checksum_report report = {
         .group = replica->group, .term = comparison->term, .index = comparison->index};
     if (!comparison->is_split) {
         ctx->counters.splits++;
     }
     for (size_t i = 0; i < comparison->count; i++) {
-        const struct comparison_result *result = &comparison->results[i];
+        const struct checksum_compare_result *result = &comparison->results[i];
         if (!comparison->is_split) {
             log_event(LOG_ERROR, "replicas_disagree",
                       "group=%u node=%u index=%llu hash=%016llx reason=\"no majority agrees, so "
@@ -121,19 +123,19 @@ static void tell_split(struct replica *replica)
 }
 
 /* Acts on what is new, and once more on the result of `from`, who has not heard of it. */
-static void judge(struct replica *replica, node_id from)
+static void evaluate_results(struct replica *replica, node_id from)
 {
-    struct comparison *comparison = &replica->checks.comparison;
+    struct checksum_compare *comparison = &replica->checks.comparison;
     uint64_t hash = 0;
-    switch (comparison_judge(comparison, &replica->raft.configuration, &hash)) {
+    switch (checksum_compare_decide(comparison, &replica->raft.configuration, &hash)) {
     case COMPARISON_OPEN: return;
-    case COMPARISON_SPLIT: tell_split(replica); return;
+    case COMPARISON_SPLIT: report_split(replica); return;
     case COMPARISON_DECIDED: break;
     }
     for (size_t i = 0; i < comparison->count; i++) {
-        struct comparison_result *result = &comparison->results[i];
+        struct checksum_compare_result *result = &comparison->results[i];
         if (!result->is_told || result->node == from) {
-            tell(replica, result, hash);
+            act_on_result(replica, result, hash);
         }
     }
 }
@@ -141,7 +143,7 @@ static void judge(struct replica *replica, node_id from)
 /* Is it the entry under comparison, or a later one that this log holds? */
 static bool is_compared(const struct replica *replica, const struct checksum_report *report)
 {
-    const struct comparison *comparison = &replica->checks.comparison;
+    const struct checksum_compare *comparison = &replica->checks.comparison;
     if (report->index == comparison->index) {
         return report->term == comparison->term;
     }
@@ -150,9 +152,9 @@ static bool is_compared(const struct replica *replica, const struct checksum_rep
            raft_log_term(&replica->raft.log, report->index, &term) && term == report->term;
 }
 
-static void take(struct replica *replica, node_id from, const struct checksum_report *report)
+static void take_report(struct replica *replica, node_id from, const struct checksum_report *report)
 {
-    struct comparison *comparison = &replica->checks.comparison;
+    struct checksum_compare *comparison = &replica->checks.comparison;
     if (!is_compared(replica, report)) {
         Q_MARK(CHECKSUM_REPORT_LATE);
         if (from != replica->ctx->self) {
@@ -160,9 +162,9 @@ static void take(struct replica *replica, node_id from, const struct checksum_re
         }
         return;
     }
-    comparison_begin(comparison, report->term, report->index);
-    if (comparison_add(comparison, from, report->hash) != NULL) {
-        judge(replica, from);
+    checksum_compare_begin(comparison, report->term, report->index);
+    if (checksum_compare_add(comparison, from, report->hash) != NULL) {
+        evaluate_results(replica, from);
     }
 }
 
@@ -171,7 +173,7 @@ void checksum_report_receive(struct replica *replica,
                              const struct checksum_report *report)
 {
     if (replica->raft.role == RAFT_LEADER && raft_progress_of(&replica->raft, from) != NULL) {
-        take(replica, from, report);
+        take_report(replica, from, report);
     } else {
         send_verdict(replica, from, report, CHECKSUM_UNKNOWN, 0);
     }
@@ -182,7 +184,7 @@ void checksum_report_receive(struct replica *replica,
 static void link_report(struct replica *replica)
 {
     struct groups *groups = replica->groups;
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     struct list *before = &groups->reports;
     while (
         before->previous != &groups->reports &&
@@ -203,7 +205,7 @@ void checksum_deliver(struct replica *replica)
                                                .term = result->term,
                                                .index = result->index,
                                                .hash = result->hash};
-        take(replica, ctx->self, &report);
+        take_report(replica, ctx->self, &report);
         return;
     }
     if (replica->raft.leader != NODE_NONE) {
@@ -237,7 +239,7 @@ void checksum_verdict_receive(struct replica *replica,
                               const struct checksum_verdict *verdict)
 {
     (void)from;
-    struct checks *checks = &replica->checks;
+    struct replica_checksums *checks = &replica->checks;
     /* Only an answer to the last result counts, and only once. */
     if (list_is_empty(&checks->report_link) || verdict->index != checks->result.index ||
         verdict->term != checks->result.term) {
@@ -250,6 +252,6 @@ void checksum_verdict_receive(struct replica *replica,
                   "group=%u node=%u index=%llu hash=%016llx others=%016llx", replica->group,
                   replica->ctx->self, (unsigned long long)verdict->index,
                   (unsigned long long)checks->result.hash, (unsigned long long)verdict->hash);
-        fence_raise(replica);
+        quarantine_raise(replica);
     }
 }

@@ -18,32 +18,32 @@
 #define RAISES_MAX       3
 #define RAISES_WITHIN_MS ((uint64_t)3600 * 1000)
 
-void fence_init(struct fence *fence)
+void quarantine_init(struct quarantine *fence)
 {
     list_init(&fence->link);
 }
 
-bool fence_is_durable(const struct replica *replica)
+bool quarantine_is_durable(const struct replica *replica)
 {
     return wal_durable(replica->ctx->wal) >= replica->fence.ticket;
 }
 
-static void put_up(struct replica *replica, raft_index at)
+static void enter_quarantine(struct replica *replica, raft_index at)
 {
-    struct fence *fence = &replica->fence;
+    struct quarantine *fence = &replica->fence;
     struct groups *groups = replica->groups;
     fence->is_up = true;
     fence->at = at;
     fence->ask_at_ms = groups->ctx->now_ms;
     list_append(&groups->fenced, &fence->link);
     replica_wake(replica);
-    raft_fence(&replica->raft, true);
+    raft_quarantine(&replica->raft, true);
 }
 
 /* True when it has happened too often. */
 static bool count_raise(struct replica *replica)
 {
-    struct fence *fence = &replica->fence;
+    struct quarantine *fence = &replica->fence;
     const uint64_t now_ms = replica->ctx->now_ms;
     if (fence->count == 0 || now_ms >= fence->since_ms + RAISES_WITHIN_MS) {
         fence->count = 0;
@@ -53,10 +53,10 @@ static bool count_raise(struct replica *replica)
     return fence->count >= RAISES_MAX;
 }
 
-void fence_raise(struct replica *replica)
+void quarantine_raise(struct replica *replica)
 {
     struct groups *groups = replica->groups;
-    struct fence *fence = &replica->fence;
+    struct quarantine *fence = &replica->fence;
     if (fence->is_up || snapshot_is_installing(replica)) {
         return; /* The state that differed is being replaced. */
     }
@@ -64,7 +64,7 @@ void fence_raise(struct replica *replica)
     Q_MARK_IF(FENCE_RAISED_LEADER, replica->raft.role == RAFT_LEADER);
     Q_CHECK(replica->machine.meta.applied_index == replica->raft.applied_index);
     groups->ctx->counters.fences_total++;
-    put_up(replica, replica->raft.applied_index);
+    enter_quarantine(replica, replica->raft.applied_index);
     log_event(LOG_ERROR, "replica_fenced", "group=%u applied=%llu", replica->group,
               (unsigned long long)fence->at);
     fence->ticket = replica_save_state(replica, replica->raft.hard);
@@ -80,7 +80,7 @@ void fence_raise(struct replica *replica)
     }
 }
 
-void fence_recover(struct replica *replica, raft_index at)
+void quarantine_recover(struct replica *replica, raft_index at)
 {
     if (at == 0 || replica->raft.applied_index > at) {
         return;
@@ -88,12 +88,12 @@ void fence_recover(struct replica *replica, raft_index at)
     Q_MARK(FENCE_RECOVERED);
     log_event(LOG_ERROR, "replica_fenced", "group=%u applied=%llu", replica->group,
               (unsigned long long)replica->raft.applied_index);
-    put_up(replica, at);
+    enter_quarantine(replica, at);
 }
 
-void fence_lift(struct replica *replica)
+void quarantine_lift(struct replica *replica)
 {
-    struct fence *fence = &replica->fence;
+    struct quarantine *fence = &replica->fence;
     if (!fence->is_up) {
         return;
     }
@@ -104,12 +104,12 @@ void fence_lift(struct replica *replica)
     fence->is_up = false;
     fence->at = 0;
     list_remove(&fence->link);
-    raft_fence(&replica->raft, false);
+    raft_quarantine(&replica->raft, false);
 }
 
 /* ---- asking ---- */
 
-bool fence_ask_for_snapshot(struct replica *replica)
+bool quarantine_ask_for_snapshot(struct replica *replica)
 {
     struct groups *groups = replica->groups;
     const node_id leader = replica->raft.leader;
@@ -130,12 +130,12 @@ bool fence_ask_for_snapshot(struct replica *replica)
     return true;
 }
 
-void fence_turn(struct groups *groups)
+void quarantine_turn(struct groups *groups)
 {
     for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
         struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
         if (replica->resume.is_done && groups->ctx->now_ms >= replica->fence.ask_at_ms) {
-            const bool has_asked = fence_ask_for_snapshot(replica);
+            const bool has_asked = quarantine_ask_for_snapshot(replica);
             replica->fence.ask_at_ms =
                 groups->ctx->now_ms +
                 (has_asked ? ASK_EVERY_MS : groups->ctx->options.heartbeat_ms);
@@ -143,7 +143,7 @@ void fence_turn(struct groups *groups)
     }
 }
 
-uint64_t fence_deadline(const struct groups *groups)
+uint64_t quarantine_deadline(const struct groups *groups)
 {
     uint64_t at = UINT64_MAX;
     for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
@@ -155,9 +155,9 @@ uint64_t fence_deadline(const struct groups *groups)
     return at;
 }
 
-void fence_request_receive(struct replica *replica,
-                           node_id from,
-                           const struct rebuild_request *request)
+void quarantine_request_receive(struct replica *replica,
+                                node_id from,
+                                const struct rebuild_request *request)
 {
     const struct raft *raft = &replica->raft;
     if (raft->role != RAFT_LEADER || raft->hard.term != request->term || replica->fence.is_up ||

@@ -23,33 +23,33 @@
 struct replica;
 struct rebuild_request;
 
-struct fence {
+struct quarantine {
     bool is_up;
-    raft_index at;     /* Applied index of the state that is not to be trusted; 0 = no fence. */
-    wal_ticket ticket; /* The fence is durable once the log is so up to here. */
-    struct list link;  /* In groups->fenced. */
+    raft_index at;    /* Applied index of the state that is not to be trusted; 0 = no fence. */
+    wal_lsn ticket;   /* The fence is durable once the log is so up to here. */
+    struct list link; /* In groups->fenced. */
     uint64_t ask_at_ms;
     uint32_t count; /* How often it has gone up since `since_ms`. */
     uint64_t since_ms;
 };
 
-void fence_init(struct fence *fence);
+void quarantine_init(struct quarantine *fence);
 /* The state differs from the others'. */
-void fence_raise(struct replica *replica);
+void quarantine_raise(struct replica *replica);
 /* At a start: `at` is what the STATE record says, 0 = nothing. */
-void fence_recover(struct replica *replica, raft_index at);
+void quarantine_recover(struct replica *replica, raft_index at);
 /* The state has been replaced. */
-void fence_lift(struct replica *replica);
+void quarantine_lift(struct replica *replica);
 /* A crash now would leave the fence up: the state may be taken away. */
-bool fence_is_durable(const struct replica *replica);
+bool quarantine_is_durable(const struct replica *replica);
 /* Asks the leader for a snapshot, also without a fence. False when there is nobody to ask now. */
-bool fence_ask_for_snapshot(struct replica *replica);
+bool quarantine_ask_for_snapshot(struct replica *replica);
 /* Asks leaders for new states. */
-void fence_turn(struct groups *groups);
-uint64_t fence_deadline(const struct groups *groups);
+void quarantine_turn(struct groups *groups);
+uint64_t quarantine_deadline(const struct groups *groups);
 /* A fenced replica asks this one for its state. */
-void fence_request_receive(struct replica *replica,
-                           node_id from,
-                           const struct rebuild_request *request);
+void quarantine_request_receive(struct replica *replica,
+                                node_id from,
+                                const struct rebuild_request *request);
 
 #endif

@@ -46,7 +46,7 @@ void node_group_status(const struct groups *groups,
         .takes_part = replica->resume.is_done,
         .is_installing = snapshot_is_installing(replica),
         .holds_expiry = replica->machine.meta.layout.expiry_held_ms != 0,
-        .is_converting = maintenance_is_converting(replica),
+        .is_converting = layout_migration_is_converting(replica),
     };
 }
 
@@ -68,7 +68,7 @@ const struct raft *node_raft(const struct groups *groups, group_id group)
     return replica != NULL ? &replica->raft : &nothing;
 }
 
-bool node_is_fenced(const struct groups *groups, group_id group)
+bool node_is_quarantined(const struct groups *groups, group_id group)
 {
     const struct replica *replica = groups_replica(groups, group);
     return replica != NULL && replica->fence.is_up;
@@ -87,7 +87,7 @@ uint64_t node_next_expiry(struct groups *groups, group_id group)
     struct replica *replica = groups_replica(groups, group);
     uint64_t ms = UINT64_MAX;
     if (replica != NULL && !snapshot_is_installing(replica)) {
-        node_judge_read(groups->ctx, machine_next_expiry(&replica->machine, &ms));
+        node_check_read(groups->ctx, machine_next_expiry(&replica->machine, &ms));
     }
     return ms;
 }

@@ -8,7 +8,7 @@
 
 /* False until this process has heard from the others that its directory is not an old copy: till
  * then it neither hears nor says anything of Raft. */
-bool node_takes_part(const struct groups *groups);
+bool node_is_active(const struct groups *groups);
 
 /* A group this node has a replica of. */
 struct node_group_status {
@@ -45,7 +45,7 @@ group_id node_group_at(const struct groups *groups, size_t place);
 /* For the simulator's checkers, of a group that the node has; else an empty follower. Borrowed. */
 const struct raft *node_raft(const struct groups *groups, group_id group);
 /* True while the node's replica of the group is fenced: its state was found to be wrong. */
-bool node_is_fenced(const struct groups *groups, group_id group);
+bool node_is_quarantined(const struct groups *groups, group_id group);
 /* Hash of a group's applied state (data, request ids, shard time): equal at equal applied index.
  * O(n). 0 while there is no such state: not booted, fenced, or a snapshot is being installed. */
 uint64_t node_state_hash(struct groups *groups, group_id group);

@@ -53,7 +53,9 @@ static bool tail_has(const struct trace_state *state, raft_index index, raft_ter
            state->tail[state->last - index] == term;
 }
 
-static void record(struct raft_trace *trace, const struct raft *raft, struct trace_event event)
+static void record_event(struct raft_trace *trace,
+                         const struct raft *raft,
+                         struct trace_event event)
 {
     const struct trace_event *last = last_event(trace);
     const uint64_t now_us = trace->now_us();
@@ -160,8 +162,9 @@ void raft_trace_before(const struct replica *replica)
         return;
     }
     if (trace->event_total == 0 || has_changed(trace, raft)) {
-        record(trace, raft,
-               (struct trace_event){.cause = trace->event_total == 0 ? TRACE_START : TRACE_LOCAL});
+        record_event(
+            trace, raft,
+            (struct trace_event){.cause = trace->event_total == 0 ? TRACE_START : TRACE_LOCAL});
     }
     trace->outbox_count = raft->outbox_count;
     trace->election_deadline_ms = raft->election_deadline_ms;
@@ -179,12 +182,12 @@ void raft_trace_received(const struct replica *replica, const struct raft_messag
                             (message->kind == RAFT_MSG_HEARTBEAT &&
                              last->kind == RAFT_MSG_HEARTBEAT && last->from == message->from);
     if (!is_routine || has_changed(trace, raft)) {
-        record(trace, raft,
-               (struct trace_event){.cause = TRACE_RECEIVE,
-                                    .outcome = outcome_of(trace, raft, message),
-                                    .message = *message,
-                                    .peers = {message->from},
-                                    .peer_count = 1});
+        record_event(trace, raft,
+                     (struct trace_event){.cause = TRACE_RECEIVE,
+                                          .outcome = outcome_of(trace, raft, message),
+                                          .message = *message,
+                                          .peers = {message->from},
+                                          .peer_count = 1});
     }
 }
 
@@ -208,14 +211,14 @@ void raft_trace_ticked(const struct replica *replica)
     } else if (raft->exited_term != 0 && raft->exited_term == raft->hard.term) {
         event.outcome = "leader-exited";
     }
-    record(trace, raft, event);
+    record_event(trace, raft, event);
 }
 
 void raft_trace_saved(const struct replica *replica)
 {
     struct raft_trace *trace = trace_of(replica);
     if (trace != NULL && has_changed(trace, &replica->raft)) {
-        record(trace, &replica->raft, (struct trace_event){.cause = TRACE_SAVED});
+        record_event(trace, &replica->raft, (struct trace_event){.cause = TRACE_SAVED});
     }
 }
 
@@ -244,8 +247,8 @@ void raft_trace_effects(const struct replica *replica,
             sent->message.kind != message->kind ||
             sent->message.prev_index != message->prev_index ||
             sent->message.entry_count != message->entry_count) {
-            record(trace, &replica->raft,
-                   (struct trace_event){.cause = TRACE_SEND, .message = *message});
+            record_event(trace, &replica->raft,
+                         (struct trace_event){.cause = TRACE_SEND, .message = *message});
             sent = last_event(trace);
         }
         sent->peers[sent->peer_count++] = effects[i].to;

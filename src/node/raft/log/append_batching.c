@@ -10,9 +10,9 @@
 /* A spare follower waits at most this many times linger_ms. */
 #define SPARE_LINGERS 4
 
-static struct linger_peer *peer_at(struct list *link)
+static struct append_batching_peer *peer_at(struct list *link)
 {
-    return LIST_ITEM(link, struct linger_peer, link);
+    return LIST_ITEM(link, struct append_batching_peer, link);
 }
 
 static struct replica *replica_at(struct list *link)
@@ -21,7 +21,7 @@ static struct replica *replica_at(struct list *link)
 }
 
 /* NULL if the cluster map does not have that node. */
-static struct linger_peer *find_peer(const struct replica *replica, node_id id)
+static struct append_batching_peer *find_peer(const struct replica *replica, node_id id)
 {
     const struct peer *peer = links_peer(replica->groups->links, id);
     return peer != NULL ? &peer->raft->linger : NULL;
@@ -34,7 +34,7 @@ static bool lacks_entries(const struct raft *raft, const struct raft_progress *p
 
 /* When the peer's wait began. Each commit restarts the wait of a spare peer, so that it is called
  * upon soon after commits stall. */
-static uint64_t waits_since_ms(const struct groups *groups, const struct linger_peer *peer)
+static uint64_t waits_since_ms(const struct groups *groups, const struct append_batching_peer *peer)
 {
     const uint64_t committed_ms = groups->linger.committed_at_ms;
     const uint64_t latest_ms =
@@ -48,7 +48,7 @@ static uint64_t waits_since_ms(const struct groups *groups, const struct linger_
 /* Nagle's rule: under load, only entries that an idle peer is needed for leave at once. A peer that
  * owes an acknowledgement is syncing, and could not begin with more. A spare one holds up no
  * commit, and a commit index alone will probably find entries to go with. */
-static uint64_t due_ms(const struct groups *groups, const struct linger_peer *peer)
+static uint64_t due_ms(const struct groups *groups, const struct append_batching_peer *peer)
 {
     if (!peer->is_busy || (peer->is_needed && !peer->owes_ack)) {
         return 0;
@@ -63,11 +63,11 @@ static void release_replica(struct replica *replica)
     bool still_waits = false;
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
-        struct linger_peer *peer =
-            raft_append_lingers(raft, progress) ? find_peer(replica, progress->id) : NULL;
+        struct append_batching_peer *peer =
+            raft_append_delayed(raft, progress) ? find_peer(replica, progress->id) : NULL;
         if (peer != NULL && peer->is_due) {
             peer->gets_entries |= lacks_entries(raft, progress);
-            raft_stop_lingering(raft, progress->id);
+            raft_send_delayed(raft, progress->id);
             replica_touch(replica);
         } else if (peer != NULL) {
             still_waits = true;
@@ -79,7 +79,7 @@ static void release_replica(struct replica *replica)
 }
 
 /* A peer is not busy after a lone write, so that write's commit is announced at once. */
-static void end_wait(const struct groups *groups, struct linger_peer *peer)
+static void end_wait(const struct groups *groups, struct append_batching_peer *peer)
 {
     const uint64_t now_ms = groups->ctx->now_ms;
     const uint64_t close_ms = 2 * (uint64_t)groups->ctx->options.linger_ms;
@@ -95,11 +95,11 @@ static void end_wait(const struct groups *groups, struct linger_peer *peer)
 
 static void note_append(struct replica *replica, const struct raft_progress *progress)
 {
-    struct linger *linger = &replica->groups->linger;
-    struct linger_peer *peer = find_peer(replica, progress->id);
+    struct append_batching *linger = &replica->groups->linger;
+    struct append_batching_peer *peer = find_peer(replica, progress->id);
     if (peer == NULL) {
         /* The message is dropped, but the leader's save must not wait for it. */
-        raft_stop_lingering(&replica->raft, progress->id);
+        raft_send_delayed(&replica->raft, progress->id);
         replica_touch(replica);
         return;
     }
@@ -116,9 +116,9 @@ static void note_append(struct replica *replica, const struct raft_progress *pro
     }
 }
 
-Q_FLATTEN void linger_note(struct replica *replica)
+Q_FLATTEN void append_batching_note(struct replica *replica)
 {
-    struct linger *linger = &replica->groups->linger;
+    struct append_batching *linger = &replica->groups->linger;
     const struct raft *raft = &replica->raft;
     if (raft->role != RAFT_LEADER) {
         return;
@@ -127,33 +127,33 @@ Q_FLATTEN void linger_note(struct replica *replica)
         linger->committed_at_ms = raft->committed_at_ms;
     }
     for (size_t i = 0; i < raft->progress_count; i++) {
-        if (raft_append_lingers(raft, &raft->progress[i])) {
+        if (raft_append_delayed(raft, &raft->progress[i])) {
             note_append(replica, &raft->progress[i]);
         }
     }
 }
 
-void linger_note_touched(struct groups *groups)
+void append_batching_note_touched(struct groups *groups)
 {
     for (struct list *link = groups->dirty.next; link != &groups->dirty; link = link->next) {
-        linger_note(LIST_ITEM(link, struct replica, dirty_link));
+        append_batching_note(LIST_ITEM(link, struct replica, dirty_link));
     }
 }
 
-void linger_note_reply(struct replica *replica, node_id from)
+void append_batching_note_reply(struct replica *replica, node_id from)
 {
     const struct raft_progress *progress = raft_progress_of(&replica->raft, from);
-    struct linger_peer *peer = find_peer(replica, from);
+    struct append_batching_peer *peer = find_peer(replica, from);
     /* One shard stands for all: the replies to one release follow the same sync. */
     if (progress != NULL && progress->inflight_count == 0 && peer != NULL) {
         peer->owes_ack = false;
     }
 }
 
-void linger_release(struct groups *groups)
+void append_batching_release(struct groups *groups)
 {
-    struct linger *linger = &groups->linger;
-    if (gathering_is_on(groups) || linger_deadline(groups) > groups->ctx->now_ms) {
+    struct append_batching *linger = &groups->linger;
+    if (group_commit_is_on(groups) || append_batching_deadline(groups) > groups->ctx->now_ms) {
         return;
     }
     for (struct list *link = linger->peers.next; link != &linger->peers; link = link->next) {
@@ -165,7 +165,7 @@ void linger_release(struct groups *groups)
         release_replica(replica);
     }
     for (struct list *link = linger->peers.next; link != &linger->peers;) {
-        struct linger_peer *peer = peer_at(link);
+        struct append_batching_peer *peer = peer_at(link);
         link = link->next;
         if (peer->is_due) {
             end_wait(groups, peer);
@@ -173,7 +173,7 @@ void linger_release(struct groups *groups)
     }
 }
 
-uint64_t linger_deadline(const struct groups *groups)
+uint64_t append_batching_deadline(const struct groups *groups)
 {
     const struct list *peers = &groups->linger.peers;
     uint64_t at_ms = UINT64_MAX;
@@ -184,7 +184,7 @@ uint64_t linger_deadline(const struct groups *groups)
     return at_ms > groups->ctx->now_ms ? at_ms : groups->ctx->now_ms;
 }
 
-uint64_t linger_entry_count(const struct groups *groups)
+uint64_t append_batching_entry_count(const struct groups *groups)
 {
     const struct list *replicas = &groups->linger.replicas;
     uint64_t count = 0;

@@ -17,7 +17,7 @@
 
 struct replica;
 
-struct linger_peer {
+struct append_batching_peer {
     struct list link;    /* In linger.peers while appends wait for the peer. */
     uint64_t sent_at_ms; /* When entries were last released to it. */
     bool is_busy;        /* The last two releases had entries, and came in close succession. */
@@ -27,28 +27,28 @@ struct linger_peer {
     bool is_needed; /* A commit depends on one of them. */
     bool is_spare;  /* The peer is a spare follower in all their shards. */
 
-    /* These are set only within linger_release. */
+    /* These are set only within append_batching_release. */
     bool is_due;
     bool gets_entries;
 };
 
-struct linger {
+struct append_batching {
     struct list replicas;     /* Leaders with an append that waits. */
-    struct list peers;        /* struct linger_peer. */
+    struct list peers;        /* struct append_batching_peer. */
     uint64_t committed_at_ms; /* The latest commit of a shard that this node leads. */
 };
 
 /* Registers the replica's waiting appends. Call it after any input to Raft. */
-void linger_note(struct replica *replica);
-/* Calls linger_note for every touched replica. */
-void linger_note_touched(struct groups *groups);
+void append_batching_note(struct replica *replica);
+/* Calls append_batching_note for every touched replica. */
+void append_batching_note_touched(struct groups *groups);
 /* Raft has received that peer's reply to an append. */
-void linger_note_reply(struct replica *replica, node_id from);
+void append_batching_note_reply(struct replica *replica, node_id from);
 /* Releases the appends of every peer that is due, and touches their replicas. */
-void linger_release(struct groups *groups);
+void append_batching_release(struct groups *groups);
 /* When the next peer is due; UINT64_MAX if no append waits. */
-uint64_t linger_deadline(const struct groups *groups);
+uint64_t append_batching_deadline(const struct groups *groups);
 /* The number of proposed entries that have been neither sent nor logged. */
-uint64_t linger_entry_count(const struct groups *groups);
+uint64_t append_batching_entry_count(const struct groups *groups);
 
 #endif

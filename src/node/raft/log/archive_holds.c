@@ -53,7 +53,7 @@ struct archive_holds {
     size_t next_peer;
 };
 
-static uint64_t elapsed(uint64_t since_ms, uint64_t now_ms)
+static uint64_t elapsed_since(uint64_t since_ms, uint64_t now_ms)
 {
     return now_ms > since_ms ? now_ms - since_ms : 0;
 }
@@ -65,7 +65,7 @@ static bool is_held(const struct groups *groups, const struct hold *hold)
             hold->positions.cluster_id == groups->ctx->identity.cluster_id);
 }
 
-static struct hold *find(const struct archive_holds *all, const struct cluster_name *name)
+static struct hold *find_hold(const struct archive_holds *all, const struct cluster_name *name)
 {
     for (size_t i = 0; i < all->count; i++) {
         if (strcmp(all->table[i].name.text, name->text) == 0) {
@@ -84,7 +84,7 @@ static bool leaves_before(const struct hold *a, const struct hold *b)
 /* The row that `news` replaces, or NULL. */
 static struct hold *place_for(struct archive_holds *all, const struct hold *news)
 {
-    struct hold *place = find(all, &news->name);
+    struct hold *place = find_hold(all, &news->name);
     if (place != NULL) {
         return place->version < news->version ? place : NULL;
     }
@@ -101,7 +101,7 @@ static struct hold *place_for(struct archive_holds *all, const struct hold *news
 }
 
 /* `positions` are valid or empty. */
-static void take(struct groups *groups, struct hold news, struct bytes positions)
+static void take_positions(struct groups *groups, struct hold news, struct bytes positions)
 {
     struct archive_holds *all = groups->archive_holds;
     struct hold *hold = place_for(all, &news);
@@ -158,7 +158,7 @@ static void read_holds(struct groups *groups, struct reader *r)
         const struct bytes encoded = read_bytes(r, read_u32(r));
         struct log_positions positions;
         if (!r->failed && (encoded.size == 0 || log_positions_read(encoded, &positions))) {
-            take(groups, hold, encoded);
+            take_positions(groups, hold, encoded);
         }
     }
 }
@@ -171,7 +171,7 @@ static void note_stored(struct archive_holds *all)
     }
 }
 
-static void store(struct groups *groups)
+static void store_holds(struct groups *groups)
 {
     struct archive_holds *all = groups->archive_holds;
     struct buf body = {0};
@@ -188,7 +188,7 @@ static void store(struct groups *groups)
 }
 
 /* Sends one hold, or with NULL the versions of all. */
-static void send(struct groups *groups, node_id to, enum kind kind, const struct hold *hold)
+static void send_holds(struct groups *groups, node_id to, enum kind kind, const struct hold *hold)
 {
     const struct archive_holds *all = groups->archive_holds;
     struct buf *out = node_has_version(groups->ctx, CLUSTER_VERSION_4)
@@ -214,7 +214,7 @@ static void receive_versions(struct groups *groups, node_id from, struct reader 
     bool lacks = false;
     struct hold theirs = {0};
     while (read_version(r, &theirs)) {
-        const struct hold *own = find(all, &theirs.name);
+        const struct hold *own = find_hold(all, &theirs.name);
         lacks |= own == NULL || own->version < theirs.version;
         if (own != NULL) {
             peer_has[own - all->table] = theirs.version >= own->version;
@@ -222,20 +222,20 @@ static void receive_versions(struct groups *groups, node_id from, struct reader 
     }
     for (size_t i = 0; i < all->count; i++) {
         if (!peer_has[i]) {
-            send(groups, from, KIND_HOLDS, &all->table[i]);
+            send_holds(groups, from, KIND_HOLDS, &all->table[i]);
         }
     }
     if (lacks && may_ask) {
-        send(groups, from, KIND_VERSIONS_BACK, NULL);
+        send_holds(groups, from, KIND_VERSIONS_BACK, NULL);
     }
 }
 
-static void publish(struct groups *groups,
-                    const struct cluster_name *name,
-                    const struct log_report *report)
+static void publish_report(struct groups *groups,
+                           const struct cluster_name *name,
+                           const struct log_report *report)
 {
     groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);
-    const struct hold *hold = find(groups->archive_holds, name);
+    const struct hold *hold = find_hold(groups->archive_holds, name);
     const uint64_t now_ms = cluster_clock_now(groups->links);
     const uint64_t before_ms = hold != NULL && hold->hold_ms > 0 ? hold->archived_ms : now_ms;
     const uint64_t archived_ms = report->archived_ms > 0 ? report->archived_ms : before_ms;
@@ -245,12 +245,12 @@ static void publish(struct groups *groups,
                               .reported_ms = now_ms,
                               .archived_ms = archived_ms < now_ms ? archived_ms : now_ms,
                               .hold_ms = report->hold_ms};
-    take(groups, news, report->positions);
-    hold = find(groups->archive_holds, name);
+    take_positions(groups, news, report->positions);
+    hold = find_hold(groups->archive_holds, name);
     for (size_t i = 0; i < links_peer_count(groups->links) && hold != NULL; i++) {
         const struct peer *peer = links_peer_at(groups->links, i);
         if (peer->connected) {
-            send(groups, peer->id, KIND_HOLDS, hold);
+            send_holds(groups, peer->id, KIND_HOLDS, hold);
         }
     }
 }
@@ -266,7 +266,7 @@ int node_archive_report(struct groups *groups,
                                        positions.cluster_id != groups->ctx->identity.cluster_id)) {
         return Q_EINVAL;
     }
-    const struct hold *hold = find(groups->archive_holds, name);
+    const struct hold *hold = find_hold(groups->archive_holds, name);
     struct archive_status last;
     if (hold == NULL || hold->hold_ms == 0) {
         if (node_archive_status(groups, ARCHIVES_MAX - 1, &last)) {
@@ -274,17 +274,17 @@ int node_archive_report(struct groups *groups,
         }
         log_event(LOG_INFO, "archive_registered", "archive=%s", name->text);
     }
-    publish(groups, name, report);
+    publish_report(groups, name, report);
     return Q_OK;
 }
 
 bool node_archive_retire(struct groups *groups, const struct cluster_name *name)
 {
-    const struct hold *hold = find(groups->archive_holds, name);
+    const struct hold *hold = find_hold(groups->archive_holds, name);
     if (hold == NULL || hold->hold_ms == 0) {
         return false;
     }
-    publish(groups, name, &(struct log_report){0});
+    publish_report(groups, name, &(struct log_report){0});
     return true;
 }
 
@@ -300,12 +300,13 @@ bool node_archive_status(const struct groups *groups,
         }
         /* The monotonic clock keeps a clock that was set back from hiding a dead archiver. */
         const struct env *env = groups->ctx->env;
-        const uint64_t least_ms = elapsed(hold->learnt_at_ms, env->monotonic_ms(env->context));
-        const uint64_t age_ms = elapsed(hold->reported_ms, cluster_clock_peek(groups->links));
+        const uint64_t least_ms =
+            elapsed_since(hold->learnt_at_ms, env->monotonic_ms(env->context));
+        const uint64_t age_ms = elapsed_since(hold->reported_ms, cluster_clock_peek(groups->links));
         const uint64_t silent_ms = age_ms > least_ms ? age_ms : least_ms;
         *out_status = (struct archive_status){
             .name = hold->name,
-            .lag_ms = elapsed(hold->archived_ms, hold->reported_ms) + silent_ms,
+            .lag_ms = elapsed_since(hold->archived_ms, hold->reported_ms) + silent_ms,
             .silent_ms = silent_ms,
             .is_held = is_held(groups, hold)};
         return true;
@@ -326,7 +327,8 @@ raft_index archive_holds_recent_index(const struct groups *groups,
     for (size_t i = 0; i < groups->archive_holds->count; i++) {
         const struct hold *hold = &groups->archive_holds->table[i];
         struct archive_position position = {.index = 0};
-        if (elapsed(hold->learnt_at_ms, groups->ctx->now_ms) < within_ms && is_held(groups, hold) &&
+        if (elapsed_since(hold->learnt_at_ms, groups->ctx->now_ms) < within_ms &&
+            is_held(groups, hold) &&
             (group >= hold->positions.next_group ||
              log_positions_find(&hold->positions, group, &position))) {
             const raft_index index = position.index == LOG_INDEX_NOW ? 0 : position.index;
@@ -376,7 +378,7 @@ int archive_holds_load(struct groups *groups, char *error, size_t error_size)
 void archive_holds_compare(struct groups *groups, node_id peer)
 {
     if (groups->archive_holds->count > 0) {
-        send(groups, peer, KIND_VERSIONS, NULL);
+        send_holds(groups, peer, KIND_VERSIONS, NULL);
     }
 }
 
@@ -390,12 +392,12 @@ void archive_holds_receive(struct groups *groups, node_id from, struct reader *r
     }
 }
 
-static void age(struct groups *groups, struct hold *hold)
+static void age_hold(struct groups *groups, struct hold *hold)
 {
     const uint64_t now_ms = groups->ctx->now_ms;
-    const uint64_t silent_ms = elapsed(hold->learnt_at_ms, now_ms);
+    const uint64_t silent_ms = elapsed_since(hold->learnt_at_ms, now_ms);
     const bool is_old =
-        elapsed(hold->reported_ms, cluster_clock_now(groups->links)) >= hold->hold_ms;
+        elapsed_since(hold->reported_ms, cluster_clock_now(groups->links)) >= hold->hold_ms;
     if (is_held(groups, hold) &&
         (silent_ms >= hold->hold_ms || (is_old && silent_ms >= GRACE_MS))) {
         hold->has_expired = true;
@@ -414,10 +416,10 @@ void archive_holds_tick(struct groups *groups)
     }
     all->tick_at_ms = groups->ctx->now_ms + TICK_MS;
     for (size_t i = 0; i < all->count; i++) {
-        age(groups, &all->table[i]);
+        age_hold(groups, &all->table[i]);
     }
     if (all->must_store) {
-        store(groups);
+        store_holds(groups);
     }
     const size_t peer_count = links_peer_count(groups->links);
     const struct peer *peer =

@@ -33,19 +33,19 @@ static bool answers_small_batch(const struct groups *groups)
     return entries >= ANSWERED_MIN && entries <= ENTRIES_MAX;
 }
 
-void gathering_note_write(struct groups *groups)
+void group_commit_note_write(struct groups *groups)
 {
     groups->gathering.write_count++;
 }
 
-void gathering_note_answer(struct groups *groups)
+void group_commit_note_answer(struct groups *groups)
 {
     groups->gathering.answered_count++;
 }
 
-void gathering_turn(struct groups *groups)
+void group_commit_turn(struct groups *groups)
 {
-    struct gathering *gathering = &groups->gathering;
+    struct group_commit *gathering = &groups->gathering;
     const struct node_context *ctx = groups->ctx;
     const bool begins =
         !gathering->is_on && ctx->options.linger_ms > 0 && answers_small_batch(groups);
@@ -54,7 +54,7 @@ void gathering_turn(struct groups *groups)
         gathering->turns = 0;
     }
     if (begins || gathering->is_on) {
-        const uint64_t waiting = linger_entry_count(groups);
+        const uint64_t waiting = append_batching_entry_count(groups);
         const bool has_news = waiting > gathering->waiting || gathering->write_count > 0 ||
                               gathering->answered_count > 0;
         gathering->is_on = (begins || has_news) && waiting < ENTRIES_MAX &&
@@ -66,18 +66,18 @@ void gathering_turn(struct groups *groups)
     gathering->answered_count = 0;
 }
 
-bool gathering_is_on(const struct groups *groups)
+bool group_commit_is_on(const struct groups *groups)
 {
     return groups->gathering.is_on;
 }
 
-bool gathering_holds_log(const struct groups *groups)
+bool group_commit_holds_log(const struct groups *groups)
 {
     const struct wal *wal = groups->ctx->wal;
     return groups->gathering.is_on && wal_appended(wal) - wal_durable(wal) <= BYTES_MAX;
 }
 
-uint64_t gathering_deadline(const struct groups *groups)
+uint64_t group_commit_deadline(const struct groups *groups)
 {
     return groups->gathering.is_on ? groups->ctx->now_ms : UINT64_MAX;
 }

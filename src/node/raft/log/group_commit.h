@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 /* Zeroed = nothing is held. */
-struct gathering {
+struct group_commit {
     bool is_on;
     uint64_t waiting; /* Entries that were held in the last turn. */
     uint64_t began_ms;
@@ -26,17 +26,17 @@ struct gathering {
 };
 
 /* For writes that no local leader proposes: one has been passed on, or has been answered. */
-void gathering_note_write(struct groups *groups);
-void gathering_note_answer(struct groups *groups);
+void group_commit_note_write(struct groups *groups);
+void group_commit_note_answer(struct groups *groups);
 
 /* Begins, continues or ends gathering. Call it before the output of a turn is collected. */
-void gathering_turn(struct groups *groups);
+void group_commit_turn(struct groups *groups);
 /* While true, no append is released, and the next turn is due at once. */
-bool gathering_is_on(const struct groups *groups);
+bool group_commit_is_on(const struct groups *groups);
 /* Whether the next log write waits. It holds the entries of other leaders too, which would
  * otherwise get a sync of their own just before this node's. */
-bool gathering_holds_log(const struct groups *groups);
+bool group_commit_holds_log(const struct groups *groups);
 /* At once while gathering is on, else UINT64_MAX. */
-uint64_t gathering_deadline(const struct groups *groups);
+uint64_t group_commit_deadline(const struct groups *groups);
 
 #endif

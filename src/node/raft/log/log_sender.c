@@ -60,7 +60,7 @@ static size_t place_of(const struct log_sender *all, node_id id, group_id group)
     return low;
 }
 
-static struct follower *find(const struct log_sender *all, node_id id, group_id group)
+static struct follower *find_follower(const struct log_sender *all, node_id id, group_id group)
 {
     const size_t place = place_of(all, id, group);
     struct follower *found = place < all->count ? &all->followers[place] : NULL;
@@ -71,7 +71,7 @@ static struct follower *find_or_add(struct replica *leader, node_id id)
 {
     struct log_sender *all = leader->groups->log_sender;
     const size_t place = place_of(all, id, leader->group);
-    if (find(all, id, leader->group) == NULL) {
+    if (find_follower(all, id, leader->group) == NULL) {
         all->followers = heap_realloc(all->followers, (all->count + 1) * sizeof *all->followers);
         memmove(all->followers + place + 1, all->followers + place,
                 (all->count - place) * sizeof *all->followers);
@@ -96,7 +96,7 @@ static bool still_lags(const struct follower *follower)
 }
 
 /* Removes the followers that need nothing more from disk, and all those of `leaving`. */
-static void prune(struct log_sender *all, const struct replica *leaving)
+static void prune_followers(struct log_sender *all, const struct replica *leaving)
 {
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
@@ -163,7 +163,7 @@ static bool has_next_entries(const struct follower *follower)
            wal_take_entry(&records).index == progress_of(follower)->next_index;
 }
 
-static void serve(struct follower *follower)
+static void serve_follower(struct follower *follower)
 {
     struct replica *leader = follower->leader;
     const struct raft_progress *progress = progress_of(follower);
@@ -199,7 +199,7 @@ static void read_failed(struct follower *follower, raft_index index, int err)
 }
 
 /* Aims the follower's cursor at its next entries. Returns false if it needs no read now. */
-static bool aim(struct follower *follower)
+static bool aim_cursor(struct follower *follower)
 {
     struct replica *leader = follower->leader;
     const struct raft_progress *progress = progress_of(follower);
@@ -219,11 +219,12 @@ static bool start_read(struct groups *groups, size_t first, size_t end)
     for (size_t i = first; i < end; i++) {
         struct follower *follower = &all->followers[i];
         outstanding += progress_of(follower)->inflight_bytes + buf_size(&follower->cursor.records);
-        if (aim(follower) && follower->cursor.segment < segment) {
+        if (aim_cursor(follower) && follower->cursor.segment < segment) {
             segment = follower->cursor.segment;
         }
     }
-    if (all->followers[first].leader->group == CLUSTER_GROUP_ROOT && aim(&all->followers[first])) {
+    if (all->followers[first].leader->group == CLUSTER_GROUP_ROOT &&
+        aim_cursor(&all->followers[first])) {
         /* The cluster map does not wait for the shards. */
         segment = all->followers[first].cursor.segment;
     } else if (segment == UINT64_MAX || outstanding >= window) {
@@ -234,7 +235,7 @@ static bool start_read(struct groups *groups, size_t first, size_t end)
     scan->size_max = window / READ_PART;
     for (size_t i = first; i < end; i++) {
         struct follower *follower = &all->followers[i];
-        follower->is_reading = aim(follower) && follower->cursor.segment == segment;
+        follower->is_reading = aim_cursor(follower) && follower->cursor.segment == segment;
         if (follower->is_reading) {
             scan->cursors[scan->cursor_count++] = follower->cursor;
             follower->cursor = (struct wal_cursor){0};
@@ -264,7 +265,7 @@ void log_sender_deinit(struct groups *groups)
 
 void log_sender_leave(const struct replica *replica)
 {
-    prune(replica->groups->log_sender, replica);
+    prune_followers(replica->groups->log_sender, replica);
 }
 
 bool log_sender_serves(const struct replica *replica)
@@ -309,7 +310,7 @@ void log_sender_send(struct replica *replica)
         }
         log_sender_refresh(replica); /* Segments may have been dropped since. */
         if (raft_needs_history(raft, progress)) {
-            serve(find_or_add(replica, progress->id));
+            serve_follower(find_or_add(replica, progress->id));
             all->has_news = true;
         }
         if (!raft_needs_history(raft, progress)) {
@@ -326,7 +327,7 @@ void log_sender_turn(struct groups *groups)
         return;
     }
     all->has_news = false;
-    prune(all, NULL);
+    prune_followers(all, NULL);
     size_t end = place_of(all, all->scan_peer + 1, 0);
     for (size_t seen = 0; seen < all->count;) {
         const size_t first = end % all->count;
@@ -351,7 +352,7 @@ void log_sender_read_done(struct groups *groups, int result)
     const bool is_stale = wal_scan_is_stale(groups->ctx->wal, &all->scan);
     for (size_t i = 0; i < all->scan.cursor_count; i++) {
         struct wal_cursor *cursor = &all->scan.cursors[i];
-        struct follower *follower = find(all, all->scan_peer, cursor->stream);
+        struct follower *follower = find_follower(all, all->scan_peer, cursor->stream);
         if (follower == NULL || !follower->is_reading) {
             continue;
         }
@@ -394,6 +395,7 @@ uint64_t log_sender_sent_bytes(const struct groups *groups)
 
 uint64_t log_sender_sent_at_ms(const struct replica *replica, node_id to)
 {
-    const struct follower *follower = find(replica->groups->log_sender, to, replica->group);
+    const struct follower *follower =
+        find_follower(replica->groups->log_sender, to, replica->group);
     return follower != NULL ? follower->sent_at_ms : 0;
 }

@@ -48,7 +48,7 @@ static uint64_t size_for_refills(struct replica *replica, uint64_t room)
     const struct raft *raft = &replica->raft;
     uint64_t most = size_after(replica, snapshot_log_needed_after(replica));
     if (most > room) {
-        snapshot_give_up(replica);
+        snapshot_abandon(replica);
         most = 0;
     }
     for (size_t i = 0; i < raft->progress_count && raft->role == RAFT_LEADER; i++) {

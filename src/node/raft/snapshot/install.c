@@ -15,7 +15,7 @@
 #define PERSIST_POLL_MS 10
 
 /* The log on disk follows raft's, which begins behind the snapshot. */
-static void log_begins_anew(struct replica *replica, raft_index index)
+static void reset_log(struct replica *replica, raft_index index)
 {
     struct node_context *ctx = replica->ctx;
     replica_sync_payloads(replica);
@@ -51,7 +51,7 @@ static void install_end(struct groups *groups)
                                            &replica->machine.meta.members);
         Q_CHECK(restored);
     }
-    fence_lift(replica);
+    quarantine_lift(replica);
     const hlc_time shard_time = replica->machine.meta.shard_time;
     hlc_observe(&replica->clock, shard_time);
     if (shard_time > replica->raft.last_hlc) {
@@ -60,7 +60,7 @@ static void install_end(struct groups *groups)
     if (installation->keeps_log) {
         (void)replica_save_state(replica, replica->raft.hard);
     } else {
-        log_begins_anew(replica, index);
+        reset_log(replica, index);
     }
     log_event(LOG_INFO, "snapshot_installed", "group=%u index=%llu", replica->group,
               (unsigned long long)index);
@@ -107,7 +107,7 @@ enum snapshot_need snapshot_need_of(const struct replica *replica, raft_term ter
     if (index <= replica->fence.at) {
         return SNAPSHOT_NEED_NONE;
     }
-    return fence_is_durable(replica) ? SNAPSHOT_NEED_NOW : SNAPSHOT_NEED_LATER;
+    return quarantine_is_durable(replica) ? SNAPSHOT_NEED_NOW : SNAPSHOT_NEED_LATER;
 }
 
 void installation_begin(struct replica *replica, raft_index index, raft_term index_term)
@@ -159,7 +159,7 @@ bool snapshot_is_installing(const struct replica *replica)
     return replica->groups->snapshots->installation.replica == replica;
 }
 
-bool snapshot_is_deaf(const struct replica *replica)
+bool snapshot_freezes_log(const struct replica *replica)
 {
     return snapshot_is_installing(replica) && !replica->groups->snapshots->installation.keeps_log;
 }

@@ -35,7 +35,7 @@
 
 static struct snapshot_transfer transfer_of(const struct groups *groups)
 {
-    const struct incoming *incoming = &groups->snapshots->incoming;
+    const struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     return (struct snapshot_transfer){
         .group = incoming->at.group,
         .from = incoming->at.from,
@@ -67,10 +67,10 @@ static void send_reply(struct groups *groups, node_id to, const struct snapshot_
 }
 
 /* Replies to a message of a stream that is not being received. */
-static void answer(struct groups *groups,
-                   node_id to,
-                   const struct snapshot_data *data,
-                   struct snapshot_reply reply)
+static void answer_other_stream(struct groups *groups,
+                                node_id to,
+                                const struct snapshot_data *data,
+                                struct snapshot_reply reply)
 {
     reply.group = data->group;
     reply.id = data->id;
@@ -79,9 +79,9 @@ static void answer(struct groups *groups,
 }
 
 /* Tells the sender of the current stream the position. */
-static void acknowledge(struct groups *groups, struct snapshot_reply reply)
+static void acknowledge_position(struct groups *groups, struct snapshot_reply reply)
 {
-    struct incoming *incoming = &groups->snapshots->incoming;
+    struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     incoming->room_told = room_of(groups);
     reply.group = incoming->at.group;
     reply.id = incoming->at.id;
@@ -97,7 +97,7 @@ static void acknowledge(struct groups *groups, struct snapshot_reply reply)
 
 static void forget_stream(struct groups *groups)
 {
-    groups->snapshots->incoming = (struct incoming){0};
+    groups->snapshots->incoming = (struct incoming_snapshot){0};
     staging_reset(groups->snapshots->staging);
 }
 
@@ -137,15 +137,15 @@ static void refuse_stream(struct groups *groups, int err)
     reopen_stream(groups);
     const struct snapshot_transfer attempt = transfer_of(groups);
     const enum snapshot_failure failure = snapshot_note_refusal(groups, &attempt, err);
-    acknowledge(groups,
-                (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED, .failure = failure});
+    acknowledge_position(
+        groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED, .failure = failure});
     forget_stream(groups);
 }
 
 /* Whether the current stream can no longer end in an installation. */
 static bool is_obsolete(const struct groups *groups)
 {
-    const struct incoming *incoming = &groups->snapshots->incoming;
+    const struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     const struct replica *replica = groups_replica(groups, incoming->at.group);
     const struct peer *sender = links_peer(groups->links, incoming->at.from);
     return replica == NULL || replica->raft.role == RAFT_LEADER || sender == NULL ||
@@ -156,7 +156,7 @@ static bool is_obsolete(const struct groups *groups)
 
 static void drop_if_obsolete(struct groups *groups)
 {
-    const struct incoming *incoming = &groups->snapshots->incoming;
+    const struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     if (incoming->at.index > 0 && !incoming->is_complete && is_obsolete(groups)) {
         drop_stream(groups);
     }
@@ -168,13 +168,13 @@ static int take_chunk(struct replica *replica, const struct snapshot_data *chunk
 {
     struct groups *groups = replica->groups;
     struct staging *staging = groups->snapshots->staging;
-    struct incoming *incoming = &groups->snapshots->incoming;
+    struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     struct snapshot_progress *at = &incoming->at;
     disk_space_charge(groups, chunk->packed.size);
     /* The sender may have measured the snapshot since its offer. */
     const uint64_t total = max_u64(at->size + chunk->packed.size, at->size == 0 ? chunk->total : 0);
-    if (!disk_intake_takes_snapshot(groups, at->group, total,
-                                    minus_u64(at->size, staging_status(staging).queued_size))) {
+    if (!disk_admission_takes_snapshot(groups, at->group, total,
+                                       minus_u64(at->size, staging_status(staging).queued_size))) {
         return Q_ENOSPC;
     }
     if (hash_bytes_seeded(chunk->packed, at->checksum) != chunk->checksum) {
@@ -199,7 +199,7 @@ static int take_chunk(struct replica *replica, const struct snapshot_data *chunk
 static void continue_stream(struct replica *replica, const struct snapshot_data *data)
 {
     struct groups *groups = replica->groups;
-    struct incoming *incoming = &groups->snapshots->incoming;
+    struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     const uint32_t next = incoming->at.sequence;
     const bool is_chunk = data->kind != SNAPSHOT_DATA_OFFER;
     /* One snapshot is installed at a time. The sender repeats a chunk that is not taken. */
@@ -225,7 +225,7 @@ static void continue_stream(struct replica *replica, const struct snapshot_data 
     }
     const struct snapshot_transfer transfer = transfer_of(groups);
     (void)transfer_update(groups, &transfer);
-    acknowledge(groups, reply);
+    acknowledge_position(groups, reply);
 }
 
 /* ---- other streams ---- */
@@ -234,7 +234,7 @@ static void continue_stream(struct replica *replica, const struct snapshot_data 
  * than starting over would take. */
 static bool has_lost_contest(struct groups *groups)
 {
-    struct incoming *incoming = &groups->snapshots->incoming;
+    struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     const uint64_t now_ms = groups->ctx->now_ms;
     if (incoming->contested_at_ms == 0 || now_ms > incoming->contested_at_ms + CONTEST_GAP_MS ||
         staging_status(groups->snapshots->staging).is_busy) {
@@ -262,16 +262,16 @@ static bool has_its_turn(struct groups *groups, node_id from, const struct snaps
     return (at->group == offer->group && offer->log_start > at->index) || has_lost_contest(groups);
 }
 
-static void put_off(struct groups *groups, node_id from, const struct snapshot_data *offer)
+static void defer_offer(struct groups *groups, node_id from, const struct snapshot_data *offer)
 {
     Q_MARK(SNAPSHOT_RECEIVE_BUSY);
-    answer(groups, from, offer, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_BUSY});
+    answer_other_stream(groups, from, offer, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_BUSY});
     const struct snapshot_transfer transfer = transfer_of(groups);
     if (transfer.index == 0) {
         return;
     }
     /* A sender that has given the current stream up answers this with a cancellation. */
-    acknowledge(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_CONTINUE});
+    acknowledge_position(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_CONTINUE});
     if (transfer.group == offer->group) {
         transfer_notify(groups, from, &transfer);
     }
@@ -280,13 +280,13 @@ static void put_off(struct groups *groups, node_id from, const struct snapshot_d
 static void begin_stream(struct replica *replica, node_id from, const struct snapshot_data *offer)
 {
     struct groups *groups = replica->groups;
-    struct incoming *incoming = &groups->snapshots->incoming;
+    struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     if (incoming->at.index > 0) {
         Q_MARK(SNAPSHOT_STREAM_REPLACED);
         drop_stream(groups);
     }
     staging_reset(groups->snapshots->staging);
-    *incoming = (struct incoming){
+    *incoming = (struct incoming_snapshot){
         .at = {.group = offer->group,
                .from = from,
                .from_incarnation = links_peer(groups->links, from)->incarnation,
@@ -296,7 +296,7 @@ static void begin_stream(struct replica *replica, node_id from, const struct sna
         .total = offer->total,
         .chunk_at_ms = groups->ctx->now_ms,
     };
-    if (disk_intake_takes_snapshot(groups, offer->group, offer->total, 0)) {
+    if (disk_admission_takes_snapshot(groups, offer->group, offer->total, 0)) {
         continue_stream(replica, offer);
     } else {
         refuse_stream(groups, Q_ENOSPC);
@@ -322,16 +322,18 @@ static void consider_stream(struct replica *replica, node_id from, const struct 
     if (need == SNAPSHOT_NEED_NONE || can_follow_log(replica, data)) {
         Q_MARK(SNAPSHOT_CHUNK_NOT_NEEDED);
         const raft_index index = need == SNAPSHOT_NEED_NONE ? data->index : raft->commit_index;
-        answer(groups, from, data,
-               (struct snapshot_reply){.kind = SNAPSHOT_REPLY_INSTALLED, .index = index});
+        answer_other_stream(
+            groups, from, data,
+            (struct snapshot_reply){.kind = SNAPSHOT_REPLY_INSTALLED, .index = index});
     } else if (is_outdated || data->kind != SNAPSHOT_DATA_OFFER || data->sequence > 0) {
         Q_MARK_IF(SNAPSHOT_CHUNK_OF_OLD_TERM, is_outdated);
         Q_MARK_IF(SNAPSHOT_CHUNK_NO_START, !is_outdated);
-        answer(groups, from, data, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED});
+        answer_other_stream(groups, from, data,
+                            (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED});
     } else if (has_its_turn(groups, from, data)) {
         begin_stream(replica, from, data);
     } else {
-        put_off(groups, from, data);
+        defer_offer(groups, from, data);
     }
 }
 
@@ -356,7 +358,8 @@ void snapshot_receive_data(struct groups *groups, node_id from, struct reader *r
     } else if (replica == NULL) {
         /* A first offer may be ahead of this node's map, and is repeated. */
         if (data.sequence > 0) {
-            answer(groups, from, &data, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED});
+            answer_other_stream(groups, from, &data,
+                                (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED});
         }
     } else if (replica->resume.is_done && is_current) {
         continue_stream(replica, &data);
@@ -388,10 +391,10 @@ void snapshot_receive_tick(struct groups *groups)
     } else if (status.phase == STAGING_INGESTED && !snapshot_installs_any(groups)) {
         forget_stream(groups); /* The shard was dropped meanwhile. */
     } else if (status.phase == STAGING_INGESTED && installation_complete(groups)) {
-        acknowledge(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_INSTALLED});
+        acknowledge_position(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_INSTALLED});
         forget_stream(groups);
     } else if (room_of(groups) / 2 > snapshots->incoming.room_told) {
-        acknowledge(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_CONTINUE});
+        acknowledge_position(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_CONTINUE});
     }
 }
 
@@ -423,13 +426,13 @@ bool snapshot_is_ingesting(const struct groups *groups, group_id group)
 void snapshot_receive_stop(struct groups *groups)
 {
     legacy_receive_stop(groups);
-    groups->snapshots->incoming = (struct incoming){0};
+    groups->snapshots->incoming = (struct incoming_snapshot){0};
     groups->snapshots->installation = (struct installation){0};
 }
 
 int snapshot_recover(struct groups *groups, char *error, size_t error_size)
 {
-    struct incoming *incoming = &groups->snapshots->incoming;
+    struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     const char *path = "snapshots/install";
     int err = legacy_recover(groups->ctx);
     if (err == Q_OK) {

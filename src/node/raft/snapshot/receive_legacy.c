@@ -97,7 +97,7 @@ static struct snapshot_transfer transfer_of(const struct legacy_receiver *receiv
     };
 }
 
-static void discard(struct groups *groups)
+static void discard_staged(struct groups *groups)
 {
     legacy_receive_stop(groups);
     (void)groups->ctx->files->remove(groups->ctx->files->context,
@@ -108,7 +108,7 @@ void legacy_receive_leave(const struct replica *replica)
 {
     if (replica->groups->snapshots->legacy != NULL &&
         replica->groups->snapshots->legacy->replica == replica) {
-        discard(replica->groups);
+        discard_staged(replica->groups);
     }
 }
 
@@ -117,7 +117,7 @@ bool legacy_receive_yields(struct groups *groups)
     const struct legacy_receiver *receiver = groups->snapshots->legacy;
     if (receiver != NULL && receiver->phase == RECEIVE_CHUNKS &&
         groups->ctx->now_ms >= receiver->heard_at_ms + PATIENCE_MS) {
-        discard(groups);
+        discard_staged(groups);
     }
     return groups->snapshots->legacy == NULL;
 }
@@ -143,14 +143,15 @@ static void send_ack(const struct replica *replica,
 }
 
 /* Refuses the stream `id`, and discards what is staged. */
-static void give_up(struct replica *replica, node_id from, uint64_t id, raft_index index, int err)
+static void abort_stream(
+    struct replica *replica, node_id from, uint64_t id, raft_index index, int err)
 {
     const struct snapshot_transfer attempt = {
         .group = replica->group, .from = from, .to = replica->ctx->self, .index = index};
     (void)snapshot_note_refusal(replica->groups, &attempt,
                                 err); /* The reply has no field for it. */
     send_ack(replica, from, id, 0, SNAPSHOT_REFUSED);
-    discard(replica->groups);
+    discard_staged(replica->groups);
 }
 
 /* ---- installation ---- */
@@ -356,7 +357,7 @@ static void verify_step(struct groups *groups, struct legacy_receiver *receiver)
     }
     if (err != Q_OK) {
         installation_cancel(groups);
-        give_up(receiver->replica, receiver->from, receiver->id, receiver->index, err);
+        abort_stream(receiver->replica, receiver->from, receiver->id, receiver->index, err);
     }
 }
 
@@ -593,7 +594,7 @@ void snapshot_receive_chunk(struct replica *replica,
                  SNAPSHOT_CONTINUE);
         return;
     }
-    give_up(replica, from, chunk->id, chunk->index, err);
+    abort_stream(replica, from, chunk->id, chunk->index, err);
 }
 
 /* ---- start ---- */

@@ -170,7 +170,7 @@ static void notify_replicas(struct snapshot_sender *sender,
     }
 }
 
-static void stop(struct snapshot_sender *sender)
+static void stop_sender(struct snapshot_sender *sender)
 {
     snapshot_stream_deinit(&sender->stream);
     list_remove(&sender->link);
@@ -178,7 +178,7 @@ static void stop(struct snapshot_sender *sender)
 }
 
 /* `installed` is the index that the receiver has reached; 0 = the stream has failed. */
-static void finish(struct snapshot_sender *sender, raft_index installed)
+static void finish_stream(struct snapshot_sender *sender, raft_index installed)
 {
     const struct snapshot_stream *stream = &sender->stream;
     struct replica *replica = stream->replica;
@@ -200,22 +200,22 @@ static void finish(struct snapshot_sender *sender, raft_index installed)
         raft_snapshot_done(&replica->raft, stream->to, installed > 0, installed);
         replica_touch(replica);
     }
-    stop(sender);
+    stop_sender(sender);
     call_next(replica->groups);
 }
 
-static void succeed(struct snapshot_sender *sender, raft_index index)
+static void complete_stream(struct snapshot_sender *sender, raft_index index)
 {
     const struct replica *replica = sender->stream.replica;
     const bool leads = replica->raft.role == RAFT_LEADER;
     Q_MARK_IF(SNAPSHOT_SENT_BY_FOLLOWER, !leads);
     transfer_end(replica->groups, replica->group, sender->stream.to,
                  leads ? 0 : TRANSFER_HANDOVER_MS);
-    finish(sender, index);
+    finish_stream(sender, index);
 }
 
 /* Ends a stream that is not wanted now. That is no failure, and delays no further attempt. */
-static void withdraw(struct snapshot_sender *sender)
+static void withdraw_stream(struct snapshot_sender *sender)
 {
     struct groups *groups = sender->stream.replica->groups;
     const struct snapshot_transfer attempt = snapshot_stream_transfer(&sender->stream);
@@ -223,10 +223,10 @@ static void withdraw(struct snapshot_sender *sender)
     if (record != NULL && record->transfer.index > 0) {
         (void)transfer_fail(groups, &attempt, SNAPSHOT_FAILURE_NONE);
     }
-    finish(sender, 0);
+    finish_stream(sender, 0);
 }
 
-static void fail(struct snapshot_sender *sender, enum snapshot_failure failure)
+static void fail_stream(struct snapshot_sender *sender, enum snapshot_failure failure)
 {
     const struct snapshot_stream *stream = &sender->stream;
     struct groups *groups = stream->replica->groups;
@@ -249,7 +249,7 @@ static void fail(struct snapshot_sender *sender, enum snapshot_failure failure)
     log_event(LOG_WARN, "snapshot_failed", "group=%u to=%u reason=\"%s\" retry_ms=%llu",
               attempt.group, attempt.to, snapshot_failure_text(failure),
               (unsigned long long)wait_ms);
-    finish(sender, 0);
+    finish_stream(sender, 0);
 }
 
 /* ---- beginning ---- */
@@ -321,16 +321,16 @@ static void take_reply(struct snapshot_sender *sender, const struct snapshot_rep
     sender->heard_at_ms = groups->ctx->now_ms;
     Q_MARK_IF(SNAPSHOT_SEND_REFUSED, reply->kind == SNAPSHOT_REPLY_REFUSED);
     if (reply->kind == SNAPSHOT_REPLY_INSTALLED) {
-        succeed(sender, reply->index);
+        complete_stream(sender, reply->index);
     } else if (reply->failure != SNAPSHOT_FAILURE_NONE) {
-        fail(sender, reply->failure);
+        fail_stream(sender, reply->failure);
     } else if (reply->kind == SNAPSHOT_REPLY_BUSY) {
         links_peer(groups->links, sender->stream.to)->raft->stream_after_ms =
             groups->ctx->now_ms + BUSY_MS;
-        withdraw(sender);
+        withdraw_stream(sender);
     } else if (reply->kind == SNAPSHOT_REPLY_REFUSED ||
                !snapshot_stream_acknowledged(&sender->stream, reply)) {
-        withdraw(sender);
+        withdraw_stream(sender);
     } else {
         const struct snapshot_transfer transfer = snapshot_stream_transfer(&sender->stream);
         (void)transfer_update(groups, &transfer);
@@ -422,7 +422,7 @@ static bool is_unanswered(const struct snapshot_sender *sender)
            (stream->acked_size > 0 ? SNAPSHOT_SILENCE_MS_MAX : STALLED_MS);
 }
 
-static void tick(struct snapshot_sender *sender)
+static void tick_sender(struct snapshot_sender *sender)
 {
     struct snapshot_stream *stream = &sender->stream;
     struct groups *groups = stream->replica->groups;
@@ -432,24 +432,24 @@ static void tick(struct snapshot_sender *sender)
         const struct raft_progress *progress =
             raft->role == RAFT_LEADER ? raft_progress_of(raft, stream->to) : NULL;
         if (progress != NULL && progress->match_index >= stream->header.index) {
-            succeed(sender, stream->header.index); /* Raft has heard of it first. */
+            complete_stream(sender, stream->header.index); /* Raft has heard of it first. */
         } else {
-            withdraw(sender);
+            withdraw_stream(sender);
         }
         return;
     }
     if (is_unanswered(sender)) {
         peer->raft->stream_after_ms = groups->ctx->now_ms + OTHERS_FIRST_MS;
-        fail(sender, SNAPSHOT_FAILURE_SILENCE);
+        fail_stream(sender, SNAPSHOT_FAILURE_SILENCE);
         return;
     }
     if (has_lost_log(stream)) {
-        fail(sender, SNAPSHOT_FAILURE_READ);
+        fail_stream(sender, SNAPSHOT_FAILURE_READ);
         return;
     }
     const int err = snapshot_stream_tick(stream);
     if (err != Q_OK) {
-        fail(sender, SNAPSHOT_FAILURE_READ);
+        fail_stream(sender, SNAPSHOT_FAILURE_READ);
     } else if (outlasts_term(stream) && groups->ctx->now_ms >= sender->notice_at_ms) {
         const struct snapshot_transfer transfer = snapshot_stream_transfer(stream);
         notify_replicas(sender, &transfer);
@@ -462,7 +462,7 @@ void snapshot_send_tick(struct groups *groups)
     for (struct list *at = groups->streams.next;
          at != &groups->streams && groups->ctx->failure == Q_OK; at = next) {
         next = at->next;
-        tick(sender_at(at));
+        tick_sender(sender_at(at));
     }
 }
 
@@ -499,9 +499,9 @@ void snapshot_send_abort(struct replica *replica, enum snapshot_failure failure)
             continue;
         }
         if (failure != SNAPSHOT_FAILURE_NONE) {
-            fail(sender_at(at), failure);
+            fail_stream(sender_at(at), failure);
         } else {
-            withdraw(sender_at(at));
+            withdraw_stream(sender_at(at));
         }
     }
 }
@@ -515,6 +515,6 @@ void snapshot_send_leave(struct replica *replica)
 void snapshot_send_stop(struct groups *groups)
 {
     while (!list_is_empty(&groups->streams)) {
-        stop(sender_at(list_first(&groups->streams)));
+        stop_sender(sender_at(list_first(&groups->streams)));
     }
 }

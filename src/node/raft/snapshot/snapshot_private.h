@@ -19,7 +19,7 @@ struct installation {
 };
 
 /* The stream that this node receives. */
-struct incoming {
+struct incoming_snapshot {
     struct snapshot_progress at; /* After the last accepted chunk; index 0 = there is no stream. */
     bool is_complete; /* The last chunk has arrived, so the stream cannot be dropped any more. */
     uint64_t total;
@@ -51,7 +51,7 @@ struct transfer_record {
 
 struct snapshots {
     struct staging *staging; /* Owned. */
-    struct incoming incoming;
+    struct incoming_snapshot incoming;
     struct legacy_receiver *legacy; /* Owned; NULL = no uncompressed stream is being received. */
     struct installation installation;
     struct list records; /* Owned. */

@@ -24,14 +24,15 @@ struct source_chunk {
     struct buf next_key; /* Of the row that follows it; empty at the end. */
 };
 
-static struct source_position *position_at(struct list *link)
+static struct snapshot_source_position *position_at(struct list *link)
 {
-    return LIST_ITEM(link, struct source_position, link);
+    return LIST_ITEM(link, struct snapshot_source_position, link);
 }
 
-static struct source_position *add_position(struct snapshot_source *source, struct bytes key)
+static struct snapshot_source_position *add_position(struct snapshot_source *source,
+                                                     struct bytes key)
 {
-    struct source_position *position = heap_alloc(sizeof *position + key.size);
+    struct snapshot_source_position *position = heap_alloc(sizeof *position + key.size);
     position->key_size = key.size;
     if (key.size > 0) {
         memcpy(position->key, key.data, key.size);
@@ -122,7 +123,8 @@ static void on_chunks_read(void *owner, int err)
     }
 }
 
-static bool ends_part(const struct snapshot_source *source, const struct source_position *after)
+static bool ends_part(const struct snapshot_source *source,
+                      const struct snapshot_source_position *after)
 {
     const struct ingester *ingester = source->ctx->engine->ingester;
     const uint64_t size = after->offset - after->part_offset;
@@ -131,10 +133,10 @@ static bool ends_part(const struct snapshot_source *source, const struct source_
            (size >= total / PART_COUNT || size >= PART_SIZE_MAX);
 }
 
-void source_init(struct snapshot_source *source,
-                 const struct node_context *ctx,
-                 group_id group,
-                 bool is_legacy)
+void snapshot_source_init(struct snapshot_source *source,
+                          const struct node_context *ctx,
+                          group_id group,
+                          bool is_legacy)
 {
     static const struct bulk_scan_ops ops = {.read = read_chunks, .end = on_chunks_read};
     *source = (struct snapshot_source){.ctx = ctx,
@@ -148,7 +150,7 @@ void source_init(struct snapshot_source *source,
     (void)add_position(source, buf_bytes(&source->reader.next_key));
 }
 
-void source_deinit(struct snapshot_source *source)
+void snapshot_source_deinit(struct snapshot_source *source)
 {
     drop_chunks(source);
     chunk_reader_deinit(&source->reader);
@@ -156,12 +158,13 @@ void source_deinit(struct snapshot_source *source)
     free_positions_after(source, &source->positions);
 }
 
-struct source_position *source_head(const struct snapshot_source *source)
+struct snapshot_source_position *snapshot_source_head(const struct snapshot_source *source)
 {
     return position_at(source->positions.previous);
 }
 
-struct source_position *source_find(const struct snapshot_source *source, uint32_t sequence)
+struct snapshot_source_position *snapshot_source_find(const struct snapshot_source *source,
+                                                      uint32_t sequence)
 {
     for (struct list *at = source->positions.next; at != &source->positions; at = at->next) {
         if (position_at(at)->sequence == sequence) {
@@ -171,12 +174,12 @@ struct source_position *source_find(const struct snapshot_source *source, uint32
     return NULL;
 }
 
-bool source_is_at_end(const struct snapshot_source *source)
+bool snapshot_source_is_at_end(const struct snapshot_source *source)
 {
-    return source_head(source)->key_size == 0;
+    return snapshot_source_head(source)->key_size == 0;
 }
 
-void source_read_ahead(struct snapshot_source *source)
+void snapshot_source_read_ahead(struct snapshot_source *source)
 {
     drop_taken(source);
     size_t count = 0;
@@ -193,25 +196,25 @@ void source_read_ahead(struct snapshot_source *source)
     }
 }
 
-bool source_is_ready(const struct snapshot_source *source)
+bool snapshot_source_is_ready(const struct snapshot_source *source)
 {
     return !list_is_empty(&source->ready);
 }
 
-void source_next(struct snapshot_source *source, struct snapshot_data *chunk)
+void snapshot_source_next(struct snapshot_source *source, struct snapshot_data *chunk)
 {
-    Q_CHECK(source_is_ready(source));
+    Q_CHECK(snapshot_source_is_ready(source));
     drop_taken(source);
     source->taken = chunk_at(source->ready.next);
     list_remove(&source->taken->link);
-    const struct source_position *before = source_head(source);
+    const struct snapshot_source_position *before = snapshot_source_head(source);
     const struct bytes next_key = buf_bytes(&source->taken->next_key);
     chunk->kind = SNAPSHOT_DATA_CHUNK;
     chunk->sequence = before->sequence;
     chunk->rows_size = source->taken->rows_size;
     chunk->packed = buf_bytes(&source->taken->packed);
     chunk->checksum = hash_bytes_seeded(chunk->packed, before->checksum);
-    struct source_position *after = add_position(source, next_key);
+    struct snapshot_source_position *after = add_position(source, next_key);
     after->sequence = before->sequence + 1;
     after->offset = before->offset + chunk->packed.size;
     after->part_offset = before->part_offset;
@@ -224,13 +227,13 @@ void source_next(struct snapshot_source *source, struct snapshot_data *chunk)
     }
 }
 
-bool source_rewind(struct snapshot_source *source, uint32_t sequence)
+bool snapshot_source_rewind(struct snapshot_source *source, uint32_t sequence)
 {
-    const struct source_position *position = source_find(source, sequence);
+    const struct snapshot_source_position *position = snapshot_source_find(source, sequence);
     if (position == NULL) {
         return false;
     }
-    const uint32_t distance = source_head(source)->sequence - sequence;
+    const uint32_t distance = snapshot_source_head(source)->sequence - sequence;
     if (distance == 1 && source->taken != NULL) {
         list_append(source->ready.next, &source->taken->link); /* It becomes the first. */
         source->taken = NULL;
@@ -242,12 +245,12 @@ bool source_rewind(struct snapshot_source *source, uint32_t sequence)
     return true;
 }
 
-void source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable)
+void snapshot_source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable)
 {
-    Q_CHECK(acked <= source_head(source)->sequence);
+    Q_CHECK(acked <= snapshot_source_head(source)->sequence);
     struct list *next = NULL;
     for (struct list *at = source->positions.next; position_at(at)->sequence < acked; at = next) {
-        struct source_position *position = position_at(at);
+        struct snapshot_source_position *position = position_at(at);
         next = at->next;
         if (position->sequence < durable || position->part_offset != position->offset) {
             list_remove(at);
@@ -256,7 +259,7 @@ void source_forget(struct snapshot_source *source, uint32_t acked, uint32_t dura
     }
 }
 
-void source_pause(struct snapshot_source *source)
+void snapshot_source_pause(struct snapshot_source *source)
 {
     drop_taken(source);
     if (!bulk_scan_is_running(source->scan)) {

@@ -12,7 +12,7 @@
 #include "node/raft/snapshot/message.h"
 
 /* The place before a chunk, or after the last one. */
-struct source_position {
+struct snapshot_source_position {
     struct list link;
     uint32_t sequence;
     uint64_t offset;      /* Bytes of the chunks before it, as sent. */
@@ -41,27 +41,28 @@ struct snapshot_source {
 };
 
 /* Takes the engine snapshot. */
-void source_init(struct snapshot_source *source,
-                 const struct node_context *ctx,
-                 group_id group,
-                 bool is_legacy);
-void source_deinit(struct snapshot_source *source);
+void snapshot_source_init(struct snapshot_source *source,
+                          const struct node_context *ctx,
+                          group_id group,
+                          bool is_legacy);
+void snapshot_source_deinit(struct snapshot_source *source);
 /* The position of the next chunk. */
-struct source_position *source_head(const struct snapshot_source *source);
+struct snapshot_source_position *snapshot_source_head(const struct snapshot_source *source);
 /* NULL if it was not reached, or has been forgotten. */
-struct source_position *source_find(const struct snapshot_source *source, uint32_t sequence);
-bool source_is_at_end(const struct snapshot_source *source);
+struct snapshot_source_position *snapshot_source_find(const struct snapshot_source *source,
+                                                      uint32_t sequence);
+bool snapshot_source_is_at_end(const struct snapshot_source *source);
 /* Requests further chunks, unless enough are ready. */
-void source_read_ahead(struct snapshot_source *source);
-bool source_is_ready(const struct snapshot_source *source);
+void snapshot_source_read_ahead(struct snapshot_source *source);
+bool snapshot_source_is_ready(const struct snapshot_source *source);
 /* Takes the next chunk, which is ready. Sets kind, sequence, rows_size, checksum and packed, which
  * is borrowed until the source changes. */
-void source_next(struct snapshot_source *source, struct snapshot_data *chunk);
+void snapshot_source_next(struct snapshot_source *source, struct snapshot_data *chunk);
 /* Makes that chunk the next one. False if its position is not known. */
-bool source_rewind(struct snapshot_source *source, uint32_t sequence);
+bool snapshot_source_rewind(struct snapshot_source *source, uint32_t sequence);
 /* Forgets the positions before `acked`, except where a part begins at `durable` or later. */
-void source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable);
+void snapshot_source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable);
 /* Frees the last chunk, and lets the engine delete the files that it has replaced meanwhile. */
-void source_pause(struct snapshot_source *source);
+void snapshot_source_pause(struct snapshot_source *source);
 
 #endif

@@ -326,7 +326,7 @@ static int verify_committed(struct staging_job *job, const struct snapshot_progr
 
 /* Installs the parts that INGEST_FILE describes, unless the engine has them already. Q_ENOTFOUND:
  * they could not be verified, so that file was removed and the old state stays. */
-static int install_again(struct staging *staging, const struct snapshot_progress *end)
+static int redo_install(struct staging *staging, const struct snapshot_progress *end)
 {
     struct node_context *ctx = staging->ctx;
     bool is_newer = false;
@@ -387,7 +387,7 @@ int staging_recover(struct staging *staging, struct snapshot_progress *out_progr
     *out_progress = (struct snapshot_progress){0};
     struct snapshot_progress end;
     int err = load_ingest(files, &end);
-    err = err == Q_OK ? install_again(staging, &end) : err;
+    err = err == Q_OK ? redo_install(staging, &end) : err;
     if (err != Q_ENOTFOUND) {
         return err == Q_OK ? run_reset(job) : err;
     }

@@ -202,7 +202,7 @@ raft_index snapshot_log_needed_after(const struct replica *replica)
     return least;
 }
 
-void snapshot_give_up(struct replica *replica)
+void snapshot_abandon(struct replica *replica)
 {
     snapshot_send_abort(replica, SNAPSHOT_FAILURE_LOG_SPACE);
     const struct list *records = &replica->groups->snapshots->records;

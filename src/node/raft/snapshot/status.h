@@ -48,6 +48,6 @@ const char *snapshot_failure_text(enum snapshot_failure failure);
 raft_index snapshot_log_needed_after(const struct replica *replica);
 /* The disk has no room for that log. Ends and reports the group's transfers from this node, and
  * keeps no more log for those of other nodes. */
-void snapshot_give_up(struct replica *replica);
+void snapshot_abandon(struct replica *replica);
 
 #endif

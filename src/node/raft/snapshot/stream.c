@@ -33,7 +33,7 @@ static bool prefers_control(const struct snapshot_stream *stream)
 /* A chunk with a large script uses the data channel. It fills the window, so none overtakes it. */
 static enum channel channel_of(const struct snapshot_stream *stream)
 {
-    const uint64_t flight_size = source_head(&stream->source)->offset - stream->acked_size;
+    const uint64_t flight_size = snapshot_source_head(&stream->source)->offset - stream->acked_size;
     return prefers_control(stream) && flight_size <= CONTROL_FLIGHT_SIZE_MAX ? CHANNEL_CONTROL
                                                                              : CHANNEL_DATA;
 }
@@ -83,7 +83,7 @@ static bool send_legacy_chunk(struct links *links,
 static struct snapshot_data offer_of(const struct snapshot_stream *stream)
 {
     struct snapshot_data offer = stream->header;
-    offer.sequence = source_head(&stream->source)->sequence;
+    offer.sequence = snapshot_source_head(&stream->source)->sequence;
     offer.total = stream->source.total;
     offer.log_start = raft_history_start(&stream->replica->raft);
     return offer;
@@ -92,17 +92,18 @@ static struct snapshot_data offer_of(const struct snapshot_stream *stream)
 static void note_measured(struct snapshot_stream *stream)
 {
     struct snapshot_source *source = &stream->source;
-    const struct source_position *head = source_head(source);
+    const struct snapshot_source_position *head = snapshot_source_head(source);
     stream->progress_at_ms = stream->replica->ctx->now_ms;
-    source_forget(source, head->sequence, 0);
-    if (!source_is_at_end(source) && (stream->is_exact || head->sequence < MEASURED_COUNT)) {
+    snapshot_source_forget(source, head->sequence, 0);
+    if (!snapshot_source_is_at_end(source) &&
+        (stream->is_exact || head->sequence < MEASURED_COUNT)) {
         return;
     }
-    stream->is_exact = source_is_at_end(source);
+    stream->is_exact = snapshot_source_is_at_end(source);
     if (stream->is_exact || head->offset > source->total) {
         source->total = head->offset;
     }
-    const bool is_rewound = source_rewind(source, 0);
+    const bool is_rewound = snapshot_source_rewind(source, 0);
     Q_CHECK(is_rewound);
     stream->phase = STREAM_OFFERING;
     stream->offered_at_ms = stream->progress_at_ms;
@@ -113,7 +114,7 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
 {
     struct links *links = stream->replica->groups->links;
     const uint64_t now_ms = stream->replica->ctx->now_ms;
-    struct source_position *after = source_head(&stream->source);
+    struct snapshot_source_position *after = snapshot_source_head(&stream->source);
     after->sent_at_ms = now_ms;
     after->flight_size = after->offset - stream->acked_size;
     if (stream->source.is_legacy) {
@@ -121,7 +122,7 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
         (void)send_legacy_chunk(links, stream->to, channel_of(stream), chunk);
     } else if (!send_data(links, stream->to, channel_of(stream), chunk)) {
         /* The link is full or down. The next reply opens the window again. */
-        const bool is_rewound = source_rewind(&stream->source, chunk->sequence);
+        const bool is_rewound = snapshot_source_rewind(&stream->source, chunk->sequence);
         Q_CHECK(is_rewound);
         stream->room = 0;
         stream->link_full_until_ms = now_ms + LINK_FULL_MS;
@@ -133,24 +134,25 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
 static void read_ahead(struct snapshot_stream *stream)
 {
     const struct pacer *pacer = stream->replica->ctx->pacer;
-    const uint64_t flight_size = source_head(&stream->source)->offset - stream->acked_size;
+    const uint64_t flight_size = snapshot_source_head(&stream->source)->offset - stream->acked_size;
     if (stream->phase == STREAM_MEASURING || flight_size < stream->window_size + WINDOW_SIZE_MIN) {
         bulk_scan_set_urgency(stream->source.scan,
                               pacer_refill_urgency(pacer, stream->logged_at_start));
-        source_read_ahead(&stream->source);
+        snapshot_source_read_ahead(&stream->source);
     }
 }
 
 /* When the next chunk is to be sent; UINT64_MAX = not before a reply or a read. */
 static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
 {
-    const struct source_position *head = source_head(&stream->source);
+    const struct snapshot_source_position *head = snapshot_source_head(&stream->source);
     const uint64_t flight_size = head->offset - stream->acked_size;
     const uint64_t window_size =
         prefers_control(stream) ? CONTROL_WINDOW_SIZE : stream->window_size;
     const bool is_open = head->sequence - stream->header.acked < stream->window_count &&
                          flight_size < window_size && flight_size < stream->room;
-    if (!source_is_ready(&stream->source) || (stream->phase != STREAM_MEASURING && !is_open)) {
+    if (!snapshot_source_is_ready(&stream->source) ||
+        (stream->phase != STREAM_MEASURING && !is_open)) {
         return UINT64_MAX;
     }
     return max_u64(stream->link_full_until_ms, stream->replica->ctx->now_ms);
@@ -158,12 +160,12 @@ static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
 
 static bool go_back(struct snapshot_stream *stream, uint32_t sequence)
 {
-    if (!source_rewind(&stream->source, sequence)) {
+    if (!snapshot_source_rewind(&stream->source, sequence)) {
         return false;
     }
     stream->header.round++;
     stream->header.acked = sequence;
-    stream->acked_size = source_head(&stream->source)->offset;
+    stream->acked_size = snapshot_source_head(&stream->source)->offset;
     stream->window_count /= 2;
     stream->window_count += stream->window_count < WINDOW_COUNT_MIN ? WINDOW_COUNT_MIN / 2 : 0;
     return true;
@@ -171,15 +173,15 @@ static bool go_back(struct snapshot_stream *stream, uint32_t sequence)
 
 static bool is_all_acked(const struct snapshot_stream *stream)
 {
-    return source_is_at_end(&stream->source) &&
-           stream->header.acked == source_head(&stream->source)->sequence;
+    return snapshot_source_is_at_end(&stream->source) &&
+           stream->header.acked == snapshot_source_head(&stream->source)->sequence;
 }
 
 /* Once all chunks are acknowledged, the last one asks whether the installation has ended. */
 static void resend_legacy(struct snapshot_stream *stream)
 {
     const uint32_t first = stream->header.acked - is_all_acked(stream);
-    const struct source_position *after = source_find(&stream->source, first + 1);
+    const struct snapshot_source_position *after = snapshot_source_find(&stream->source, first + 1);
     if (after == NULL) {
         return;
     }
@@ -192,11 +194,11 @@ static void resend_legacy(struct snapshot_stream *stream)
     }
 }
 
-static void ask(struct snapshot_stream *stream)
+static void ask_for_ack(struct snapshot_stream *stream)
 {
     stream->ask_at_ms = stream->replica->ctx->now_ms + ASK_MS;
     Q_MARK_IF(SNAPSHOT_SEND_ASKED_ON, is_all_acked(stream));
-    source_pause(&stream->source);
+    snapshot_source_pause(&stream->source);
     if (stream->source.is_legacy) {
         resend_legacy(stream);
     } else {
@@ -208,7 +210,8 @@ static void ask(struct snapshot_stream *stream)
 
 /* The chunk's delivery rate times the shortest round trip is what the link holds. Twice that keeps
  * the link full and doubles an unused window, without a long queue. */
-static void adapt_window(struct snapshot_stream *stream, const struct source_position *after)
+static void adapt_window(struct snapshot_stream *stream,
+                         const struct snapshot_source_position *after)
 {
     const uint64_t took_ms = stream->replica->ctx->now_ms - after->sent_at_ms + 1;
     const uint32_t count = stream->window_count + after->sequence - stream->header.acked;
@@ -218,18 +221,18 @@ static void adapt_window(struct snapshot_stream *stream, const struct source_pos
     stream->window_count = count < WINDOW_COUNT_MAX ? count : WINDOW_COUNT_MAX;
 }
 
-static void advance(struct snapshot_stream *stream, const struct snapshot_reply *reply)
+static void advance_window(struct snapshot_stream *stream, const struct snapshot_reply *reply)
 {
     struct snapshot_source *source = &stream->source;
     /* Late chunks of an earlier round may have taken the receiver beyond the head. */
-    const struct source_position *head = source_head(source);
+    const struct snapshot_source_position *head = snapshot_source_head(source);
     const uint32_t next = reply->next < head->sequence ? reply->next : head->sequence;
     if (next <= stream->header.acked) {
         Q_MARK(SNAPSHOT_ACK_REPEATED);
         return;
     }
     Q_MARK_IF(SNAPSHOT_SEND_LONG, next > WINDOW_COUNT_MIN);
-    const struct source_position *after = source_find(source, next);
+    const struct snapshot_source_position *after = snapshot_source_find(source, next);
     Q_CHECK(after != NULL);
     if (!source->is_legacy) {
         adapt_window(stream, after);
@@ -238,7 +241,8 @@ static void advance(struct snapshot_stream *stream, const struct snapshot_reply 
     stream->acked_size = after->offset;
     stream->progress_at_ms = stream->replica->ctx->now_ms;
     stream->ask_at_ms = stream->progress_at_ms + ASK_MS;
-    source_forget(source, next - 1, reply->durable); /* resend_legacy may need the last chunk. */
+    snapshot_source_forget(source, next - 1,
+                           reply->durable); /* resend_legacy may need the last chunk. */
 }
 
 static void start_sending(struct snapshot_stream *stream)
@@ -271,7 +275,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         .ask_at_ms = UINT64_MAX,
         .progress_at_ms = ctx->now_ms,
     };
-    source_init(&stream->source, ctx, replica->group, is_legacy);
+    snapshot_source_init(&stream->source, ctx, replica->group, is_legacy);
     stream->source.total = estimate;
     stream->is_exact = estimate == 0 && !is_legacy;
     if (is_legacy) {
@@ -285,7 +289,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
 
 void snapshot_stream_deinit(struct snapshot_stream *stream)
 {
-    source_deinit(&stream->source);
+    snapshot_source_deinit(&stream->source);
 }
 
 int snapshot_stream_tick(struct snapshot_stream *stream)
@@ -296,7 +300,7 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
     }
     while (chunk_due_ms(stream) == now_ms) {
         struct snapshot_data chunk = offer_of(stream);
-        source_next(&stream->source, &chunk);
+        snapshot_source_next(&stream->source, &chunk);
         if (stream->phase == STREAM_MEASURING) {
             note_measured(stream);
         } else {
@@ -304,7 +308,7 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
         }
     }
     if (now_ms >= stream->ask_at_ms) {
-        ask(stream);
+        ask_for_ack(stream);
     }
     read_ahead(stream);
     return Q_OK;
@@ -331,7 +335,7 @@ bool snapshot_stream_acknowledged(struct snapshot_stream *stream,
         Q_MARK(SNAPSHOT_SEND_RESUMED);
         return go_back(stream, reply->next);
     }
-    advance(stream, reply);
+    advance_window(stream, reply);
     Q_MARK_IF(SNAPSHOT_SEND_RESENT, reply->kind == SNAPSHOT_REPLY_GAP);
     return reply->kind != SNAPSHOT_REPLY_GAP || go_back(stream, stream->header.acked);
 }

@@ -10,12 +10,12 @@
 
 #include "node/raft/snapshot/source.h"
 
-enum stream_phase { STREAM_MEASURING, STREAM_OFFERING, STREAM_SENDING };
+enum snapshot_stream_phase { STREAM_MEASURING, STREAM_OFFERING, STREAM_SENDING };
 
 struct snapshot_stream {
     struct replica *replica; /* Borrowed: whose state it is. */
     node_id to;
-    enum stream_phase phase;
+    enum snapshot_stream_phase phase;
     struct snapshot_data header; /* What all messages share, with `round` and `acked` up to date. */
     struct snapshot_source source;
     bool is_exact; /* source.total is, or is being, measured by reading the whole snapshot. */
@@ -26,7 +26,7 @@ struct snapshot_stream {
     uint64_t room;          /* Bytes that the receiver can buffer. */
     uint64_t round_trip_ms; /* The shortest so far. */
     uint64_t link_full_until_ms;
-    wal_ticket logged_at_start;
+    wal_lsn logged_at_start;
     uint64_t offered_at_ms; /* Of the first offer. */
     uint64_t ask_at_ms;     /* When a lack of progress is looked into. */
     uint64_t progress_at_ms;

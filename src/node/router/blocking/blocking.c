@@ -108,7 +108,7 @@ void waits_send(struct router *router, node_id to, const struct wait_message *me
     }
 }
 
-static void receive(struct router *router, node_id from, struct reader *r)
+static void receive_message(struct router *router, node_id from, struct reader *r)
 {
     struct wait_message message;
     if (wait_message_read(r, &message)) {
@@ -134,7 +134,7 @@ void blocking_receive(struct router *router,
     }
     /* Epochs begin anew in each process. */
     if (header->to_incarnation == router->ctx->identity.incarnation) {
-        receive(router, from, r);
+        receive_message(router, from, r);
     }
 }
 
@@ -152,7 +152,7 @@ void blocking_serve(struct router *router)
         struct reader all = reader_of(buf_bytes(&messages));
         while (reader_left(&all) > 0) {
             struct reader one = reader_of(read_sized(&all));
-            receive(router, router->ctx->self, &one);
+            receive_message(router, router->ctx->self, &one);
         }
         buf_deinit(&messages);
         queues_serve(router);
@@ -225,7 +225,7 @@ void blocking_entry_applied(struct router *router, struct replica *replica, raft
         queues_all_changed(waits, replica->group);
     }
     if (index == replica->requests->handover_index) {
-        sessions_note_handover(router, replica->group);
+        sessions_note_migration(router, replica->group);
     }
 }
 

@@ -112,7 +112,7 @@ static void count_added(struct stream_history *history,
 }
 
 /* Drops additions of that list until the history has at most so many bytes. */
-static void trim(struct stream_history *history, const struct list *list, size_t bytes_max)
+static void trim_history(struct stream_history *history, const struct list *list, size_t bytes_max)
 {
     for (struct list *at = list->next, *next = at->next; at != list && history->bytes > bytes_max;
          at = next, next = at->next) {
@@ -180,13 +180,13 @@ void stream_history_end(struct router *router, group_id group)
     if (recording == NULL) {
         return;
     }
-    trim(history, &recording->unread, 0);
+    trim_history(history, &recording->unread, 0);
     hash_table_remove(&history->by_group, &recording->entry);
     list_remove(&recording->link);
     buf_deinit(&recording->log_times);
     heap_free(recording);
     if (list_is_empty(&history->recordings)) {
-        trim(history, &history->additions, 0);
+        trim_history(history, &history->additions, 0);
         heap_free(history);
         router->waits->history = NULL;
     }
@@ -258,7 +258,7 @@ void stream_history_due(struct router *router,
         list_remove(&addition->age_link);
         list_append(&history->additions, &addition->age_link);
         const size_t share = router->ctx->options.stream_history_max;
-        trim(history, &history->additions, share > 0 ? share : STREAM_HISTORY_BYTES_MAX);
+        trim_history(history, &history->additions, share > 0 ? share : STREAM_HISTORY_BYTES_MAX);
     }
 }
 
@@ -270,7 +270,7 @@ void stream_history_capture(struct replica *replica,
                             struct buf *reply)
 {
     if (!replica_capture_before(replica, next, read, reply) ||
-        reply_outcome_of(buf_bytes(reply)) != REPLY_OUTCOME_ELSEWHERE) {
+        reply_outcome_of(buf_bytes(reply)) != REPLY_OUTCOME_REDIRECT) {
         return;
     }
     buf_clear(reply);

@@ -58,7 +58,7 @@ static void channel_free(struct wait_channel *channel)
 
 /* ---- sending ---- */
 
-static void send(struct wait_channel *channel, struct wait_message message)
+static void send_message(struct wait_channel *channel, struct wait_message message)
 {
     if (channel->leader != NODE_NONE) {
         message.group = channel->group;
@@ -68,9 +68,9 @@ static void send(struct wait_channel *channel, struct wait_message message)
     }
 }
 
-void channel_tell(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter)
+void wait_channel_send(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter)
 {
-    send(channel, (struct wait_message){.kind = kind, .waiter = waiter});
+    send_message(channel, (struct wait_message){.kind = kind, .waiter = waiter});
 }
 
 void channel_register(struct waiter *waiter)
@@ -80,18 +80,18 @@ void channel_register(struct waiter *waiter)
     uint8_t *encoded = heap_alloc_raw(size);
     struct writer w = writer_of(encoded, size);
     request_encode(condition, &w);
-    send(waiter->channel,
-         (struct wait_message){.kind = WAIT_REGISTER,
-                               .waiter = waiter->id,
-                               .waited_ms = waiter->router->ctx->now_ms - waiter->began_ms,
-                               .is_new = waiter->is_new,
-                               .condition = bytes_of(encoded, size)});
+    send_message(waiter->channel,
+                 (struct wait_message){.kind = WAIT_REGISTER,
+                                       .waiter = waiter->id,
+                                       .waited_ms = waiter->router->ctx->now_ms - waiter->began_ms,
+                                       .is_new = waiter->is_new,
+                                       .condition = bytes_of(encoded, size)});
     heap_free(encoded);
 }
 
 /* ---- sessions ---- */
 
-static void attach(struct wait_channel *channel, node_id leader)
+static void attach_channel(struct wait_channel *channel, node_id leader)
 {
     struct router *router = channel->router;
     stop_searching(channel);
@@ -111,7 +111,7 @@ static void attach(struct wait_channel *channel, node_id leader)
     waits_tick_within(router, waits_ping_ms(router->ctx));
 }
 
-static void detach(struct wait_channel *channel)
+static void detach_channel(struct wait_channel *channel)
 {
     channel->leader = NODE_NONE;
     waits_tick_within(channel->router, SEARCH_PAUSE_MS);
@@ -151,9 +151,9 @@ static void on_search(struct node_request *search, struct bytes reply)
     const node_id leader = channel_leader_of_read(channel->router, search);
     if (reply_outcome_of(reply) == REPLY_OUTCOME_DONE && search->group == channel->group &&
         leader != NODE_NONE) {
-        attach(channel, leader);
+        attach_channel(channel, leader);
     } else {
-        detach(channel);
+        detach_channel(channel);
     }
 }
 
@@ -169,7 +169,7 @@ static void search(struct wait_channel *channel)
         .owner = channel,
         .is_part = true,
     };
-    if (busy_holds_up_group(router->groups, channel->group)) {
+    if (stall_holds_up_group(router->groups, channel->group)) {
         channel->heard_ms = router->ctx->now_ms;
     }
     if (has_failed) {
@@ -209,9 +209,9 @@ void channel_join(struct waiter *waiter, group_id group, node_id leader)
         list_append(&waits_of(router)->all_channels, &channel->link);
     }
     if (channel->leader == NODE_NONE && leader != NODE_NONE) {
-        attach(channel, leader);
+        attach_channel(channel, leader);
     } else if (channel->leader == NODE_NONE) {
-        detach(channel);
+        detach_channel(channel);
     }
     waiter->channel = channel;
     list_append(&channel->waiters, &waiter->link);
@@ -220,7 +220,7 @@ void channel_join(struct waiter *waiter, group_id group, node_id leader)
 void channel_leave(struct waiter *waiter)
 {
     if (waiter->channel != NULL) {
-        channel_tell(waiter->channel, WAIT_LEAVE, waiter->id);
+        wait_channel_send(waiter->channel, WAIT_LEAVE, waiter->id);
     }
     waiter->channel = NULL;
     list_remove(&waiter->link);
@@ -238,9 +238,9 @@ static void take_grant(struct wait_channel *channel,
         route->router->leader_term = message->term;
         route->hint = route_knows_leader(route) ? route->hint : channel->leader;
     }
-    resolver_note_committed(channel->router, channel->group, message->shard_time);
+    outcome_lookup_note_committed(channel->router, channel->group, message->shard_time);
     waiter_granted(waiter, message->key);
-    channel_tell(channel, WAIT_TRYING, message->waiter);
+    wait_channel_send(channel, WAIT_TRYING, message->waiter);
 }
 
 void channels_receive(struct router *router, node_id from, const struct wait_message *message)
@@ -257,7 +257,7 @@ void channels_receive(struct router *router, node_id from, const struct wait_mes
         return;
     }
     if (message->kind == WAIT_RESET || message->number > channel->received_count) {
-        detach(channel);
+        detach_channel(channel);
         return;
     }
     channel->received_count++;
@@ -280,7 +280,7 @@ void channels_leader_changed(struct router *router, group_id group, node_id lead
 {
     struct wait_channel *channel = find_channel(router, group);
     if (channel != NULL && channel->leader != NODE_NONE && channel->leader != leader) {
-        detach(channel);
+        detach_channel(channel);
     }
 }
 
@@ -289,7 +289,7 @@ void channels_peer_lost(struct router *router, node_id peer)
     struct list *all = &waits_of(router)->all_channels;
     for (struct list *link = all->next; link != all; link = link->next) {
         if (channel_at(link)->leader == peer) {
-            detach(channel_at(link));
+            detach_channel(channel_at(link));
         }
     }
 }
@@ -307,7 +307,7 @@ void channels_group_gone(struct router *router, group_id group)
     channel_free(channel);
 }
 
-static void tick(struct wait_channel *channel)
+static void tick_channel(struct wait_channel *channel)
 {
     struct router *router = channel->router;
     if (channel->leader != NODE_NONE &&
@@ -319,7 +319,7 @@ static void tick(struct wait_channel *channel)
         search(channel);
     } else if (router->ctx->now_ms >= channel->pinged_ms + waits_ping_ms(router->ctx) / 2) {
         channel->pinged_ms = router->ctx->now_ms;
-        channel_tell(channel, WAIT_PING, 0);
+        wait_channel_send(channel, WAIT_PING, 0);
     }
 }
 
@@ -332,7 +332,7 @@ void channels_tick(struct router *router)
         if (list_is_empty(&channel->waiters)) {
             channel_free(channel);
         } else {
-            tick(channel);
+            tick_channel(channel);
         }
     }
 }

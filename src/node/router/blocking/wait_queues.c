@@ -111,7 +111,7 @@ static struct wait_queue *queue_for(struct waits *waits,
 
 /* Sorted by how long they have waited, so that a new leader restores about the same order. A node
  * registers its waiters oldest first, which makes the search short. */
-static void enqueue(struct wait_queue *queue, struct wait_place *place)
+static void enqueue_place(struct wait_queue *queue, struct wait_place *place)
 {
     const int64_t since_ms = place->entry->since_ms;
     struct list *end = &queue->places;
@@ -131,7 +131,7 @@ static void enqueue(struct wait_queue *queue, struct wait_place *place)
     queue->demand += place->entry->demand;
 }
 
-static void dequeue(struct wait_place *place)
+static void dequeue_place(struct wait_place *place)
 {
     struct wait_queue *queue = place->queue;
     if (queue->last_added == &place->link) {
@@ -156,9 +156,10 @@ static bool send_captured(struct wait_entry *entry)
     }
     entry->is_captured_sent = true;
     Q_MARK(WAITER_MISSED_ENTRIES);
-    session_tell(entry->session, (struct wait_message){.kind = WAIT_MISSED,
-                                                       .waiter = entry->waiter,
-                                                       .reply = payload_bytes(entry->captured)});
+    wait_session_send(entry->session,
+                      (struct wait_message){.kind = WAIT_MISSED,
+                                            .waiter = entry->waiter,
+                                            .reply = payload_bytes(entry->captured)});
     return true;
 }
 
@@ -235,17 +236,17 @@ static int64_t supply_of(struct replica *replica, const struct wait_queue *queue
     return err == Q_OK ? supply : INT64_MAX;
 }
 
-static void grant(const struct replica *replica, struct wait_place *place, uint32_t key)
+static void grant_place(const struct replica *replica, struct wait_place *place, uint32_t key)
 {
     struct wait_entry *entry = place->entry;
     entry->granted = place->queue;
     place->queue->promised += entry->demand;
-    session_tell(entry->session,
-                 (struct wait_message){.kind = WAIT_GRANT,
-                                       .waiter = entry->waiter,
-                                       .key = key,
-                                       .term = replica->raft.hard.term,
-                                       .shard_time = replica->machine.meta.shard_time});
+    wait_session_send(entry->session,
+                      (struct wait_message){.kind = WAIT_GRANT,
+                                            .waiter = entry->waiter,
+                                            .key = key,
+                                            .term = replica->raft.hard.term,
+                                            .shard_time = replica->machine.meta.shard_time});
 }
 
 static void stop_awaiting(struct wait_entry *entry)
@@ -271,7 +272,7 @@ static void take_back_grant(struct wait_entry *entry)
     }
 }
 
-static void serve(struct replica *replica, struct wait_queue *queue)
+static void serve_queue(struct replica *replica, struct wait_queue *queue)
 {
     int64_t supply = supply_of(replica, queue);
     /* As in Redis, only a consumer group's waiters hear that their key has become unusable. */
@@ -294,7 +295,7 @@ static void serve(struct replica *replica, struct wait_queue *queue)
             queue->awaited_count++;
         }
         Q_MARK(WAITER_WOKEN);
-        grant(replica, place, (uint32_t)(place - entry->places));
+        grant_place(replica, place, (uint32_t)(place - entry->places));
     }
 }
 
@@ -308,7 +309,7 @@ void queues_serve(struct router *router)
         /* Else its sessions are about to end. */
         if (replica != NULL && replica->raft.role == RAFT_LEADER &&
             !snapshot_is_installing(replica)) {
-            serve(replica, queue);
+            serve_queue(replica, queue);
         }
     }
 }
@@ -324,7 +325,7 @@ static bool grant_on_arrival(struct router *router,
         const struct wait_queue *queue = entry->places[i].queue;
         const int64_t supply = supply_of(replica, queue);
         if (supply == WAIT_FAILS || supply > queue->demand - entry->demand) {
-            grant(replica, &entry->places[i], has_passed_supply ? i : WAIT_ALL_KEYS);
+            grant_place(replica, &entry->places[i], has_passed_supply ? i : WAIT_ALL_KEYS);
             return true;
         }
         if (supply > 0) {
@@ -386,10 +387,10 @@ static bool has_moved(const struct replica *replica, const struct wait_entry *en
     return false;
 }
 
-static void capture(struct replica *replica,
-                    struct wait_queue *queue,
-                    raft_index applied,
-                    const struct raft_entry *next)
+static void capture_entries(struct replica *replica,
+                            struct wait_queue *queue,
+                            raft_index applied,
+                            const struct raft_entry *next)
 {
     struct payload *found = NULL;
     for (struct list *link = queue->places.next; link != &queue->places; link = link->next) {
@@ -407,7 +408,7 @@ static void capture(struct replica *replica,
         }
         if (entry->granted == NULL) {
             /* The stream may be empty again by the time that the queue is served. */
-            grant(replica, place_at(link), (uint32_t)(place_at(link) - entry->places));
+            grant_place(replica, place_at(link), (uint32_t)(place_at(link) - entry->places));
         }
     }
     payload_unref(found);
@@ -424,7 +425,7 @@ void queues_capture(struct router *router,
         link = link->next;
         if (queue->group == replica->group) {
             list_remove(&queue->uncaptured_link);
-            capture(replica, queue, index - 1, next);
+            capture_entries(replica, queue, index - 1, next);
         }
     }
 }
@@ -459,9 +460,9 @@ static struct wait_entry *entry_new(struct wait_session *session,
     entry->place_count = (uint32_t)count;
     for (size_t i = 0; i < count; i++) {
         entry->places[i].entry = entry;
-        enqueue(queue_for(waits_of(router), session->group, (enum wait_kind)condition->a,
-                          &condition->args[2 * i]),
-                &entry->places[i]);
+        enqueue_place(queue_for(waits_of(router), session->group, (enum wait_kind)condition->a,
+                                &condition->args[2 * i]),
+                      &entry->places[i]);
     }
     hash_link_add(&waits_of(session->router)->entries, &entry->bucket_link,
                   wait_hash(session->origin, entry->waiter));
@@ -474,7 +475,7 @@ static void entry_free(struct wait_entry *entry)
     take_back_grant(entry);
     payload_unref(entry->captured);
     for (size_t i = 0; i < entry->place_count; i++) {
-        dequeue(&entry->places[i]);
+        dequeue_place(&entry->places[i]);
     }
     hash_link_remove(&entry->bucket_link);
     list_remove(&entry->session_link);
@@ -519,7 +520,7 @@ static void begin_capture(const struct replica *replica,
 }
 
 /* Removes a waiter that has not left, and so may come back. */
-static void evict(struct wait_entry *entry)
+static void evict_waiter(struct wait_entry *entry)
 {
     if (reads_streams(entry) && !send_captured(entry)) {
         stream_history_record(entry->session->router, entry->session->group);
@@ -537,7 +538,7 @@ void queues_register(struct wait_session *session, const struct wait_message *me
         take_back_grant(entry);
         begin_capture(replica, entry, message->waited_ms);
         if (!send_captured(entry)) {
-            session_tell(session, answer);
+            wait_session_send(session, answer);
         }
         return;
     }
@@ -548,7 +549,7 @@ void queues_register(struct wait_session *session, const struct wait_message *me
     }
     if (!has_keys(replica, &condition)) {
         answer.kind = WAIT_MOVED;
-        session_tell(session, answer);
+        wait_session_send(session, answer);
         return;
     }
     entry = entry_new(session, message, &condition);
@@ -562,7 +563,7 @@ void queues_register(struct wait_session *session, const struct wait_message *me
     for (size_t i = 0; !message->is_new && i < entry->place_count; i++) {
         mark_changed(waits_of(router), entry->places[i].queue);
     }
-    session_tell(session, answer);
+    wait_session_send(session, answer);
 }
 
 void queues_trying(struct wait_session *session, uint64_t waiter)
@@ -584,7 +585,7 @@ void queues_leave(struct wait_session *session, uint64_t waiter)
 void queues_leave_all(struct wait_session *session)
 {
     while (!list_is_empty(&session->entries)) {
-        evict(LIST_ITEM(session->entries.next, struct wait_entry, session_link));
+        evict_waiter(LIST_ITEM(session->entries.next, struct wait_entry, session_link));
     }
 }
 
@@ -596,8 +597,8 @@ void queues_drop_moved(struct wait_session *session)
         link = link->next;
         if (has_moved(replica, entry)) {
             const struct wait_message moved = {.kind = WAIT_MOVED, .waiter = entry->waiter};
-            evict(entry);
-            session_tell(session, moved);
+            evict_waiter(entry);
+            wait_session_send(session, moved);
         }
     }
 }

@@ -36,7 +36,7 @@ static inline uint64_t wait_hash(node_id origin, uint64_t id)
 /* wait_sessions.c */
 /* Fills in the group, epoch and number. Sends nothing to a later process of the session's node,
  * where the same ids mean other waiters. */
-void session_tell(struct wait_session *session, struct wait_message message);
+void wait_session_send(struct wait_session *session, struct wait_message message);
 
 /* wait_queues.c; the session's replica leads, and has applied an entry of its term. */
 void queues_register(struct wait_session *session, const struct wait_message *message);

@@ -58,7 +58,7 @@ static void drop_session(struct wait_session *session)
     heap_free(session);
 }
 
-void session_tell(struct wait_session *session, struct wait_message message)
+void wait_session_send(struct wait_session *session, struct wait_message message)
 {
     message.group = session->group;
     message.epoch = session->epoch;
@@ -70,7 +70,7 @@ void session_tell(struct wait_session *session, struct wait_message message)
 
 static void reset_session(struct wait_session *session)
 {
-    session_tell(session, (struct wait_message){.kind = WAIT_RESET});
+    wait_session_send(session, (struct wait_message){.kind = WAIT_RESET});
     drop_session(session);
 }
 
@@ -81,7 +81,7 @@ static bool can_serve(const struct replica *replica)
            replica->machine.meta.applied_term == replica->raft.hard.term;
 }
 
-static void take(struct wait_session *session, const struct wait_message *message)
+static void take_message(struct wait_session *session, const struct wait_message *message)
 {
     session->received_count++;
     session->heard_ms = session->router->ctx->now_ms;
@@ -96,7 +96,7 @@ static void take(struct wait_session *session, const struct wait_message *messag
     } else if (message->kind == WAIT_LEAVE) {
         queues_leave(session, message->waiter);
     } else {
-        session_tell(session, (struct wait_message){.kind = WAIT_PONG});
+        wait_session_send(session, (struct wait_message){.kind = WAIT_PONG});
     }
 }
 
@@ -122,7 +122,7 @@ void sessions_receive(struct router *router, node_id from, const struct wait_mes
     struct replica *replica = groups_replica(router->groups, message->group);
     const bool is_served = can_serve(replica);
     if (is_next && is_served) {
-        take(session, message);
+        take_message(session, message);
         return;
     }
     if (session != NULL) {
@@ -130,7 +130,7 @@ void sessions_receive(struct router *router, node_id from, const struct wait_mes
         drop_session(session);
     }
     if (message->number == 0 && is_served) {
-        take(begin_session(router, from, message), message);
+        take_message(begin_session(router, from, message), message);
         return;
     }
     const struct wait_message reset = {
@@ -138,7 +138,7 @@ void sessions_receive(struct router *router, node_id from, const struct wait_mes
     waits_send(router, from, &reset);
 }
 
-void sessions_note_handover(struct router *router, group_id group)
+void sessions_note_migration(struct router *router, group_id group)
 {
     struct list *all = &waits_of(router)->all_sessions;
     for (struct list *link = all->next; link != all; link = link->next) {

@@ -55,7 +55,7 @@ struct waiter *waiter_find(struct router *router, uint64_t id)
 
 /* ---- the end ---- */
 
-static void withdraw(struct waiter *waiter)
+static void withdraw_waiter(struct waiter *waiter)
 {
     router_cancel(waiter->router, &waiter->step);
     channel_leave(waiter);
@@ -63,12 +63,12 @@ static void withdraw(struct waiter *waiter)
 }
 
 /* Afterwards nothing refers to it. */
-static void detach(struct waiter *waiter)
+static void detach_waiter(struct waiter *waiter)
 {
     struct waits *waits = waits_of(waiter->router);
-    withdraw(waiter);
+    withdraw_waiter(waiter);
     for (size_t i = 0; i < child_count(waiter); i++) {
-        withdraw(&waiter->children[i]);
+        withdraw_waiter(&waiter->children[i]);
     }
     registration_end(waiter);
     timer_heap_clear(&waits->timers, &waiter->timer);
@@ -86,34 +86,34 @@ static void waiter_free(struct waiter *waiter)
     heap_free(waiter);
 }
 
-static void finish(struct waiter *waiter, struct bytes reply)
+static void finish_waiter(struct waiter *waiter, struct bytes reply)
 {
     struct node_request *request = waiter->request;
-    detach(waiter);
+    detach_waiter(waiter);
     request->done(request, reply);
     waiter_free(waiter);
 }
 
 /* For a reply that has not passed through the client's pipeline, which an error may halt. */
-static void interrupt(struct waiter *waiter, struct bytes reply)
+static void interrupt_pipeline(struct waiter *waiter, struct bytes reply)
 {
     const enum reply_outcome outcome = reply_outcome_of(reply);
     if (outcome != REPLY_OUTCOME_DONE && waiter->request->pipeline != NULL) {
         pipeline_note_outcome(waiter->request->pipeline, outcome);
     }
-    finish(waiter, reply);
+    finish_waiter(waiter, reply);
 }
 
 static void time_out(struct waiter *waiter)
 {
     const uint8_t nil = REPLY_NIL_ARRAY;
-    finish(waiter, bytes_of(&nil, 1));
+    finish_waiter(waiter, bytes_of(&nil, 1));
 }
 
-static void refuse(struct waiter *waiter, const char *prefix, const char *text)
+static void refuse_waiter(struct waiter *waiter, const char *prefix, const char *text)
 {
     struct node_request *request = waiter->request;
-    detach(waiter);
+    detach_waiter(waiter);
     waiter_free(waiter);
     request_refuse_unsubmitted(request, prefix, text);
 }
@@ -122,7 +122,7 @@ void blocking_cancel(struct router *router, struct node_request *request)
 {
     struct waiter *waiter = request->waiter;
     Q_CHECK(waiter != NULL && waiter->router == router);
-    detach(waiter);
+    detach_waiter(waiter);
     waiter_free(waiter);
 }
 
@@ -136,7 +136,7 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
     if (waiter->state == WAITER_TRYING) {
         buf_append(&waiter->last_reply, reply);
     } else {
-        interrupt(waiter, reply);
+        interrupt_pipeline(waiter, reply);
     }
     return true;
 }
@@ -162,14 +162,14 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
     router_submit(waiter->router, &waiter->step);
 }
 
-static void attempt(struct waiter *waiter, uint32_t key)
+static void send_attempt(struct waiter *waiter, uint32_t key)
 {
     struct bytes room[BLOCKING_ATTEMPT_WORDS];
     const uint32_t from = waiter->is_overdue ? WAIT_ALL_KEYS : key;
     send_step(waiter, WAITER_TRYING, blocking_attempt(&waiter->blocking, from, room));
 }
 
-static void locate(struct waiter *waiter)
+static void locate_last_ids(struct waiter *waiter)
 {
     struct request read = waiter->blocking.condition;
     read.a = blocking_needs_last_ids(&waiter->blocking) ? WAIT_LAST_ID : read.a;
@@ -181,7 +181,7 @@ static void send_check(struct waiter *waiter)
 {
     if (waiter->children != NULL) {
         waiter->is_overdue = true; /* Only a transaction sees all its keys at one time. */
-        attempt(waiter, WAIT_ALL_KEYS);
+        send_attempt(waiter, WAIT_ALL_KEYS);
     } else {
         send_step(waiter, WAITER_CHECKING, waiter->blocking.condition);
     }
@@ -195,7 +195,7 @@ static void on_registered(struct waiter *waiter)
 }
 
 /* A consumer is registered before its client hears of the timeout. */
-static void check(struct waiter *waiter)
+static void check_before_timeout(struct waiter *waiter)
 {
     if (!registration_await(waiter, on_registered)) {
         send_check(waiter);
@@ -231,7 +231,7 @@ static bool pops_first_key(const struct waiter *waiter)
 static void use_grant(struct waiter *parent, size_t key)
 {
     if (key == 0 || parent->is_overdue || !pops_first_key(parent)) {
-        attempt(parent, (uint32_t)key);
+        send_attempt(parent, (uint32_t)key);
         return;
     }
     struct request read = parent->blocking.condition;
@@ -267,23 +267,23 @@ static bool take_next_grant(struct waiter *parent)
 }
 
 /* After a step that has not ended it. */
-static void go_on_waiting(struct waiter *waiter)
+static void resume_waiting(struct waiter *waiter)
 {
     if (waiter->must_try_all) {
         waiter->must_try_all = false;
-        attempt(waiter, WAIT_ALL_KEYS);
+        send_attempt(waiter, WAIT_ALL_KEYS);
         return;
     }
     if (waiter->children == NULL) {
         take_place(waiter);
     } else if (node_keyspace(waiter->router->ctx, waiter->blocking.command.keyspace) == NULL) {
-        attempt(waiter, WAIT_ALL_KEYS); /* It is refused. */
+        send_attempt(waiter, WAIT_ALL_KEYS); /* It is refused. */
         return;
     } else if (take_next_grant(waiter)) {
         return;
     }
     if (waiter->is_expired && !timer_is_set(&waiter->timer)) {
-        check(waiter);
+        check_before_timeout(waiter);
     }
 }
 
@@ -311,8 +311,9 @@ static void add_children(struct waiter *parent)
     struct waits *waits = waits_of(router);
     if (!keyspace_crosses_shards(router->ctx,
                                  node_keyspace(router->ctx, parent->blocking.command.keyspace))) {
-        refuse(parent, "CROSSSLOT",
-               "the keys of this command have been moved to different shards; nothing was done");
+        refuse_waiter(
+            parent, "CROSSSLOT",
+            "the keys of this command have been moved to different shards; nothing was done");
         return;
     }
     waits->memory -= memory_of(parent);
@@ -336,9 +337,9 @@ static void add_children(struct waiter *parent)
     }
     parent->must_try_all = parent->is_new && pops_first_key(parent);
     if (parent->is_new) {
-        attempt(parent, 0);
+        send_attempt(parent, 0);
     } else {
-        go_on_waiting(parent);
+        resume_waiting(parent);
     }
 }
 
@@ -377,7 +378,7 @@ static void take_location(struct waiter *waiter, struct bytes reply)
     if (cluster_map_shard(waiter->router->ctx->view.map, group) != NULL) {
         channel_join(waiter, group, channel_leader_of_read(waiter->router, &waiter->step));
     }
-    go_on_waiting(waiter);
+    resume_waiting(waiter);
 }
 
 /* An element may be meant for an earlier waiter. If it is still there after a while, this one takes
@@ -399,11 +400,11 @@ static void take_nothing(struct waiter *waiter)
 {
     waiter->is_new = false;
     if (buf_size(&waiter->last_reply) > 0) {
-        interrupt(waiter, buf_bytes(&waiter->last_reply));
+        interrupt_pipeline(waiter, buf_bytes(&waiter->last_reply));
     } else if (waiter->is_overdue && !timer_is_set(&waiter->timer)) {
         time_out(waiter);
     } else {
-        go_on_waiting(waiter);
+        resume_waiting(waiter);
     }
 }
 
@@ -411,13 +412,13 @@ static void take_nothing(struct waiter *waiter)
 static void take_look(struct waiter *parent, struct bytes reply)
 {
     if (buf_size(&parent->last_reply) > 0) {
-        interrupt(parent, buf_bytes(&parent->last_reply));
+        interrupt_pipeline(parent, buf_bytes(&parent->last_reply));
     } else if (!condition_holds(reply)) {
-        attempt(parent, (uint32_t)(parent->granted - parent->children));
+        send_attempt(parent, (uint32_t)(parent->granted - parent->children));
     } else if (++parent->deferrals % DEFERRALS_MAX == 0) {
-        attempt(parent, WAIT_ALL_KEYS);
+        send_attempt(parent, WAIT_ALL_KEYS);
     } else {
-        go_on_waiting(parent);
+        resume_waiting(parent);
     }
 }
 
@@ -432,21 +433,22 @@ static void on_step(struct node_request *step, struct bytes reply)
     waiter->is_looking = false;
     const struct bytes missed = buf_bytes(&waiter->missed);
     if (missed.size > 0 && !blocking_has_entries(reply, missed)) {
-        finish(waiter, missed);
+        finish_waiter(waiter, missed);
     } else if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
                !can_outlast(waiter->parent, reply)) {
-        interrupt(waiter->parent, reply);
+        interrupt_pipeline(waiter->parent, reply);
     } else if (waiter->parent != NULL
                    ? has_failed
                    : can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
         put_aside(waiter, PLACE_PAUSE_MS);
     } else if (can_outlast(waiter, reply)) {
-        go_on_waiting(waiter);
+        resume_waiting(waiter);
     } else if (has_lost_group(waiter, reply)) {
-        refuse(waiter, "NOGROUP",
-               "the stream key or consumer group this client was blocked on no longer exists");
+        refuse_waiter(
+            waiter, "NOGROUP",
+            "the stream key or consumer group this client was blocked on no longer exists");
     } else if (has_failed) {
-        finish(waiter, reply);
+        finish_waiter(waiter, reply);
     } else if (has_looked) {
         take_look(waiter, reply);
     } else if (waiter->state == WAITER_LOCATING) {
@@ -457,7 +459,7 @@ static void on_step(struct node_request *step, struct bytes reply)
         take_nothing(waiter);
     } else {
         request->version = step->version;
-        finish(waiter, reply);
+        finish_waiter(waiter, reply);
     }
 }
 
@@ -486,12 +488,12 @@ void blocking_submit(struct router *router, struct node_request *request)
     request->waiter = waiter;
     request_move(request, REQUEST_BLOCKED);
     if (!fits) {
-        refuse(waiter, "TOOBIG",
-               "a blocking command may wait for at most 16384 keys of 4 MiB in all");
+        refuse_waiter(waiter, "TOOBIG",
+                      "a blocking command may wait for at most 16384 keys of 4 MiB in all");
         return;
     }
     if (waits->memory > WAITING_BYTES_MAX) {
-        refuse(waiter, "BUSY", "too many blocking commands are waiting on this node");
+        refuse_waiter(waiter, "BUSY", "too many blocking commands are waiting on this node");
         return;
     }
     if (waiter->blocking.timeout_ms > 0) {
@@ -512,11 +514,11 @@ void blocking_submit(struct router *router, struct node_request *request)
     const bool is_halted = request->pipeline != NULL && request->pipeline->is_halted;
     if (leader == NODE_NONE || is_halted || waiter->must_follow ||
         blocking_needs_last_ids(&waiter->blocking)) {
-        locate(waiter);
+        locate_last_ids(waiter);
         return;
     }
     channel_join(waiter, group, leader);
-    go_on_waiting(waiter);
+    resume_waiting(waiter);
 }
 
 void waiter_granted(struct waiter *waiter, uint32_t key)
@@ -527,7 +529,7 @@ void waiter_granted(struct waiter *waiter, uint32_t key)
             (void)take_next_grant(waiter->parent); /* There is one. */
         }
     } else if (waiter->state != WAITER_TRYING) {
-        attempt(waiter, key);
+        send_attempt(waiter, key);
     }
 }
 
@@ -564,7 +566,7 @@ void waiter_missed(struct waiter *waiter, struct bytes reply)
     waiter = root_of(waiter);
     /* An attempt may still find these entries, together with those of its other streams. */
     if (buf_size(&waiter->missed) > 0 && waiter->state != WAITER_TRYING) {
-        finish(waiter, buf_bytes(&waiter->missed));
+        finish_waiter(waiter, buf_bytes(&waiter->missed));
     }
 }
 
@@ -575,8 +577,9 @@ void waiter_cut_off(struct waiter *waiter)
         return; /* It ends with its attempt, or is cut off later. */
     }
     Q_MARK(WAITER_CUT_OFF);
-    refuse(waiter, "CLUSTERDOWN",
-           "no leader has answered this node while the command was blocked; nothing was done");
+    refuse_waiter(
+        waiter, "CLUSTERDOWN",
+        "no leader has answered this node while the command was blocked; nothing was done");
 }
 
 void waiter_displace(struct waiter *waiter)
@@ -603,7 +606,7 @@ void waiters_place(struct router *router)
         struct waiter *waiter = LIST_ITEM(due.next, struct waiter, link);
         list_remove(&waiter->link);
         if (waiter->state == WAITER_UNPLACED) {
-            locate(waiter);
+            locate_last_ids(waiter);
         }
     }
 }
@@ -622,9 +625,9 @@ void waiters_expire(struct router *router)
             continue; /* It ends with the step that is under way, or after it. */
         }
         if (waiter->is_overdue) {
-            attempt(waiter, WAIT_ALL_KEYS);
+            send_attempt(waiter, WAIT_ALL_KEYS);
         } else {
-            check(waiter);
+            check_before_timeout(waiter);
         }
     }
 }
@@ -636,8 +639,8 @@ void waiters_stop(struct router *router)
     while (waiters->count > 0) {
         struct hash_entry *link = hash_table_next_chain(waiters, &place);
         if (link != NULL) {
-            refuse(root_of(LIST_ITEM(link, struct waiter, id_link)), "CLUSTERDOWN",
-                   "this node is stopping; nothing was done");
+            refuse_waiter(root_of(LIST_ITEM(link, struct waiter, id_link)), "CLUSTERDOWN",
+                          "this node is stopping; nothing was done");
         } else {
             place = 0; /* The table has shrunk. */
         }

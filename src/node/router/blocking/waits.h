@@ -128,7 +128,7 @@ void channel_join(struct waiter *waiter, group_id group, node_id leader);
 void channel_register(struct waiter *waiter);
 void channel_leave(struct waiter *waiter);
 /* Sends a message that names a waiter, if the channel has a session. */
-void channel_tell(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter);
+void wait_channel_send(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter);
 void channels_receive(struct router *router, node_id from, const struct wait_message *message);
 void channels_leader_changed(struct router *router, group_id group, node_id leader);
 void channels_peer_lost(struct router *router, node_id peer);
@@ -140,7 +140,7 @@ void channels_stop(struct router *router);
 /* wait_sessions.c */
 void sessions_receive(struct router *router, node_id from, const struct wait_message *message);
 /* Keys of the group may have gone to another shard. */
-void sessions_note_handover(struct router *router, group_id group);
+void sessions_note_migration(struct router *router, group_id group);
 void sessions_end_group(struct router *router, group_id group);
 void sessions_peer_lost(struct router *router, node_id peer);
 void sessions_tick(struct router *router);

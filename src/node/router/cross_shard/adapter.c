@@ -65,7 +65,7 @@ static uint64_t wall_ms(void *context)
 static uint64_t process(void *context)
 {
     struct router *router = context;
-    return resolver_process(router->ctx);
+    return outcome_lookup_process(router->ctx);
 }
 
 /* A refusal that comes long before the call's time is up is about the request, such as a full disk,
@@ -118,13 +118,13 @@ static void send(void *context, const struct shard_call *asked, const struct req
 static bool is_busy(void *context, group_id group)
 {
     const struct router *router = context;
-    return busy_holds_up_group(router->groups, group);
+    return stall_holds_up_group(router->groups, group);
 }
 
 static bool has_busy_leader(void *context, group_id group)
 {
     const struct router *router = context;
-    return busy_holds_up_leader(router->groups, group);
+    return stall_holds_up_leader(router->groups, group);
 }
 
 /* ---- the host: the map ---- */
@@ -238,7 +238,7 @@ static struct machine *led(void *context, group_id group)
 static void judge_read(void *context, int err)
 {
     struct router *router = context;
-    node_judge_read(router->ctx, err);
+    node_check_read(router->ctx, err);
 }
 
 static bool may_have_changed(void *context, group_id group, struct bytes list, bool counts_flush)
@@ -447,18 +447,18 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
  * cluster version 4 on, it stays in its shard instead (reservations.h). */
 bool cross_shard_takes_over(struct cross_shard *cross_shard,
                             const struct node_request *request,
-                            const struct reply_elsewhere *elsewhere,
+                            const struct reply_redirect *elsewhere,
                             struct takeover_gate **out_gate)
 {
     const bool waits_for_key =
-        elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX;
+        elsewhere->cause == REDIRECT_LOCKED && request->turned_away >= LOCKED_TRIES_MAX;
     const struct node_context *ctx = cross_shard->router->ctx;
     const bool waits_for_shard =
-        elsewhere->cause == ELSEWHERE_PAUSED && request->turned_away >= PAUSED_TRIES_MAX &&
+        elsewhere->cause == REDIRECT_PAUSED && request->turned_away >= PAUSED_TRIES_MAX &&
         keyspace_crosses_shards(ctx, node_keyspace(ctx, request->request.keyspace));
     if (!(waits_for_key || waits_for_shard) || stays_split(&request->request) ||
         grants_at_release(cross_shard->router)) {
-        return elsewhere->cause == ELSEWHERE_SPANS;
+        return elsewhere->cause == REDIRECT_SPANS;
     }
     const uint64_t hash = waits_for_shard ? 0 : hash_bytes(request_first_key(&request->request));
     struct takeover_gate *gate = &cross_shard->gates[(hash + request->group) % GATE_COUNT];
@@ -598,7 +598,7 @@ Q_NOINLINE void cross_shard_route(struct router *router,
         request_refuse_gone(router, request);
     } else if (!ctx->booted) {
         request->turned_away++; /* Until the cluster's version is known. */
-        request_wait_a_moment(router, request);
+        request_retry_later(router, request);
     } else if (cross_shard_can_take(ctx, request)) {
         cross_shard_take(router->cross_shard, request, gate);
     } else if (cross_shard_is_only_way(ctx, &request->request)) {

@@ -9,7 +9,7 @@
 #define GROUP_SEVERAL ((group_id)UINT32_MAX)
 
 struct cross_shard;
-struct reply_elsewhere;
+struct reply_redirect;
 struct takeover_gate;
 
 /* The caller owns the result. */
@@ -33,7 +33,7 @@ bool cross_shard_is_only_way(const struct node_context *ctx, const struct reques
  * has admitted it. */
 bool cross_shard_takes_over(struct cross_shard *cross_shard,
                             const struct node_request *request,
-                            const struct reply_elsewhere *elsewhere,
+                            const struct reply_redirect *elsewhere,
                             struct takeover_gate **out_gate);
 /* Whether one that was submitted can. */
 bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request);

@@ -31,5 +31,5 @@ void awaiting_answer(struct router *router, struct replica *replica, struct node
     router->read_bytes += buf_size(&reply);
     request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
-    node_judge_read(router->ctx, err);
+    node_check_read(router->ctx, err);
 }

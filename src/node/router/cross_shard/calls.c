@@ -15,7 +15,7 @@
 
 typedef void (*answer_fn)(void *owner, void *detail, const struct call_result *result);
 
-static void conclude(struct coordination *transaction, enum verdict verdict)
+static void conclude_call(struct coordination *transaction, enum verdict verdict)
 {
     transaction->verdict = verdict > transaction->verdict ? verdict : transaction->verdict;
 }
@@ -24,7 +24,7 @@ void coordination_fail(struct coordination *transaction, const char *prefix, con
 {
     buf_clear(&transaction->error);
     reply_error(&transaction->error, prefix, "%s; nothing was done", text);
-    conclude(transaction, VERDICT_FAIL);
+    conclude_call(transaction, VERDICT_FAIL);
 }
 
 void coordination_fail_too_big(struct coordination *transaction)
@@ -103,7 +103,7 @@ static void take_abort(struct coordination *transaction, struct reader *r)
     if (transaction->head.round > 1 || transaction->may_be_decided) {
         transaction->head.patience_ms *= transaction->head.patience_ms < UINT32_MAX / 2 ? 2 : 1;
     }
-    conclude(transaction, VERDICT_RESTART);
+    conclude_call(transaction, VERDICT_RESTART);
 }
 
 /* Anything but ANSWER_OK. */
@@ -116,25 +116,25 @@ static void take_setback(struct coordination *transaction,
     if (result->outcome == CALL_REFUSED) {
         buf_clear(&transaction->error);
         buf_append(&transaction->error, result->rest);
-        conclude(transaction, VERDICT_FAIL);
+        conclude_call(transaction, VERDICT_FAIL);
     } else if (result->outcome != CALL_ANSWERED) {
         transaction->unreached = shard->group;
-        conclude(transaction, VERDICT_UNREACHED);
+        conclude_call(transaction, VERDICT_UNREACHED);
     } else if (result->answer == ANSWER_WAIT) {
         queue_note_place(transaction, shard, result->rest);
         workspace_unload(&transaction->workspace, shard);
-        conclude(transaction, VERDICT_WAIT);
+        conclude_call(transaction, VERDICT_WAIT);
     } else if (result->answer == ANSWER_MOVED) {
         const uint64_t reshard = read_u64(&r);
         host->learn(host->context, shard->group, reshard, read_u16(&r));
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     } else if (result->answer == ANSWER_ABORTED) {
         take_abort(transaction, &r);
     } else if (result->answer == ANSWER_TOO_BIG) {
         coordination_fail(transaction, "TOOBIG",
                           "the row of one key and of its request id exceed 36 MiB");
     } else {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     }
 }
 
@@ -153,7 +153,7 @@ static bool may_load(struct coordination *transaction,
     } else if (workspace_is_too_big(&transaction->workspace)) {
         coordination_fail_too_big(transaction);
     } else if (!coordination_has_room(transaction, result->rest.size)) {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     } else {
         return true;
     }
@@ -169,7 +169,7 @@ static void take_answer(struct coordination *transaction,
 {
     if (may_load(transaction, shard, result) &&
         !load(&transaction->workspace, shard, result->rest)) {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
@@ -196,7 +196,7 @@ static void send_lock(struct coordination *transaction,
     if (transaction->awaits_grants) {
         const size_t head_size = buf_size(head);
         buf_append_uint(head, shard->lock.needs_round ? ACQUIRE_YIELDS : 0, 1);
-        sharing_choose(&transaction->shared, &coordinator->uses, shard->group, keys, head);
+        shared_locks_choose(&transaction->shared, &coordinator->uses, shard->group, keys, head);
         args[0] = bytes_of(buf_bytes(head).data, head_size);
         args[1] = bytes_of(args[0].data + head_size, buf_size(head) - head_size);
         lock.op = lock.op == OP_LOCK ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
@@ -239,7 +239,7 @@ static void renewal_answered(void *owner, void *detail, const struct call_result
         struct reader r = reader_of(result->rest);
         shard->state.stamp = shard_state_read(&r).stamp;
     } else if (result->outcome == CALL_ANSWERED && result->answer == ANSWER_WAIT) {
-        conclude(owner, VERDICT_RESTART); /* An older transaction has taken the keys. */
+        conclude_call(owner, VERDICT_RESTART); /* An older transaction has taken the keys. */
     } else {
         take_setback(owner, shard, result);
     }
@@ -260,7 +260,7 @@ static void pages_answered(void *owner, void *key, const struct call_result *res
     struct coordination *transaction = owner;
     if (may_load(transaction, workspace_key_shard(key), result) &&
         !workspace_load_pages(&transaction->workspace, key, result->rest)) {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
@@ -314,7 +314,7 @@ static void send_validation(struct coordination *transaction,
     request.args = args;
     request.arg_count = 2;
     if (args[1].size > CROSS_SHARD_MESSAGE_MAX) {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     } else if (args[1].size > 0) {
         send(transaction, shard, &request, validation_answered);
     }
@@ -331,7 +331,7 @@ static void ids_answered(void *owner, void *first, const struct call_result *res
     struct coordination *transaction = owner;
     if (may_load(transaction, member_id_shard(first), result) &&
         !workspace_load_ids(first, result->rest)) {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
@@ -385,7 +385,7 @@ static void part_answered(void *owner, void *shard, const struct call_result *re
     struct coordination *transaction = owner;
     if (has_succeeded(transaction, shard, result) &&
         !workspace_load_part(&transaction->workspace, result->rest)) {
-        conclude(transaction, VERDICT_RESTART);
+        conclude_call(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
@@ -395,7 +395,7 @@ static void staging_answered(void *owner, void *shard, const struct call_result 
     struct coordination *transaction = owner;
     if (has_succeeded(transaction, shard, result)) {
         if (!workspace_note_staged(&transaction->workspace, result->rest)) {
-            conclude(transaction, VERDICT_RESTART);
+            conclude_call(transaction, VERDICT_RESTART);
         }
         const uint64_t now_ms = now_ms_of(transaction);
         transaction->order.deadline_ms += now_ms - transaction->transfer.credited_ms;
@@ -482,7 +482,7 @@ static void decision_answered(void *owner, void *shard, const struct call_result
         transaction->may_be_decided = false;
     } else if (!is_ok(result)) {
         transaction->has_lost_answer = true;
-        conclude(transaction, is_answered ? VERDICT_FAIL : VERDICT_WAIT);
+        conclude_call(transaction, is_answered ? VERDICT_FAIL : VERDICT_WAIT);
     } else if (result->rest.size > 0) {
         struct reader r = reader_of(result->rest);
         transaction->decided_at = read_u64(&r);
@@ -519,7 +519,7 @@ static void commit_answered(void *owner, void *shard, const struct call_result *
     if (is_ok(result)) {
         workspace_unload(&transaction->workspace, shard);
     } else {
-        conclude(transaction, VERDICT_WAIT);
+        conclude_call(transaction, VERDICT_WAIT);
     }
     coordination_answered(transaction);
 }

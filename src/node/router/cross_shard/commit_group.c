@@ -101,7 +101,9 @@ static void retry_others(struct commit_group *group,
     }
 }
 
-static void answer(struct commit_group *group, struct member *member, struct transaction_end end)
+static void answer_member(struct commit_group *group,
+                          struct member *member,
+                          struct transaction_end end)
 {
     struct cross_shard_stats *stats = &group->grouping->stats;
     const struct transaction_order order = member->order;
@@ -115,7 +117,7 @@ static void answer(struct commit_group *group, struct member *member, struct tra
     } else if (group->count > 1) {
         stats->failed++;
     }
-    end.times.heaviest = group->count > 1 ? 0 : end.times.heaviest; /* It may be another's. */
+    end.times.slowest = group->count > 1 ? 0 : end.times.slowest; /* It may be another's. */
     end.times.ms[TIME_LOCK] += (uint32_t)time_until(group->started_ms, member->queued_ms);
     if (is_follower(member) || group->queue->awaited_count == 0) {
         member_free(group->grouping, member);
@@ -163,7 +165,7 @@ static void group_done(void *owner, const struct transaction_end *end)
         if (member->order.done == NULL) {
             member_free(grouping, member);
         } else if (shares_outcome(group, member, end, now_ms)) {
-            answer(group, member, *end);
+            answer_member(group, member, *end);
         } else {
             member_refuse_stopping(grouping, member);
         }
@@ -318,7 +320,7 @@ static void add_followers(struct commit_group *group, struct member *member, siz
 }
 
 /* Waiting members go first. Their pipelines share the remaining places equally. */
-static void fill(struct commit_group *group)
+static void fill_group(struct commit_group *group)
 {
     struct list *waiting = &group->queue->waiting;
     while (!list_is_empty(waiting) && has_room(group, 0) &&
@@ -364,7 +366,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
                                    .count_max = GROUP_MEMBERS_MAX};
     list_init(&group->members);
     list_append(&grouping->groups, &group->link);
-    fill(group);
+    fill_group(group);
     queue->newest = group;
     queue->start_by_ms =
         now_ms + min_u64(time_until(group->deadline_ms, now_ms) / HOLD_PART, HOLD_MS_MAX);

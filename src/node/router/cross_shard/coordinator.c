@@ -78,7 +78,7 @@ bool coordination_has_room(const struct coordination *transaction, size_t size)
            coordinator->all.next == &transaction->link;
 }
 
-static void schedule(struct coordination *transaction)
+static void schedule_transaction(struct coordination *transaction)
 {
     count_rows(transaction, workspace_bytes(&transaction->workspace));
     list_remove(&transaction->due_link);
@@ -101,7 +101,7 @@ void coordination_wait(struct coordination *transaction, enum phase phase, uint6
     transaction->phase = phase;
     transaction->waiting_since_ms = now_ms;
     transaction->due_ms = now_ms + (delay_ms < left_ms ? delay_ms : left_ms);
-    schedule(transaction);
+    schedule_transaction(transaction);
 }
 
 bool coordination_extend(struct coordination *transaction, enum transaction_delay delay)
@@ -120,7 +120,7 @@ void coordination_answered(struct coordination *transaction)
 {
     Q_CHECK(transaction->open_count > 0);
     transaction->open_count--;
-    schedule(transaction);
+    schedule_transaction(transaction);
 }
 
 static int compare_finished(const void *a, const void *b)
@@ -240,8 +240,8 @@ uint64_t coordinator_deadline(const struct coordinator *coordinator)
 
 /* ---- beginning and end ---- */
 
-static struct coordination *add(struct coordinator *coordinator,
-                                const struct transaction_order *order)
+static struct coordination *add_transaction(struct coordinator *coordinator,
+                                            const struct transaction_order *order)
 {
     const struct cross_shard_host *host = coordinator->host;
     struct coordination *transaction = heap_alloc(sizeof *transaction);
@@ -268,7 +268,7 @@ static struct coordination *add(struct coordinator *coordinator,
 
 void coordinator_begin(struct coordinator *coordinator, const struct transaction_order *order)
 {
-    struct coordination *transaction = add(coordinator, order);
+    struct coordination *transaction = add_transaction(coordinator, order);
     buf_append(&transaction->request_id, order->request_id);
     if (order->gate != NULL) {
         takeover_gate_enter(order->gate);
@@ -277,7 +277,7 @@ void coordinator_begin(struct coordinator *coordinator, const struct transaction
 
 void coordinator_pause(struct coordinator *coordinator, const struct transaction_order *order)
 {
-    struct coordination *transaction = add(coordinator, order);
+    struct coordination *transaction = add_transaction(coordinator, order);
     const uint64_t now_ms = now_ms_of(coordinator);
     const uint32_t limit_ms =
         order->deadline_ms > now_ms ? (uint32_t)(order->deadline_ms - now_ms) : 0;

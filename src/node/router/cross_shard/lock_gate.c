@@ -10,12 +10,12 @@
 static uint16_t gated_slot(const struct replica *replica, struct bytes key)
 {
     const struct lock_gate *gate = &replica->requests->lock_gate;
-    const struct handover *handover = &replica->machine.handover;
+    const struct slot_ownership *ownership = &replica->machine.ownership;
     const uint16_t slot = slot_of_key(key);
     const bool is_gated =
         slot >= gate->from && slot < gate->end &&
-        placement_index_of_key(&handover->tables->before, key) == handover->index &&
-        placement_index_of_key(&handover->tables->after, key) != handover->index;
+        placement_index_of_key(&ownership->tables->before, key) == ownership->index &&
+        placement_index_of_key(&ownership->tables->after, key) != ownership->index;
     return is_gated ? slot : SLOT_COUNT;
 }
 

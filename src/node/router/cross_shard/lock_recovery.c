@@ -110,9 +110,9 @@ static void send_id(const struct cross_shard_host *host,
 
 /* A shard is removed only after its locks and decisions are: one that is gone waits for no writes,
  * and has committed nothing that is still to be delivered. */
-static void settle(struct lock_recovery *recovery,
-                   const struct machine *machine,
-                   const struct lock_owner *row)
+static void settle_decisions(struct lock_recovery *recovery,
+                             const struct machine *machine,
+                             const struct lock_owner *row)
 {
     const struct cross_shard_host *host = recovery->host;
     const bool is_committed = row->state == LOCK_COMMITTED;
@@ -148,10 +148,10 @@ static void settle(struct lock_recovery *recovery,
     task_answered(task, NULL, NULL);
 }
 
-static void look_at(struct lock_recovery *recovery,
-                    const struct machine *machine,
-                    struct lock_owner *row,
-                    uint64_t now_ms)
+static void check_lock_owner(struct lock_recovery *recovery,
+                             const struct machine *machine,
+                             struct lock_owner *row,
+                             uint64_t now_ms)
 {
     const group_id group = machine->group;
     const struct cross_shard_host *host = recovery->host;
@@ -165,7 +165,7 @@ static void look_at(struct lock_recovery *recovery,
         if (class_of(row) != DELIVERY_SMALL) {
             row->recover_at_ms += host->decision_keep_ms; /* Not while its calls are open. */
         }
-        settle(recovery, machine, row);
+        settle_decisions(recovery, machine, row);
     } else if (row->state == LOCK_COMMITTED) {
         send_id(host, NULL, group, (struct request){.op = OP_FORGET, .a = 1}, row->head.id);
     } else {
@@ -194,7 +194,7 @@ static bool deliver_oldest(struct lock_recovery *recovery, uint64_t now_ms)
         }
     }
     if (oldest != NULL) {
-        look_at(recovery, home, oldest, now_ms);
+        check_lock_owner(recovery, home, oldest, now_ms);
     }
     return oldest != NULL;
 }
@@ -227,7 +227,7 @@ void lock_recovery_turn(struct lock_recovery *recovery)
             }
             if (row->recover_at_ms == 0 ||
                 (row->recover_at_ms <= now_ms && class_of(row) == DELIVERY_SMALL)) {
-                look_at(recovery, machine, row, now_ms);
+                check_lock_owner(recovery, machine, row, now_ms);
             } else if (row->recover_at_ms < now_ms) {
                 has_due_delivery = true;
             }

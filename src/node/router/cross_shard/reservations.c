@@ -56,7 +56,8 @@ static void reservation_free(struct reservation *reservation)
 
 /* ---- joining ---- */
 
-static struct reservation *add(struct router *router, const struct node_request *request)
+static struct reservation *add_reservation(struct router *router,
+                                           const struct node_request *request)
 {
     struct reservations *all = &router->reservations;
     const uint64_t wall_us = cluster_clock_now(router->links) * 1000;
@@ -66,12 +67,13 @@ static struct reservation *add(struct router *router, const struct node_request 
     const uint64_t waited_us = (uint64_t)request->times.ms[TIME_LOCK] * 1000;
     struct reservation *reservation = heap_alloc(sizeof *reservation);
     /* The node's transactions are numbered under its process id, so these take the complement. */
-    reservation->head = (struct lock_head){.id = {all->last_number, ~resolver_process(router->ctx)},
-                                           .age = wall_us > waited_us ? wall_us - waited_us : 0,
-                                           .map_version = router->ctx->view.map->version,
-                                           .home = request->group,
-                                           .round = 1,
-                                           .patience_ms = 2 * router->ctx->options.election_max_ms};
+    reservation->head =
+        (struct lock_head){.id = {all->last_number, ~outcome_lookup_process(router->ctx)},
+                           .age = wall_us > waited_us ? wall_us - waited_us : 0,
+                           .map_version = router->ctx->view.map->version,
+                           .home = request->group,
+                           .round = 1,
+                           .patience_ms = 2 * router->ctx->options.election_max_ms};
     reservation->keyspace = request->request.keyspace;
     reservation->began_ms = router->ctx->now_ms;
     reservation->id = all->last_id;
@@ -83,7 +85,7 @@ static struct reservation *add(struct router *router, const struct node_request 
 /* A shard names one locked key at a time, so a command keeps those of its last reservation. */
 static void list_keys(struct router *router,
                       const struct node_request *request,
-                      const struct reply_elsewhere *elsewhere,
+                      const struct reply_redirect *elsewhere,
                       struct buf *out)
 {
     struct list *all = &router->reservations.all;
@@ -95,7 +97,7 @@ static void list_keys(struct router *router,
             buf_append(out, buf_bytes(&last->keys));
         }
     }
-    bool is_listed = elsewhere->cause != ELSEWHERE_LOCKED;
+    bool is_listed = elsewhere->cause != REDIRECT_LOCKED;
     for (struct reader r = reader_of(buf_bytes(out)); !is_listed && reader_left(&r) > 0;) {
         is_listed = bytes_equal(read_sized(&r), elsewhere->key);
     }
@@ -124,17 +126,17 @@ static struct reservation *find_or_add(struct router *router,
     if (request->turned_away < TRIES_MIN || count >= RESERVATIONS_MAX) {
         return NULL;
     }
-    struct reservation *reservation = add(router, request);
+    struct reservation *reservation = add_reservation(router, request);
     buf_append(&reservation->keys, keys);
     return reservation;
 }
 
 void reservations_join(struct router *router,
                        struct node_request *request,
-                       const struct reply_elsewhere *elsewhere)
+                       const struct reply_redirect *elsewhere)
 {
     const bool is_locked =
-        elsewhere->cause == ELSEWHERE_LOCKED || elsewhere->cause == ELSEWHERE_PAUSED;
+        elsewhere->cause == REDIRECT_LOCKED || elsewhere->cause == REDIRECT_PAUSED;
     if (!is_locked || !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
         request->reservation = is_locked ? RESERVATION_NONE : 0;
         return;
@@ -168,7 +170,10 @@ static void call_done(struct node_request *call, struct bytes reply)
     router->reservations.due_ms = router->ctx->now_ms;
 }
 
-static void send(struct router *router, struct reservation *reservation, enum step step, enum op op)
+static void send_reservation(struct router *router,
+                             struct reservation *reservation,
+                             enum step step,
+                             enum op op)
 {
     struct buf head = {0};
     uint8_t options[5];
@@ -231,7 +236,7 @@ static bool is_in_use(const struct router *router, const struct reservation *res
 }
 
 /* Gives its commands more time if the queue has moved, and sends them if it is granted. */
-static void tell_commands(struct router *router, struct reservation *reservation)
+static void update_commands(struct router *router, struct reservation *reservation)
 {
     struct list granted;
     list_init(&granted);
@@ -250,30 +255,30 @@ static void tell_commands(struct router *router, struct reservation *reservation
     requests_route_all(router, &granted);
 }
 
-static void advance(struct router *router, struct reservation *reservation)
+static void advance_reservation(struct router *router, struct reservation *reservation)
 {
     const bool is_queued = reservation->step == STEP_QUEUED;
     reservation->is_due = false;
     if (reservation->step == STEP_NEW) {
-        send(router, reservation, STEP_QUEUED, OP_ACQUIRE_TO_FREE);
+        send_reservation(router, reservation, STEP_QUEUED, OP_ACQUIRE_TO_FREE);
     } else if (reservation->step == STEP_RELEASED) {
         reservation_free(reservation);
     } else if (is_queued && reservation->answer == ANSWER_OK) {
         Q_MARK(LOCK_RESERVED);
         reservation->step = STEP_GRANTED;
-        tell_commands(router, reservation);
-        send(router, reservation, STEP_GRANTED, OP_AWAIT);
+        update_commands(router, reservation);
+        send_reservation(router, reservation, STEP_GRANTED, OP_AWAIT);
     } else if (is_queued && reservation->answer == ANSWER_WAIT &&
                router->ctx->now_ms < reservation->wanted_until_ms) {
-        tell_commands(router, reservation);
-        send(router, reservation, STEP_QUEUED, OP_AWAIT);
+        update_commands(router, reservation);
+        send_reservation(router, reservation, STEP_QUEUED, OP_AWAIT);
     } else if (reservation->answer == ANSWER_OK && is_in_use(router, reservation)) {
         reservation->is_due = true;
         if (router->reservations.due_ms == UINT64_MAX) {
             router->reservations.due_ms = router->ctx->now_ms + 1;
         }
     } else {
-        send(router, reservation, STEP_RELEASED, OP_COMMIT);
+        send_reservation(router, reservation, STEP_RELEASED, OP_COMMIT);
     }
 }
 
@@ -285,7 +290,7 @@ Q_NOINLINE void reservations_turn(struct router *router)
         struct reservation *reservation = reservation_at(link);
         link = link->next;
         if (reservation->is_due) {
-            advance(router, reservation);
+            advance_reservation(router, reservation);
         }
     }
 }

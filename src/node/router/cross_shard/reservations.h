@@ -10,7 +10,7 @@
 
 #include "node/router/request/requests.h"
 
-struct reply_elsewhere;
+struct reply_redirect;
 
 /* As `reservation` of a request that has met a lock, and only tries again after a delay. */
 #define RESERVATION_NONE UINT32_MAX
@@ -28,7 +28,7 @@ struct reservations {
 /* Sets request->reservation of a request that was turned away. */
 void reservations_join(struct router *router,
                        struct node_request *request,
-                       const struct reply_elsewhere *elsewhere);
+                       const struct reply_redirect *elsewhere);
 void reservations_turn(struct router *router);
 /* After requests_stop. */
 void reservations_deinit(struct reservations *reservations);

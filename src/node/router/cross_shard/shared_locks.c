@@ -22,7 +22,7 @@ static uint16_t tag_of(uint64_t hash)
     return (uint16_t)(hash >> 48);
 }
 
-void sharing_begin(struct shared_keys *shared, const struct workspace *workspace)
+void shared_locks_begin(struct shared_keys *shared, const struct workspace *workspace)
 {
     buf_clear(&shared->keys);
     /* MSET and DEL look at no values, and write all their keys. */
@@ -33,10 +33,10 @@ void sharing_begin(struct shared_keys *shared, const struct workspace *workspace
                                            : SHARES_NOTHING;
 }
 
-static bool predict(struct shared_keys *shared,
-                    const struct key_uses *uses,
-                    group_id group,
-                    struct bytes key)
+static bool predict_shared(struct shared_keys *shared,
+                           const struct key_uses *uses,
+                           group_id group,
+                           struct bytes key)
 {
     const uint64_t hash = hash_bytes(key);
     const struct key_use *use = &uses->by_hash[hash % KEY_USE_COUNT];
@@ -48,11 +48,11 @@ static bool predict(struct shared_keys *shared,
     return true;
 }
 
-void sharing_choose(struct shared_keys *shared,
-                    const struct key_uses *uses,
-                    group_id group,
-                    struct bytes keys,
-                    struct buf *out)
+void shared_locks_choose(struct shared_keys *shared,
+                         const struct key_uses *uses,
+                         group_id group,
+                         struct bytes keys,
+                         struct buf *out)
 {
     if (shared->mode == SHARES_NOTHING || shared->has_mispredicted) {
         return;
@@ -61,7 +61,8 @@ void sharing_choose(struct shared_keys *shared,
         unsigned bits = 0;
         for (unsigned i = 0; i < 8 && reader_left(&r) > 0; i++) {
             const struct bytes key = read_sized(&r);
-            bits |= shared->mode == SHARES_ALL || predict(shared, uses, group, key) ? 1U << i : 0;
+            bits |= shared->mode == SHARES_ALL || predict_shared(shared, uses, group, key) ? 1U << i
+                                                                                           : 0;
         }
         buf_append_uint(out, bits, 1);
     }
@@ -115,7 +116,7 @@ static bool has_number(const struct buf *sorted, uint64_t number)
 }
 
 /* A key that is only ever written takes no place. */
-static void learn(struct key_uses *uses, struct bytes key, const struct buf *writes)
+static void learn_key_uses(struct key_uses *uses, struct bytes key, const struct buf *writes)
 {
     const uint64_t hash = hash_bytes(key);
     struct key_use *use = &uses->by_hash[hash % KEY_USE_COUNT];
@@ -130,7 +131,7 @@ static void learn(struct key_uses *uses, struct bytes key, const struct buf *wri
 }
 
 /* True if the shard has a shared key that is written. It then has no shared keys any more. */
-static bool upgrade(struct shared_keys *shared, group_id group, const struct buf *writes)
+static bool upgrade_shared(struct shared_keys *shared, group_id group, const struct buf *writes)
 {
     struct shared_key *keys = (struct shared_key *)(void *)shared->keys.data;
     const size_t count = buf_size(&shared->keys) / sizeof *keys;
@@ -145,7 +146,9 @@ static bool upgrade(struct shared_keys *shared, group_id group, const struct buf
     return is_needed;
 }
 
-bool sharing_confirm(struct shared_keys *shared, struct key_uses *uses, struct workspace *workspace)
+bool shared_locks_confirm(struct shared_keys *shared,
+                          struct key_uses *uses,
+                          struct workspace *workspace)
 {
     struct buf writes = {0};
     struct buf reads = {0};
@@ -157,9 +160,9 @@ bool sharing_confirm(struct shared_keys *shared, struct key_uses *uses, struct w
         (void)workspace_list_reads(shard, &reads);
         for (struct reader r = reader_of(buf_bytes(&reads)); reader_left(&r) > 0;) {
             (void)read_u64(&r);
-            learn(uses, read_sized(&r), &writes);
+            learn_key_uses(uses, read_sized(&r), &writes);
         }
-        if (upgrade(shared, shard->group, &writes)) {
+        if (upgrade_shared(shared, shard->group, &writes)) {
             Q_MARK(LOCK_UPGRADED);
             workspace_unload(workspace, shard);
             shared->has_mispredicted = true;

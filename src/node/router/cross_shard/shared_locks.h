@@ -19,26 +19,26 @@ struct key_uses {
     } by_hash[KEY_USE_COUNT];
 };
 
-enum sharing { SHARES_NOTHING, SHARES_PREDICTED, SHARES_ALL };
+enum shared_locks { SHARES_NOTHING, SHARES_PREDICTED, SHARES_ALL };
 
 /* Of one transaction. Zeroed at first; the owner frees `keys`. */
 struct shared_keys {
     struct buf keys; /* Those that were predicted. */
-    enum sharing mode;
+    enum shared_locks mode;
     bool has_mispredicted;
 };
 
 /* An attempt begins with this workspace. */
-void sharing_begin(struct shared_keys *shared, const struct workspace *workspace);
+void shared_locks_begin(struct shared_keys *shared, const struct workspace *workspace);
 /* Appends ACQUIRE's bit for each key of a list. */
-void sharing_choose(struct shared_keys *shared,
-                    const struct key_uses *uses,
-                    group_id group,
-                    struct bytes keys,
-                    struct buf *out);
+void shared_locks_choose(struct shared_keys *shared,
+                         const struct key_uses *uses,
+                         group_id group,
+                         struct bytes keys,
+                         struct buf *out);
 /* Learns from a complete run. False: it writes shared keys, and their shards were unloaded. */
-bool sharing_confirm(struct shared_keys *shared,
-                     struct key_uses *uses,
-                     struct workspace *workspace);
+bool shared_locks_confirm(struct shared_keys *shared,
+                          struct key_uses *uses,
+                          struct workspace *workspace);
 
 #endif

@@ -62,7 +62,7 @@ static uint64_t capped(uint64_t pause_ms)
 
 /* ---- ends ---- */
 
-static void release(struct coordination *transaction)
+static void release_locks(struct coordination *transaction)
 {
     Q_CHECK(!transaction->may_be_decided);
     for (size_t i = 0; transaction->may_hold_locks && i < transaction->workspace.shard_count; i++) {
@@ -71,7 +71,7 @@ static void release(struct coordination *transaction)
     transaction->may_hold_locks = false;
 }
 
-static void end(struct coordination *transaction, enum transaction_outcome outcome)
+static void end_transaction(struct coordination *transaction, enum transaction_outcome outcome)
 {
     struct cross_shard_stats *stats = &transaction->coordinator->stats;
     const bool is_done = outcome == TRANSACTION_DONE;
@@ -85,10 +85,10 @@ static void end(struct coordination *transaction, enum transaction_outcome outco
     coordination_free(transaction);
 }
 
-static void refuse(struct coordination *transaction)
+static void refuse_transaction(struct coordination *transaction)
 {
-    release(transaction);
-    end(transaction, TRANSACTION_REFUSED);
+    release_locks(transaction);
+    end_transaction(transaction, TRANSACTION_REFUSED);
 }
 
 /* After a long wait for locks, a healthy shard may be unreached only because no time was left. */
@@ -99,7 +99,7 @@ static bool was_held_up_by_locks(const struct coordination *transaction)
            ms[TIME_LOCK] > 4 * (uint64_t)ms[TIME_LEADER] + PAUSE_MS_MAX;
 }
 
-static void give_up(struct coordination *transaction)
+static void abandon_transaction(struct coordination *transaction)
 {
     const struct cross_shard_host *host = transaction->coordinator->host;
     if (waits_for_reshard(transaction)) {
@@ -128,7 +128,7 @@ static void give_up(struct coordination *transaction)
                           "the keys stayed locked, or on their way to another shard, for longer "
                           "than the request may take");
     }
-    refuse(transaction);
+    refuse_transaction(transaction);
 }
 
 /* The leaders of its shards finish it or abort it. */
@@ -137,7 +137,7 @@ static void end_in_doubt(struct coordination *transaction)
     buf_clear(&transaction->error);
     reply_error(&transaction->error, "OUTCOMEUNKNOWN",
                 "- the transaction takes effect in all its shards or in none");
-    end(transaction, TRANSACTION_IN_DOUBT);
+    end_transaction(transaction, TRANSACTION_IN_DOUBT);
 }
 
 void coordination_stop(struct coordination *transaction)
@@ -146,12 +146,12 @@ void coordination_stop(struct coordination *transaction)
         transaction->phase == PHASE_COMMITTING ||
         (transaction->phase == PHASE_DECIDING && transaction->verdict == VERDICT_GO_ON);
     if (is_committed) {
-        end(transaction, TRANSACTION_DONE);
+        end_transaction(transaction, TRANSACTION_DONE);
     } else if (transaction->may_be_decided) {
         end_in_doubt(transaction);
     } else {
         coordination_fail(transaction, "CLUSTERDOWN", "this node is stopping");
-        end(transaction, TRANSACTION_REFUSED);
+        end_transaction(transaction, TRANSACTION_REFUSED);
     }
 }
 
@@ -234,7 +234,7 @@ static void begin_attempt(struct coordination *transaction)
     Q_CHECK(workspace->shards != NULL);
     transaction->takes_locks |= !workspace->is_read_only;
     transaction->awaits_grants = transaction->takes_locks && host->grants_at_release(host->context);
-    sharing_begin(&transaction->shared, workspace);
+    shared_locks_begin(&transaction->shared, workspace);
     transaction->has_lost_answer = false;
     transaction->head.id =
         (struct attempt_id){++coordinator->last_number, host->process(host->context)};
@@ -247,9 +247,9 @@ static void begin_attempt(struct coordination *transaction)
     ask_for_rows(transaction, true);
 }
 
-static void restart(struct coordination *transaction)
+static void restart_transaction(struct coordination *transaction)
 {
-    release(transaction);
+    release_locks(transaction);
     queue_leave(transaction);
     transaction->coordinator->host->abandon(&transaction->workspace);
     workspace_deinit(&transaction->workspace);
@@ -358,7 +358,7 @@ static bool reserve_memory(struct coordination *transaction)
     return true;
 }
 
-static void decide(struct coordination *transaction)
+static void decide_transaction(struct coordination *transaction)
 {
     workspace_release_memory(&transaction->workspace); /* Its entries make their own claims. */
     call_to_decide(transaction);
@@ -388,8 +388,8 @@ static void call_each(struct coordination *transaction,
 static bool confirm_sharing(struct coordination *transaction)
 {
     return !transaction->awaits_grants ||
-           sharing_confirm(&transaction->shared, &transaction->coordinator->uses,
-                           &transaction->workspace);
+           shared_locks_confirm(&transaction->shared, &transaction->coordinator->uses,
+                                &transaction->workspace);
 }
 
 /* Upgrading a shared lock after the transfer would repeat it. */
@@ -397,14 +397,14 @@ static void transfer(struct coordination *transaction)
 {
     const bool has_begun = transaction->transfer.attempt == transaction->head.id.number;
     if (!has_begun && !confirm_sharing(transaction)) {
-        restart(transaction);
+        restart_transaction(transaction);
         return;
     }
     call_to_transfer(transaction);
     coordination_wait(transaction, PHASE_FETCHING, 0);
 }
 
-static void act_on(struct coordination *transaction, enum run_result result)
+static void act_on_run(struct coordination *transaction, enum run_result result)
 {
     switch (result) {
     case RUN_COMPLETE:
@@ -412,7 +412,7 @@ static void act_on(struct coordination *transaction, enum run_result result)
             ask_for_rows(transaction, false);
         } else if (transaction->takes_locks) {
             announce_stamps(transaction);
-            decide(transaction);
+            decide_transaction(transaction);
         } else {
             call_each(transaction, call_to_validate, PHASE_VALIDATING);
         }
@@ -432,13 +432,13 @@ static void act_on(struct coordination *transaction, enum run_result result)
     case RUN_NEEDS_SHARDS:
         transaction->head.scope = LOCK_SHARD;
         transaction->takes_locks = true;
-        restart(transaction);
+        restart_transaction(transaction);
         return;
     case RUN_NEEDS_MEMORY: await_memory(transaction); return;
-    case RUN_IS_STALE: restart(transaction); return;
+    case RUN_IS_STALE: restart_transaction(transaction); return;
     case RUN_TOO_BIG:
         coordination_fail_too_big(transaction);
-        refuse(transaction);
+        refuse_transaction(transaction);
         return;
     }
 }
@@ -456,7 +456,7 @@ static void run(struct coordination *transaction)
     /* The time of a long script is not that of its shards. */
     const uint64_t took_ms = transaction->polled_ms - from_ms;
     transaction->times.ms[TIME_EXECUTION] += (uint32_t)took_ms;
-    transaction->times.heaviest = transaction->workspace.heaviest;
+    transaction->times.slowest = transaction->workspace.slowest;
     if (transaction->run_ms + took_ms <= host->run_ms_max) {
         transaction->run_ms += (uint32_t)took_ms;
         transaction->order.deadline_ms += took_ms;
@@ -466,7 +466,7 @@ static void run(struct coordination *transaction)
         transaction->head.patience_ms += 4 * (uint32_t)blocked_ms;
     }
     if (has_ended) {
-        act_on(transaction, result);
+        act_on_run(transaction, result);
     } else {
         coordination_wait(transaction, PHASE_RUNNABLE, 1);
     }
@@ -526,7 +526,7 @@ static void back_off_renewals(struct coordination *transaction)
     }
 }
 
-static void go_on(struct coordination *transaction)
+static void advance_transaction(struct coordination *transaction)
 {
     const struct workspace *workspace = &transaction->workspace;
     bool is_loaded = true;
@@ -538,10 +538,10 @@ static void go_on(struct coordination *transaction)
         transaction->transfer.latency_ms = now_ms_of(transaction) - transaction->renewed_ms;
     }
     if (transaction->phase == PHASE_VALIDATING) {
-        end(transaction, TRANSACTION_DONE);
+        end_transaction(transaction, TRANSACTION_DONE);
     } else if (transaction->phase == PHASE_PAUSING) {
         transaction->has_paused = true;
-        decide(transaction); /* It commits only if no shard has let go of its lock. */
+        decide_transaction(transaction); /* It commits only if no shard has let go of its lock. */
     } else if (workspace->long_script != NULL) {
         (needs_renewal(transaction) ? renew_for_script : run)(transaction);
     } else if (needs_renewal(transaction)) {
@@ -559,7 +559,7 @@ static void go_on(struct coordination *transaction)
 static void await_grants(struct coordination *transaction, enum verdict verdict)
 {
     if (verdict > VERDICT_WAIT) {
-        restart(transaction);
+        restart_transaction(transaction);
         return;
     }
     transaction->unreached = 0;
@@ -568,7 +568,7 @@ static void await_grants(struct coordination *transaction, enum verdict verdict)
         transaction->coordinator->stats.waits += crosses_shards(transaction);
     }
     if (queue_advance(transaction)) {
-        go_on(transaction);
+        advance_transaction(transaction);
     }
 }
 
@@ -578,16 +578,16 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
     const bool is_valid = transaction->phase == PHASE_VALIDATING && verdict == VERDICT_GO_ON;
     if (host->keyspace(host->context, transaction->order.keyspace) == NULL) {
         coordination_fail(transaction, "ERR", "the keyspace was dropped");
-        refuse(transaction);
+        refuse_transaction(transaction);
     } else if (transaction->workspace.is_killed) {
         buf_clear(&transaction->error);
         reply_error(&transaction->error, "ERR", SCRIPT_KILLED_TEXT);
-        refuse(transaction);
+        refuse_transaction(transaction);
     } else if (verdict == VERDICT_FAIL) {
-        refuse(transaction);
+        refuse_transaction(transaction);
     } else if (transaction->order.done == NULL || transaction->has_paused ||
                (is_late(transaction) && !is_valid)) {
-        give_up(transaction);
+        abandon_transaction(transaction);
     } else if (transaction->phase == PHASE_NEW) {
         begin_attempt(transaction);
     } else if (transaction->awaits_grants &&
@@ -597,19 +597,19 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
         ask_for_rows(transaction, true);
     } else if (verdict == VERDICT_GO_ON) {
         leave_queue(transaction);
-        go_on(transaction);
+        advance_transaction(transaction);
     } else if (verdict == VERDICT_WAIT && transaction->takes_locks) {
         transaction->unreached = 0;
         wait_in_queue(transaction);
     } else {
-        restart(transaction);
+        restart_transaction(transaction);
     }
 }
 
 /* ---- after DECIDE ---- */
 
 /* The client is answered when all shards show the writes, or when its time is up. */
-static void commit(struct coordination *transaction)
+static void commit_transaction(struct coordination *transaction)
 {
     const struct cross_shard_host *host = transaction->coordinator->host;
     const struct workspace *workspace = &transaction->workspace;
@@ -632,7 +632,7 @@ static void commit(struct coordination *transaction)
     if (is_delivered) {
         coordination_forget(transaction);
     }
-    end(transaction, TRANSACTION_DONE);
+    end_transaction(transaction, TRANSACTION_DONE);
 }
 
 /* Charges the phase that has ended to what it waited for. */
@@ -663,12 +663,12 @@ void coordination_advance(struct coordination *transaction)
         coordination_wait(transaction, PHASE_COMMITTING, REPEAT_MS);
     } else if (transaction->phase == PHASE_COMMITTING ||
                (transaction->phase == PHASE_DECIDING && verdict == VERDICT_GO_ON)) {
-        commit(transaction);
+        commit_transaction(transaction);
     } else if (verdict == VERDICT_FAIL || is_late(transaction)) {
         end_in_doubt(transaction);
     } else if (transaction->phase == PHASE_DECIDING) {
         coordination_wait(transaction, PHASE_IN_DOUBT, REPEAT_MS);
     } else {
-        decide(transaction);
+        decide_transaction(transaction);
     }
 }

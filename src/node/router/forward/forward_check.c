@@ -30,14 +30,13 @@ static uint64_t patience_ms(const struct node_context *ctx)
 
 static bool can_check(const struct router *router)
 {
-    return node_has_version(router->ctx, CLUSTER_VERSION_3) &&
-           groups_any_takes_part(router->groups);
+    return node_has_version(router->ctx, CLUSTER_VERSION_3) && groups_any_is_active(router->groups);
 }
 
-static void send(struct router *router,
-                 node_id to,
-                 node_id via,
-                 const struct check_message *message)
+static void send_check(struct router *router,
+                       node_id to,
+                       node_id via,
+                       const struct check_message *message)
 {
     const bool is_control = message->kind == CHECK_ASK_CONTROL || message->kind == CHECK_CONTROL;
     struct buf *out =
@@ -98,22 +97,22 @@ static void ask_through_others(struct router *router,
         const struct peer *relay =
             links_peer_at(router->links, peer->router->path.next_relay++ % count);
         if (relay != peer && relay->connected && relay->id != peer->router->path.via) {
-            send(router, peer->id, relay->id, question);
+            send_check(router, peer->id, relay->id, question);
             tried++;
         }
     }
 }
 
-static void probe(struct router *router, struct peer *peer)
+static void probe_peer(struct router *router, struct peer *peer)
 {
     struct peer_path *path = &peer->router->path;
     const struct check_message question = {.kind = CHECK_ASK_PENDING,
                                            .asked_ms = router->ctx->now_ms,
                                            .last_id = router->last_request_id};
-    send(router, peer->id, NODE_NONE, &question);
+    send_check(router, peer->id, NODE_NONE, &question);
     link_channels_query(router->links, peer->id);
     if (path->via != NODE_NONE) {
-        send(router, peer->id, path->via, &question);
+        send_check(router, peer->id, path->via, &question);
     }
     if (is_silent(router->ctx, peer)) {
         path->via = NODE_NONE;
@@ -129,7 +128,7 @@ void forward_check_probe_indirectly(struct router *router, node_id id)
     for (size_t i = 0; i < links_peer_count(router->links) && can_check(router); i++) {
         const node_id relay = links_peer_at(router->links, i)->id;
         if (relay != id) {
-            send(router, id, relay, &question);
+            send_check(router, id, relay, &question);
         }
     }
 }
@@ -173,17 +172,17 @@ static void ask_for_leader(struct router *router, group_id group)
     const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, group);
     const struct check_message question = {.kind = CHECK_ASK_LEADER, .group = group};
     for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
-        send(router, shard->replicas.nodes[i], NODE_NONE, &question);
+        send_check(router, shard->replicas.nodes[i], NODE_NONE, &question);
     }
 }
 
-static void tell_leader(struct router *router, node_id to, group_id group)
+static void report_leader(struct router *router, node_id to, group_id group)
 {
     const struct replica *replica = groups_replica(router->groups, group);
     if (replica != NULL && replica->raft.leader != NODE_NONE) {
         const struct check_message answer = {
             .kind = CHECK_LEADER, .group = group, .leader = replica->raft.leader};
-        send(router, to, NODE_NONE, &answer);
+        send_check(router, to, NODE_NONE, &answer);
     }
 }
 
@@ -214,10 +213,10 @@ static int compare_ids(const void *left, const void *right)
 }
 
 /* Sends `answer` with the peer's forwards that are still in progress here. */
-static void tell_pending(struct router *router,
-                         const struct peer *peer,
-                         node_id via,
-                         struct check_message answer)
+static void report_pending(struct router *router,
+                           const struct peer *peer,
+                           node_id via,
+                           struct check_message answer)
 {
     struct buf found = {0};
     (void)buf_reserve(&found, (router->request_count + 1) * sizeof(uint64_t));
@@ -239,7 +238,7 @@ static void tell_pending(struct router *router,
         buf_append_uint(&encoded, ids[i], 8);
     }
     answer.pending = buf_bytes(&encoded);
-    send(router, peer->id, via, &answer);
+    send_check(router, peer->id, via, &answer);
     buf_deinit(&encoded);
     buf_deinit(&found);
 }
@@ -248,17 +247,17 @@ void forward_check_reconnected(struct router *router, node_id peer_id)
 {
     const struct peer *peer = links_peer(router->links, peer_id);
     if (peer->router->forwards.id_max != 0 && can_check(router)) {
-        tell_pending(router, peer, NODE_NONE,
-                     (struct check_message){.kind = CHECK_RECONNECTED,
-                                            .last_id = peer->router->forwards.id_max});
+        report_pending(router, peer, NODE_NONE,
+                       (struct check_message){.kind = CHECK_RECONNECTED,
+                                              .last_id = peer->router->forwards.id_max});
     }
 }
 
 void router_announce_stop(struct router *router)
 {
     for (size_t i = 0; i < links_peer_count(router->links) && can_check(router); i++) {
-        send(router, links_peer_at(router->links, i)->id, NODE_NONE,
-             &(struct check_message){.kind = CHECK_STOPPING});
+        send_check(router, links_peer_at(router->links, i)->id, NODE_NONE,
+                   &(struct check_message){.kind = CHECK_STOPPING});
     }
 }
 
@@ -268,7 +267,7 @@ void router_announce_stop(struct router *router)
 static bool is_repeatable(const struct node_request *request)
 {
     return request->only_to == NODE_NONE &&
-           (!request_is_write(request) || request_survives_doubt(request));
+           (!request_is_write(request) || request_is_retryable(request));
 }
 
 struct pending_report {
@@ -316,7 +315,7 @@ static void take_pending(struct router *router,
     }
     size_t count = 0;
     for (size_t i = 0; i < groups_route_count(router->groups); i++) {
-        count += forward_give_up(router, groups_route_at(router->groups, i), is_lost, &report);
+        count += forward_abandon(router, groups_route_at(router->groups, i), is_lost, &report);
     }
     Q_MARK_IF(FORWARD_FOUND_LOST, count > 0);
 }
@@ -328,14 +327,14 @@ void forward_check_receive(struct router *router,
 {
     struct peer *peer = links_peer(router->links, from);
     struct check_message message;
-    if (!check_message_read(r, &message) || !groups_any_takes_part(router->groups)) {
+    if (!check_message_read(r, &message) || !groups_any_is_active(router->groups)) {
         return;
     }
     switch (message.kind) {
     case CHECK_ASK_PENDING:
     case CHECK_ASK_CONTROL:
         message.kind = message.kind == CHECK_ASK_PENDING ? CHECK_PENDING : CHECK_CONTROL;
-        tell_pending(router, peer, header->via, message);
+        report_pending(router, peer, header->via, message);
         return;
     case CHECK_PENDING:
     case CHECK_CONTROL:
@@ -345,7 +344,7 @@ void forward_check_receive(struct router *router,
             take_pending(router, peer, header->via, &message);
         }
         return;
-    case CHECK_ASK_LEADER: tell_leader(router, from, message.group); return;
+    case CHECK_ASK_LEADER: report_leader(router, from, message.group); return;
     case CHECK_LEADER: take_leader(router, &message); return;
     case CHECK_STOPPING: peer->stopping = header->from_incarnation; return;
     }
@@ -410,13 +409,13 @@ static bool has_waited_too_long(const struct router *router,
         router->ctx->now_ms >= sent_ms + router->ctx->options.election_max_ms) {
         return true;
     }
-    return is_command && resolver_covers(request) &&
+    return is_command && outcome_lookup_covers(request) &&
            router->ctx->now_ms >= sent_ms + router->ctx->options.request_timeout_ms / 2;
 }
 
 static void check_route(struct router *router, struct route *route)
 {
-    (void)forward_give_up(router, route, has_waited_too_long, route);
+    (void)forward_abandon(router, route, has_waited_too_long, route);
     node_id asked = NODE_NONE;
     for (struct list *link = route->router->forwarded.next; link != &route->router->forwarded;
          link = link->next) {
@@ -430,9 +429,9 @@ static void check_route(struct router *router, struct route *route)
         if (peer->id != asked && forward_uses_control(router->ctx, request, request->attempt.via) &&
             can_check(router)) {
             asked = peer->id;
-            send(router, asked, NODE_NONE,
-                 &(struct check_message){.kind = CHECK_ASK_CONTROL,
-                                         .last_id = router->last_request_id});
+            send_check(router, asked, NODE_NONE,
+                       &(struct check_message){.kind = CHECK_ASK_CONTROL,
+                                               .last_id = router->last_request_id});
         }
     }
     if (misses_leader(route) && can_check(router)) {
@@ -457,7 +456,7 @@ void forward_check_tick(struct router *router)
     for (size_t i = 0; i < links_peer_count(router->links); i++) {
         struct peer *peer = links_peer_at(router->links, i);
         if (peer->router->path.is_wanted && can_check(router)) {
-            probe(router, peer);
+            probe_peer(router, peer);
         }
         peer->router->path.is_wanted = false;
     }

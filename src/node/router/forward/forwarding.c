@@ -126,8 +126,8 @@ static void write_order(struct router *router,
     const struct node_request *previous = lanes_predecessor(request);
     const bool is_write = request_is_write(request);
     /* The leader rejects a write without a term, and replies with its term and shard time. */
-    const bool asks_first =
-        resolver_covers(request) && resolver_lacks_recent_commit(router, request->group);
+    const bool asks_first = outcome_lookup_covers(request) &&
+                            outcome_lookup_lacks_recent_commit(router, request->group);
     request->order.term = is_write && !asks_first ? forward_term(router, request->group) : 0;
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, is_write ? request->order.term
@@ -167,7 +167,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     struct peer *peer = links_peer(router->links, to);
     node_id via = NODE_NONE;
     if (peer == NULL || !find_path(router, request, peer, &via) ||
-        request->deadline_ms <= router->ctx->now_ms || !groups_any_takes_part(router->groups)) {
+        request->deadline_ms <= router->ctx->now_ms || !groups_any_is_active(router->groups)) {
         return false;
     }
     const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
@@ -200,14 +200,14 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     request_wait(request, REQUEST_FORWARDED,
                  &groups_route(router->groups, request->group)->router->forwarded);
     request->forwarded_to = to;
-    resolver_note_attempt(router, groups_route(router->groups, request->group), request);
+    outcome_lookup_note_attempt(router, groups_route(router->groups, request->group), request);
     request->attempt.via = via;
     forward_check_arm(router);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
     hash_link_add(&router->forwarded, &request->id_link, request->id);
     router->ctx->counters.forwarded_total++;
     if (request_is_write(request)) {
-        gathering_note_write(router->groups);
+        group_commit_note_write(router->groups);
     }
     return true;
 }
@@ -268,7 +268,7 @@ static void take_term(struct router *router, struct node_request *request, struc
     const bool is_current = term >= forward_term(router, request->group);
     if (is_current) {
         groups_route(router->groups, request->group)->router->leader_term = term;
-        resolver_note_committed(router, request->group, read_u64(r));
+        outcome_lookup_note_committed(router, request->group, read_u64(r));
     }
     if (is_current && request_is_write(request) && term > request->order.term) {
         request->hops = 0; /* Terms only grow: this cannot loop. */
@@ -322,16 +322,17 @@ static void take_answer(struct router *router,
         route->hint = request->forwarded_to;
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
-    if (request_survives_doubt(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
+    if (request_is_retryable(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
         !is_past_leaders_deadline(router->ctx, request)) {
-        request_unknown(router, request); /* The leader stops, or has lost track of the entry. */
+        request_handle_unknown(router,
+                               request); /* The leader stops, or has lost track of the entry. */
         return;
     }
-    if (resolver_covers(request) && request->version.hlc != 0) {
-        resolver_note_committed(router, request->group, request->version.hlc);
+    if (outcome_lookup_covers(request) && request->version.hlc != 0) {
+        outcome_lookup_note_committed(router, request->group, request->version.hlc);
     }
     if (request_is_write(request) && !route->is_leaderless) {
-        gathering_note_answer(router->groups);
+        group_commit_note_answer(router->groups);
     }
     if (answer.size > SMALL_REPLY_MAX) {
         ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
@@ -346,7 +347,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
     uint8_t status = read_u8(r);
     struct request_times times = {0};
     if (status == FORWARD_HEAVIEST) {
-        times.heaviest = read_u32(r);
+        times.slowest = read_u32(r);
         status = read_u8(r);
     }
     if (status == FORWARD_TIMED) {
@@ -371,7 +372,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         return;
     }
     if (status == FORWARD_REFUSED) {
-        request_refused_elsewhere(router, request, reply);
+        request_refuse_remotely(router, request, reply);
         return;
     }
     struct reader rest = reader_of(reply);
@@ -388,11 +389,11 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
 
 /* Moves the selected forwards of the route to `out`. They are gathered before anything is done with
  * them: one that is tried again may be forwarded anew, and would be met a second time. */
-static void gather(const struct router *router,
-                   struct route *route,
-                   forward_filter_fn is_selected,
-                   const void *context,
-                   struct list *out)
+static void collect_forwards(const struct router *router,
+                             struct route *route,
+                             forward_filter_fn is_selected,
+                             const void *context,
+                             struct list *out)
 {
     list_init(out);
     struct list *link = route->router->forwarded.next;
@@ -406,19 +407,19 @@ static void gather(const struct router *router,
     }
 }
 
-size_t forward_give_up(struct router *router,
+size_t forward_abandon(struct router *router,
                        struct route *route,
                        forward_filter_fn is_lost,
                        const void *context)
 {
     struct list lost;
-    gather(router, route, is_lost, context, &lost);
+    collect_forwards(router, route, is_lost, context, &lost);
     size_t count = 0;
     for (; !list_is_empty(&lost); count++) {
         struct node_request *request = LIST_ITEM(lost.next, struct node_request, link);
         if (request_is_write(request)) {
             Q_MARK(FORWARD_LOST_WRITE);
-            request_unknown(router, request);
+            request_handle_unknown(router, request);
         } else {
             Q_MARK(FORWARD_LOST_READ);
             request_retry(router, request);
@@ -427,9 +428,9 @@ size_t forward_give_up(struct router *router,
     return count;
 }
 
-static bool went_over(const struct router *router,
-                      const struct node_request *request,
-                      const void *peer)
+static bool was_sent_over(const struct router *router,
+                          const struct node_request *request,
+                          const void *peer)
 {
     (void)router;
     const node_id id = *(const node_id *)peer;
@@ -459,14 +460,14 @@ void forward_peer_lost(struct router *router, node_id peer)
         if (groups_route_at(router->groups, i)->hint == peer) {
             groups_route_at(router->groups, i)->hint = NODE_NONE;
         }
-        (void)forward_give_up(router, groups_route_at(router->groups, i), went_over, &peer);
+        (void)forward_abandon(router, groups_route_at(router->groups, i), was_sent_over, &peer);
     }
 }
 
 void forward_leader_changed(struct router *router, struct route *route, node_id leader)
 {
     struct list others;
-    gather(router, route, went_to_another, &leader, &others);
+    collect_forwards(router, route, went_to_another, &leader, &others);
     const uint64_t patience_ms = router->ctx->now_ms + router->ctx->options.election_max_ms;
     struct list *link = list_first(&others);
     while (link != NULL) {
@@ -476,10 +477,10 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
             request_retry(router, request);
         } else if (request->request.request_id.size > 0) {
             Q_MARK(FORWARD_MOVED_ID);
-            request_unknown(router, request);
-        } else if (request_survives_doubt(request)) {
+            request_handle_unknown(router, request);
+        } else if (request_is_retryable(request)) {
             Q_MARK(FORWARD_MOVED_WRITE);
-            request_unknown(router, request);
+            request_handle_unknown(router, request);
         } else {
             list_remove(link);
             list_append(&route->router->forwarded, link);
@@ -501,14 +502,14 @@ static void append_times(const struct router *router,
                          struct buf *out)
 {
     const uint32_t *ms = times->ms;
-    if ((ms[TIME_EXECUTION] == 0 && times->heaviest == 0 &&
+    if ((ms[TIME_EXECUTION] == 0 && times->slowest == 0 &&
          ms[TIME_DISK] + ms[TIME_LOCK] + ms[TIME_LEADER] < TIMED_WAIT_MS_MIN) ||
         !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
         return;
     }
-    if (times->heaviest != 0 && node_has_version(router->ctx, CLUSTER_VERSION_5)) {
+    if (times->slowest != 0 && node_has_version(router->ctx, CLUSTER_VERSION_5)) {
         buf_append_uint(out, FORWARD_HEAVIEST, 1);
-        buf_append_uint(out, times->heaviest, 4);
+        buf_append_uint(out, times->slowest, 4);
     }
     buf_append_uint(out, FORWARD_TIMED, 1);
     for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
@@ -577,7 +578,7 @@ static void remote_done(struct node_request *request, struct bytes reply)
     send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
     struct replica *replica = groups_replica(router->groups, request->group);
     if (remote->has_reads && replica != NULL) {
-        raft_stop_lingering(&replica->raft, remote->origin);
+        raft_send_delayed(&replica->raft, remote->origin);
         replica_touch(replica);
     }
     buf_deinit(&too_big);
@@ -649,7 +650,7 @@ static bool is_in_order(const struct router *router,
         return true;
     }
     /* Sent before a reshard: its key may have left, been written elsewhere, and come back. */
-    const bool predates_reshard = sender_map_version < handover_job(&replica->machine.handover) &&
+    const bool predates_reshard = sender_map_version < migration_job(&replica->machine.ownership) &&
                                   sender_map_version < router->ctx->view.map->version;
     const bool has_predecessor =
         order->predecessor == 0 || (is_in_window(taken, order->predecessor) &&

@@ -26,7 +26,7 @@ static struct deferred_read *deferred_at(struct list *link)
     return LIST_ITEM(link, struct deferred_read, link);
 }
 
-static void defer(struct router *router, const struct remote_request *remote)
+static void defer_read(struct router *router, const struct remote_request *remote)
 {
     struct deferred_read *read = heap_alloc(sizeof *read);
     read->remote.base.group = remote->base.group;
@@ -39,7 +39,7 @@ static void defer(struct router *router, const struct remote_request *remote)
     list_append(&router->deferred_reads, &read->link);
 }
 
-static void release(struct router *router, struct deferred_read *read)
+static void release_read(struct router *router, struct deferred_read *read)
 {
     struct list *all = &router->deferred_reads;
     for (struct list *link = all->next; link != all; link = link->next) {
@@ -107,7 +107,7 @@ struct buf *large_reply_begin(struct router *router,
     struct buf *out = pieces_begin(router->links, remote->origin, path, PEER_FORWARD_REPLY, name,
                                    REPLY_HEAD_MAX + size);
     if (out == NULL && !request_is_write(&remote->base)) {
-        defer(router, remote);
+        defer_read(router, remote);
     }
     return out;
 }
@@ -139,7 +139,7 @@ void large_replies_turn(struct router *router)
         link = link->next;
         const bool is_busy = pieces_queued_at(router->links, read->remote.origin, 0, &first);
         if (now_ms >= read->until_ms || (!is_busy && now_ms >= read->check_at_ms)) {
-            release(router, read);
+            release_read(router, read);
         } else if (is_busy) {
             read->check_at_ms = now_ms + POLL_MS;
         }
@@ -196,7 +196,7 @@ static void extend_reads(struct router *router, node_id from)
 }
 
 /* Each piece renews the claim, and the last one ends it. That of an abandoned reply lapses. */
-static bool reserve(struct router *router, node_id from, uint64_t id, size_t size)
+static bool reserve_memory(struct router *router, node_id from, uint64_t id, size_t size)
 {
     struct memory_ledger *ledger = router->ctx->ledger;
     const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, id);
@@ -227,5 +227,5 @@ enum reply_demand large_replies_note_progress(struct router *router,
         return REPLY_DECLINED;
     }
     extend_reads(router, from);
-    return reserve(router, from, id, size) ? REPLY_WANTED : REPLY_WANTED_LATER;
+    return reserve_memory(router, from, id, size) ? REPLY_WANTED : REPLY_WANTED_LATER;
 }

@@ -45,15 +45,15 @@ static uint64_t process_of(node_id id, uint64_t incarnation)
     return (uint64_t)id << 32 | (uint32_t)incarnation;
 }
 
-uint64_t resolver_process(const struct node_context *ctx)
+uint64_t outcome_lookup_process(const struct node_context *ctx)
 {
     return process_of(ctx->self, ctx->identity.incarnation);
 }
 
 /* ---- before a write is in doubt ---- */
 
-struct request_origin resolver_origin(const struct router *router,
-                                      const struct node_request *request)
+struct request_origin outcome_lookup_origin(const struct router *router,
+                                            const struct node_request *request)
 {
     /* Only a pipeline's writes are bound to a term. One with an id is simply repeated. */
     const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
@@ -61,18 +61,18 @@ struct request_origin resolver_origin(const struct router *router,
                              node_has_version(router->ctx, CLUSTER_VERSION_2) &&
                              router->ctx->view.map->node_count > 1 &&
                              !group_is_leaderless(router->groups, request->group);
-    return can_resolve ? (struct request_origin){resolver_process(router->ctx), request->id}
+    return can_resolve ? (struct request_origin){outcome_lookup_process(router->ctx), request->id}
                        : (struct request_origin){0};
 }
 
-bool resolver_covers(const struct node_request *request)
+bool outcome_lookup_covers(const struct node_request *request)
 {
     return request->request.origin.process != 0 && !request_is_remote(request);
 }
 
-void resolver_note_attempt(const struct router *router,
-                           const struct route *route,
-                           struct node_request *request)
+void outcome_lookup_note_attempt(const struct router *router,
+                                 const struct route *route,
+                                 struct node_request *request)
 {
     const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
     request->attempt = (struct request_attempt){
@@ -80,7 +80,7 @@ void resolver_note_attempt(const struct router *router,
         .after = here > route->router->committed_time ? here : route->router->committed_time};
 }
 
-void resolver_note_committed(struct router *router, group_id group, hlc_time time)
+void outcome_lookup_note_committed(struct router *router, group_id group, hlc_time time)
 {
     struct route *route = groups_route(router->groups, group);
     route->router->committed_time =
@@ -89,7 +89,7 @@ void resolver_note_committed(struct router *router, group_id group, hlc_time tim
     route->router->committed_map_version = router->ctx->view.map->version;
 }
 
-bool resolver_lacks_recent_commit(const struct router *router, group_id group)
+bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id group)
 {
     const struct route *route = groups_route(router->groups, group);
     if (route_knows_leader(route)) {
@@ -133,16 +133,16 @@ static bool is_empty(const struct inquiry *inquiry)
 static void recall_from_gone(struct inquiry *inquiry, struct node_request *request)
 {
     if (node_keyspace(inquiry->router->ctx, request->request.keyspace) == NULL) {
-        request_say_unknown(inquiry->router, request);
+        request_finish_unknown(inquiry->router, request);
         return;
     }
     request->attempt.resolved = OUTCOME_SHARD_GONE;
     move_to(&inquiry->recalling, request);
 }
 
-void resolver_begin(struct router *router, struct node_request *request)
+void outcome_lookup_begin(struct router *router, struct node_request *request)
 {
-    Q_CHECK(resolver_covers(request));
+    Q_CHECK(outcome_lookup_covers(request));
     if (request->state == REQUEST_RESOLVING) {
         return;
     }
@@ -171,7 +171,7 @@ void resolver_begin(struct router *router, struct node_request *request)
 
 static void take_outcome(struct inquiry *inquiry,
                          struct node_request *request,
-                         struct outcome_lookup outcome)
+                         struct reply_lookup outcome)
 {
     struct router *router = inquiry->router;
     switch (outcome.kind) {
@@ -192,7 +192,7 @@ static void take_outcome(struct inquiry *inquiry,
     }
 }
 
-static bool read_outcome(struct reader *r, struct outcome_lookup *outcome)
+static bool read_outcome(struct reader *r, struct reply_lookup *outcome)
 {
     struct reply_item item = {0};
     if (!reply_read(r, &item)) {
@@ -218,7 +218,7 @@ static void on_outcomes(struct node_request *resolve, struct bytes reply)
     struct reply_item head = {0};
     const bool is_answer = reply_read(&r, &head) && head.kind == REPLY_ARRAY &&
                            resolve->group == inquiry->group && resolve->version.hlc != 0;
-    struct outcome_lookup outcome = {0};
+    struct reply_lookup outcome = {0};
     while (is_answer && !list_is_empty(&inquiry->asked) && read_outcome(&r, &outcome)) {
         outcome.sequence = read_u64(&questions);
         (void)read_u64(&questions);
@@ -258,7 +258,7 @@ static struct node_request **sorted_batch(struct list *writes, size_t *out_count
     return batch;
 }
 
-static void ask(struct inquiry *inquiry)
+static void ask_replicas(struct inquiry *inquiry)
 {
     struct router *router = inquiry->router;
     size_t count = 0;
@@ -278,7 +278,7 @@ static void ask(struct inquiry *inquiry)
     inquiry->resolve = (struct node_request){
         .request = {.op = OP_RESOLVE,
                     .keyspace = keyspace,
-                    .a = (int64_t)resolver_process(router->ctx),
+                    .a = (int64_t)outcome_lookup_process(router->ctx),
                     .args = &questions,
                     .arg_count = 1},
         .timeout_ms = router->ctx->options.election_max_ms << doublings,
@@ -296,7 +296,7 @@ static void ask(struct inquiry *inquiry)
 /* Takes the rows that tell an outcome. A row is about one attempt of its write: `resolved` says
  * which. Absence up to another stamp narrows the next question, so that a replica whose memory
  * begins there can answer it. */
-static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, size_t count)
+static void take_recalled(struct inquiry *inquiry, struct reply_lookup *rows, size_t count)
 {
     /* Moved aside first: an answered client may cancel its other writes. */
     struct list due;
@@ -306,8 +306,8 @@ static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, 
     }
     while (!list_is_empty(&due)) {
         struct node_request *request = request_at(due.next);
-        const struct outcome_lookup *row =
-            outcome_lookup_of(request->request.origin.sequence, rows, count);
+        const struct reply_lookup *row =
+            reply_lookup_of(request->request.origin.sequence, rows, count);
         const bool is_told = row != NULL && row->resolved == request->attempt.resolved &&
                              row->kind != OUTCOME_FORGOTTEN;
         if (row != NULL && row->kind == OUTCOME_ABSENT) {
@@ -315,7 +315,7 @@ static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, 
         }
         Q_MARK_IF(RESOLVED_BY_REPLICA, is_told);
         take_outcome(inquiry, request,
-                     is_told ? *row : (struct outcome_lookup){.kind = OUTCOME_FORGOTTEN});
+                     is_told ? *row : (struct reply_lookup){.kind = OUTCOME_FORGOTTEN});
     }
 }
 
@@ -328,16 +328,16 @@ static void send_rows(struct router *router, node_id to, const struct outcome_me
     }
 }
 
-static void recall(struct inquiry *inquiry)
+static void recall_outcomes(struct inquiry *inquiry)
 {
     struct router *router = inquiry->router;
     struct outcome_message question = {.group = inquiry->group};
     struct node_request **batch = sorted_batch(&inquiry->recalling, &question.row_count);
     question.rows = heap_alloc_raw(question.row_count * sizeof *question.rows);
     for (size_t i = 0; i < question.row_count; i++) {
-        question.rows[i] = (struct outcome_lookup){.sequence = batch[i]->request.origin.sequence,
-                                                   .after = batch[i]->attempt.after,
-                                                   .resolved = batch[i]->attempt.resolved};
+        question.rows[i] = (struct reply_lookup){.sequence = batch[i]->request.origin.sequence,
+                                                 .after = batch[i]->attempt.after,
+                                                 .resolved = batch[i]->attempt.resolved};
     }
     heap_free(batch);
     inquiry->recall_at_ms = router->ctx->now_ms + RECALL_EVERY_MS;
@@ -347,8 +347,8 @@ static void recall(struct inquiry *inquiry)
          i++) {
         send_rows(router, links_peer_at(router->links, i)->id, &question);
     }
-    outcomes_recall(router->groups, inquiry->group, resolver_process(router->ctx), question.rows,
-                    question.row_count);
+    reply_cache_recall(router->groups, inquiry->group, outcome_lookup_process(router->ctx),
+                       question.rows, question.row_count);
     take_recalled(inquiry, question.rows, question.row_count);
     heap_free(question.rows);
 }
@@ -358,8 +358,8 @@ static void answer_peer(struct router *router,
                         uint64_t incarnation,
                         struct outcome_message message)
 {
-    outcomes_recall(router->groups, message.group, process_of(from, incarnation), message.rows,
-                    message.row_count);
+    reply_cache_recall(router->groups, message.group, process_of(from, incarnation), message.rows,
+                       message.row_count);
     message.is_answer = true;
     for (size_t i = 0; i < message.row_count; i++) {
         if (message.rows[i].kind != OUTCOME_FORGOTTEN) {
@@ -369,12 +369,12 @@ static void answer_peer(struct router *router,
     }
 }
 
-void resolver_receive(struct router *router,
-                      node_id from,
-                      const struct peer_header *header,
-                      struct reader *r)
+void outcome_lookup_receive(struct router *router,
+                            node_id from,
+                            const struct peer_header *header,
+                            struct reader *r)
 {
-    struct outcome_lookup *rows = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof *rows);
+    struct reply_lookup *rows = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof *rows);
     struct outcome_message message;
     if (outcome_message_read(r, rows, &message)) {
         struct inquiry *inquiry = find_inquiry(router, message.group);
@@ -406,7 +406,7 @@ static void inquiry_free(struct inquiry *inquiry)
     heap_free(inquiry);
 }
 
-bool resolver_group_gone(struct router *router, group_id group)
+bool outcome_lookup_group_gone(struct router *router, group_id group)
 {
     struct inquiry *inquiry = find_inquiry(router, group);
     if (inquiry == NULL) {
@@ -435,27 +435,27 @@ static uint64_t recall_at_ms(const struct inquiry *inquiry)
     return list_is_empty(&inquiry->recalling) ? UINT64_MAX : inquiry->recall_at_ms;
 }
 
-void resolver_turn(struct router *router)
+void outcome_lookup_turn(struct router *router)
 {
-    outcomes_expire(router->groups, router->ctx->now_ms);
+    reply_cache_expire(router->groups, router->ctx->now_ms);
     struct list *all = &router->inquiries;
     for (struct list *link = all->next; link != all;) {
         struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         link = link->next;
         if (router->ctx->now_ms >= recall_at_ms(inquiry)) {
-            recall(inquiry);
+            recall_outcomes(inquiry);
         }
         if (is_empty(inquiry)) {
             inquiry_free(inquiry);
         } else if (router->ctx->now_ms >= ask_at_ms(inquiry)) {
-            ask(inquiry);
+            ask_replicas(inquiry);
         }
     }
 }
 
-uint64_t resolver_deadline(const struct router *router)
+uint64_t outcome_lookup_deadline(const struct router *router)
 {
-    uint64_t at_ms = outcomes_deadline(router->groups);
+    uint64_t at_ms = reply_cache_deadline(router->groups);
     const struct list *all = &router->inquiries;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
@@ -465,7 +465,7 @@ uint64_t resolver_deadline(const struct router *router)
     return at_ms > router->ctx->now_ms ? at_ms : router->ctx->now_ms;
 }
 
-void resolver_deinit(struct router *router)
+void outcome_lookup_deinit(struct router *router)
 {
     while (!list_is_empty(&router->inquiries)) {
         inquiry_free(LIST_ITEM(router->inquiries.next, struct inquiry, link));
@@ -474,18 +474,20 @@ void resolver_deinit(struct router *router)
 
 /* ---- answering ---- */
 
-void resolver_answer(struct router *router, struct replica *replica, struct node_request *request)
+void outcome_lookup_answer(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request)
 {
     const struct bytes questions = request->request.args[0];
     struct reader r = reader_of(questions);
     const size_t asked = questions.size / QUESTION_SIZE;
     const size_t count = asked < OUTCOME_ROWS_MAX ? asked : OUTCOME_ROWS_MAX;
-    struct outcome_lookup *outcomes = heap_alloc((count + 1) * sizeof *outcomes);
+    struct reply_lookup *outcomes = heap_alloc((count + 1) * sizeof *outcomes);
     for (size_t i = 0; i < count; i++) {
         outcomes[i].sequence = read_u64(&r);
         outcomes[i].after = read_u64(&r);
     }
-    outcomes_find(replica, (uint64_t)request->request.a, outcomes, count);
+    reply_cache_find(replica, (uint64_t)request->request.a, outcomes, count);
     struct buf reply = {0};
     reply_array(&reply, count);
     for (size_t i = 0; i < count; i++) {

@@ -20,38 +20,40 @@
 #include "node/router/request/requests.h"
 
 /* The origin to record in a new request; zero if the request cannot be resolved. */
-struct request_origin resolver_origin(const struct router *router,
-                                      const struct node_request *request);
+struct request_origin outcome_lookup_origin(const struct router *router,
+                                            const struct node_request *request);
 /* Whether the request is a local client's write that has an origin. */
-bool resolver_covers(const struct node_request *request);
+bool outcome_lookup_covers(const struct node_request *request);
 /* This process's id in origins. */
-uint64_t resolver_process(const struct node_context *ctx);
+uint64_t outcome_lookup_process(const struct node_context *ctx);
 /* An attempt is about to be proposed or forwarded. */
-void resolver_note_attempt(const struct router *router,
-                           const struct route *route,
-                           struct node_request *request);
+void outcome_lookup_note_attempt(const struct router *router,
+                                 const struct route *route,
+                                 struct node_request *request);
 /* A leader of the group has said that the entry with this stamp is committed. */
-void resolver_note_committed(struct router *router, group_id group, hlc_time time);
+void outcome_lookup_note_committed(struct router *router, group_id group, hlc_time time);
 /* The node knows of no recent commit in the group, so a leader that dropped old replies could not
  * tell that a write sent now is absent. */
-bool resolver_lacks_recent_commit(const struct router *router, group_id group);
+bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id group);
 
 /* Takes over a covered write that was proposed or forwarded. A late answer to its forward is still
  * accepted. */
-void resolver_begin(struct router *router, struct node_request *request);
+void outcome_lookup_begin(struct router *router, struct node_request *request);
 /* The group has left the map. False while writes to it wait for their outcome. */
-bool resolver_group_gone(struct router *router, group_id group);
+bool outcome_lookup_group_gone(struct router *router, group_id group);
 /* PEER_OUTCOMES. */
-void resolver_receive(struct router *router,
-                      node_id from,
-                      const struct peer_header *header,
-                      struct reader *r);
-void resolver_turn(struct router *router);
-uint64_t resolver_deadline(const struct router *router);
+void outcome_lookup_receive(struct router *router,
+                            node_id from,
+                            const struct peer_header *header,
+                            struct reader *r);
+void outcome_lookup_turn(struct router *router);
+uint64_t outcome_lookup_deadline(const struct router *router);
 /* After all requests have been answered. */
-void resolver_deinit(struct router *router);
+void outcome_lookup_deinit(struct router *router);
 
 /* Leader: answers an OP_RESOLVE that has been applied. */
-void resolver_answer(struct router *router, struct replica *replica, struct node_request *request);
+void outcome_lookup_answer(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request);
 
 #endif

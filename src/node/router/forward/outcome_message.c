@@ -5,7 +5,7 @@ void outcome_message_write(struct buf *out, const struct outcome_message *messag
     buf_append_uint(out, message->is_answer, 1);
     buf_append_uint(out, message->group, 4);
     for (size_t i = 0; i < message->row_count; i++) {
-        const struct outcome_lookup *row = &message->rows[i];
+        const struct reply_lookup *row = &message->rows[i];
         if (message->is_answer && row->kind == OUTCOME_FORGOTTEN) {
             continue;
         }
@@ -22,9 +22,9 @@ void outcome_message_write(struct buf *out, const struct outcome_message *messag
     }
 }
 
-static bool read_row(struct reader *r, bool is_answer, struct outcome_lookup *out_row)
+static bool read_row(struct reader *r, bool is_answer, struct reply_lookup *out_row)
 {
-    *out_row = (struct outcome_lookup){.sequence = read_u64(r)};
+    *out_row = (struct reply_lookup){.sequence = read_u64(r)};
     out_row->resolved = read_u64(r);
     if (!is_answer) {
         out_row->after = read_u64(r);
@@ -37,7 +37,7 @@ static bool read_row(struct reader *r, bool is_answer, struct outcome_lookup *ou
 }
 
 bool outcome_message_read(struct reader *r,
-                          struct outcome_lookup *rows,
+                          struct reply_lookup *rows,
                           struct outcome_message *out_message)
 {
     const uint8_t is_answer = read_u8(r);

@@ -17,7 +17,7 @@
 struct outcome_message {
     bool is_answer;
     group_id group;
-    struct outcome_lookup *rows; /* An answer leaves out those of kind OUTCOME_FORGOTTEN. */
+    struct reply_lookup *rows; /* An answer leaves out those of kind OUTCOME_FORGOTTEN. */
     size_t row_count;
 };
 
@@ -25,7 +25,7 @@ void outcome_message_write(struct buf *out, const struct outcome_message *messag
 /* Consumes the rest of `r`. `rows` has room for OUTCOME_ROWS_MAX; replies borrow from the input.
  * Returns false if the message is malformed. */
 bool outcome_message_read(struct reader *r,
-                          struct outcome_lookup *rows,
+                          struct reply_lookup *rows,
                           struct outcome_message *out_message);
 
 #endif

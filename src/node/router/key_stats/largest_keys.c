@@ -44,7 +44,7 @@ static uint64_t read_clock(const struct router *router)
 
 /* ---- the ranking ---- */
 
-static void unlist(struct key_ranking *ranking, size_t place)
+static void unlist_key(struct key_ranking *ranking, size_t place)
 {
     heap_free((void *)(uintptr_t)ranking->keys[place].key.data);
     ranking->count--;
@@ -58,12 +58,12 @@ static bool is_large_enough(const struct key_ranking *ranking, uint64_t bytes)
 }
 
 /* Replaces what the ranking says of the key. An amount of 0 removes it. */
-static void record(struct key_ranking *ranking, struct ranked_key key)
+static void record_key(struct key_ranking *ranking, struct ranked_key key)
 {
     for (size_t i = 0; i < ranking->count; i++) {
         if (ranking->keys[i].keyspace == key.keyspace &&
             bytes_equal(ranking->keys[i].key, key.key)) {
-            unlist(ranking, i);
+            unlist_key(ranking, i);
             break;
         }
     }
@@ -71,7 +71,7 @@ static void record(struct key_ranking *ranking, struct ranked_key key)
         return;
     }
     if (ranking->count == TOP_KEYS_MAX) {
-        unlist(ranking, TOP_KEYS_MAX - 1);
+        unlist_key(ranking, TOP_KEYS_MAX - 1);
     }
     key.key.data = memcpy(heap_alloc_raw(key.key.size + 1), key.key.data, key.key.size);
     key_ranking_insert(ranking, &key);
@@ -104,7 +104,10 @@ static uint64_t estimate_collection(struct router *router,
 
 /* Fills in the key's size and type from its row. A leaderless deletion is a row that has expired.
  */
-static void measure(struct router *router, group_id group, struct bytes row, struct ranked_key *key)
+static void measure_key(struct router *router,
+                        group_id group,
+                        struct bytes row,
+                        struct ranked_key *key)
 {
     const struct env *env = router->ctx->env;
     struct reader r = reader_of(row);
@@ -134,10 +137,10 @@ static void measure_candidate(struct router *router, struct largest_keys *larges
     storage_key_of(&row, group, key.key);
     if (has_data(router, group) &&
         engine_get(ctx->engine, storage_key_bytes(&row), &value) == Q_OK) {
-        measure(router, group, value.bytes, &key);
+        measure_key(router, group, value.bytes, &key);
         engine_value_release(ctx->engine, &value);
     }
-    record(&largest->ranking, key);
+    record_key(&largest->ranking, key);
     buf_trim(&largest->candidates, buf_size(&largest->candidates) - reader_left(&r));
 }
 
@@ -185,10 +188,10 @@ static bool scan_shard(struct router *router, const struct cluster_shard *shard,
         struct ranked_key key = {.keyspace = shard->keyspace};
         uint64_t place = 0;
         if (storage_key_split(engine->ops->iterator_key(rows), &place, &key.key)) {
-            measure(router, shard->group, engine->ops->iterator_value(rows), &key);
+            measure_key(router, shard->group, engine->ops->iterator_value(rows), &key);
         }
         if (is_large_enough(&largest->ranking, key.amount)) {
-            record(&largest->ranking, key);
+            record_key(&largest->ranking, key);
         }
         if (count == STEP_KEYS || read_clock(router) >= until_ms) {
             buf_append(&largest->cursor, engine->ops->iterator_key(rows));
@@ -196,14 +199,14 @@ static bool scan_shard(struct router *router, const struct cluster_shard *shard,
             break;
         }
     }
-    node_judge_read(router->ctx, engine->ops->iterator_error(rows));
+    node_check_read(router->ctx, engine->ops->iterator_error(rows));
     engine->ops->iterator_free(rows);
     const bool is_done = buf_size(&largest->cursor) == 0;
     largest->group = shard->group + is_done;
     return is_done;
 }
 
-static void step(struct router *router, struct largest_keys *largest, uint64_t until_ms)
+static void advance_search(struct router *router, struct largest_keys *largest, uint64_t until_ms)
 {
     bool goes_on = true;
     while (goes_on && buf_size(&largest->candidates) > 0) {
@@ -251,7 +254,7 @@ void largest_keys_free(struct largest_keys *largest)
         return;
     }
     while (largest->ranking.count > 0) {
-        unlist(&largest->ranking, 0);
+        unlist_key(&largest->ranking, 0);
     }
     buf_deinit(&largest->candidates);
     buf_deinit(&largest->cursor);
@@ -297,7 +300,7 @@ void largest_keys_turn(struct router *router)
     if (!is_idle && largest->paid_until_ms > began_ms + BURST_MS * TIME_SHARE) {
         return;
     }
-    step(router, largest, began_ms + STEP_MS);
+    advance_search(router, largest, began_ms + STEP_MS);
     const uint64_t took_ms = read_clock(router) - began_ms;
     largest->scan_ms += took_ms;
     largest->step_at_ms += took_ms;

@@ -17,7 +17,7 @@ struct sketch_entry {
     keyspace_id keyspace;
 };
 
-static void age(struct key_sketch *sketch, uint64_t now_ms)
+static void age_sketch(struct key_sketch *sketch, uint64_t now_ms)
 {
     if (now_ms < sketch->began_ms + sketch->period_ms) {
         return;
@@ -60,7 +60,7 @@ static void drop_long_key(struct key_sketch *sketch)
 
 void key_sketch_add(struct key_sketch *sketch, const struct ranked_key *key, uint64_t now_ms)
 {
-    age(sketch, now_ms);
+    age_sketch(sketch, now_ms);
     if (sketch->entries == NULL) {
         sketch->entries = heap_alloc(ENTRY_COUNT * sizeof *sketch->entries);
     }
@@ -100,7 +100,7 @@ void key_sketch_rank(struct key_sketch *sketch,
                      uint64_t now_ms,
                      struct key_ranking *out)
 {
-    age(sketch, now_ms);
+    age_sketch(sketch, now_ms);
     out->count = 0;
     out->window_ms =
         now_ms - sketch->began_ms + (sketch->has_earlier_period ? sketch->period_ms : 0);

@@ -55,7 +55,7 @@ Q_NOINLINE static struct job *start_job(struct router *router,
                                         const struct engine_miss *miss,
                                         size_t ahead)
 {
-    struct fetching *fetching = &router->fetching;
+    struct async_reads *fetching = &router->fetching;
     const size_t size = sizeof(struct job) + miss->key.size + miss->to.size;
     struct job *job = heap_alloc(size);
     job->size = size;
@@ -145,7 +145,7 @@ static void wait_before(struct list *place, struct node_request *request)
 
 /* A confirmed read stays confirmed: any later state of a replica is as good for it. The others are
  * judged again, by their level. */
-static void resume(struct router *router, struct node_request *request)
+static void resume_read(struct router *router, struct node_request *request)
 {
     struct replica *replica = groups_replica(router->groups, request->group);
     request_unlink_state(router, request);
@@ -163,13 +163,13 @@ static void resume(struct router *router, struct node_request *request)
 
 /* ---- what others call ---- */
 
-void fetching_init(struct router *router)
+void async_read_init(struct router *router)
 {
     list_init(&router->fetching.jobs);
     list_init(&router->fetching.for_memory);
 }
 
-void fetching_deinit(struct router *router)
+void async_read_deinit(struct router *router)
 {
     struct list *jobs = &router->fetching.jobs;
     while (!list_is_empty(jobs)) {
@@ -177,7 +177,9 @@ void fetching_deinit(struct router *router)
     }
 }
 
-bool fetching_follows(struct router *router, struct replica *replica, struct node_request *request)
+bool async_read_follows(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request)
 {
     struct node_request *previous = request->order.previous;
     if (previous == NULL || previous->state != REQUEST_FETCHING ||
@@ -194,16 +196,18 @@ bool fetching_follows(struct router *router, struct replica *replica, struct nod
     return true;
 }
 
-void fetching_begin_read(struct router *router, const struct node_request *request)
+void async_read_begin_read(struct router *router, const struct node_request *request)
 {
-    struct fetching *fetching = &router->fetching;
+    struct async_reads *fetching = &router->fetching;
     fetching->is_trying = has_room(router) && request->attempt.misses < MISSES_MAX;
     if (fetching->is_trying) {
         router->ctx->env->fetcher->begin_try(router->ctx->env->fetcher->context);
     }
 }
 
-bool fetching_end_read(struct router *router, struct replica *replica, struct node_request *request)
+bool async_read_end_read(struct router *router,
+                         struct replica *replica,
+                         struct node_request *request)
 {
     const bool has_tried = router->fetching.is_trying;
     router->fetching.is_trying = false;
@@ -222,10 +226,10 @@ bool fetching_end_read(struct router *router, struct replica *replica, struct no
     return true;
 }
 
-Q_NOINLINE bool fetching_awaits_memory(struct router *router,
-                                       struct replica *replica,
-                                       struct node_request *request,
-                                       int err)
+Q_NOINLINE bool async_read_awaits_memory(struct router *router,
+                                         struct replica *replica,
+                                         struct node_request *request,
+                                         int err)
 {
     if (err != METER_WAITS) {
         ledger_release(router->ctx->ledger, ledger_claim_of(CLAIM_READ, request->id));
@@ -237,7 +241,7 @@ Q_NOINLINE bool fetching_awaits_memory(struct router *router,
     return true;
 }
 
-void fetching_poll_memory(struct router *router)
+void async_read_poll_memory(struct router *router)
 {
     struct memory_ledger *ledger = router->ctx->ledger;
     struct list *all = &router->fetching.for_memory;
@@ -263,11 +267,11 @@ void fetching_poll_memory(struct router *router)
         }
     }
     while (!list_is_empty(&due)) {
-        resume(router, request_at(due.next));
+        resume_read(router, request_at(due.next));
     }
 }
 
-bool fetching_awaits_key(struct router *router, struct node_request *request)
+bool async_read_awaits_key(struct router *router, struct node_request *request)
 {
     if (request->attempt.misses > 0 || request->state != REQUEST_SUBMITTED ||
         request_is_write(request) || !is_worth_warming(router) ||
@@ -283,13 +287,13 @@ bool fetching_awaits_key(struct router *router, struct node_request *request)
     return true;
 }
 
-void fetching_warm_entries(struct router *router,
-                           struct replica *replica,
-                           raft_index first,
-                           raft_index last)
+void async_read_warm_entries(struct router *router,
+                             struct replica *replica,
+                             raft_index first,
+                             raft_index last)
 {
-    if (replica->machine.handover.tables != NULL) {
-        clean_ahead_follow(replica);
+    if (replica->machine.ownership.tables != NULL) {
+        delete_prefetch_follow(replica);
     }
     for (raft_index i = first; i <= last && is_worth_warming(router); i++) {
         const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
@@ -316,7 +320,7 @@ void router_fetched(struct router *router, struct fetch *fetch)
             request->attempt.misses = MISSES_MAX; /* It reads for itself, and reports any error. */
         }
         if (router->ctx->failure == Q_OK) {
-            resume(router, request);
+            resume_read(router, request);
         } else {
             request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
         }

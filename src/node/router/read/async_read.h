@@ -13,7 +13,7 @@
 
 struct replica;
 
-struct fetching {
+struct async_reads {
     struct list jobs;       /* Owned: the fetches under way. */
     struct list for_memory; /* Reads that wait for the ledger, each before those that follow it. */
     size_t size;            /* Their bytes. */
@@ -21,36 +21,38 @@ struct fetching {
     uint64_t fetches_total;
 };
 
-void fetching_init(struct router *router);
+void async_read_init(struct router *router);
 /* The fetcher has stopped, and the requests have ended. */
-void fetching_deinit(struct router *router);
+void async_read_deinit(struct router *router);
 
 /* In the following, `request` is a read in no list but `deadlines`, and true means that it now
  * waits for the disk. */
 
 /* Makes a confirmed read wait if the preceding read of its pipeline waits for the disk. */
-bool fetching_follows(struct router *router, struct replica *replica, struct node_request *request);
+bool async_read_follows(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request);
 /* Call these around a read of the replica. If the read has to wait, discard its reply and error. */
-void fetching_begin_read(struct router *router, const struct node_request *request);
-bool fetching_end_read(struct router *router,
-                       struct replica *replica,
-                       struct node_request *request);
+void async_read_begin_read(struct router *router, const struct node_request *request);
+bool async_read_end_read(struct router *router,
+                         struct replica *replica,
+                         struct node_request *request);
 /* After a read that has returned `err`: makes it wait for its claim, or releases that. */
-bool fetching_awaits_memory(struct router *router,
-                            struct replica *replica,
-                            struct node_request *request,
-                            int err);
+bool async_read_awaits_memory(struct router *router,
+                              struct replica *replica,
+                              struct node_request *request,
+                              int err);
 /* Makes a leaderless read wait until the local replica has its key in memory. */
-bool fetching_awaits_key(struct router *router, struct node_request *request);
+bool async_read_awaits_key(struct router *router, struct node_request *request);
 
 /* After each tick of the ledger. */
-void fetching_poll_memory(struct router *router);
+void async_read_poll_memory(struct router *router);
 
 /* Starts fetching the keys of the entries [first, last], so that applying them waits less. */
-void fetching_warm_entries(struct router *router,
-                           struct replica *replica,
-                           raft_index first,
-                           raft_index last);
+void async_read_warm_entries(struct router *router,
+                             struct replica *replica,
+                             raft_index first,
+                             raft_index last);
 
 /* From the fetcher: it is done with the fetch, which is freed. */
 void router_fetched(struct router *router, struct fetch *fetch);

@@ -49,7 +49,7 @@ static bool is_settled(const struct replica *replica)
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     return shard != NULL && !cluster_shard_is_moving(shard) &&
            !keyspace_has_several_shards(cluster_map_keyspace(map, shard->keyspace)) &&
-           handover_job(&replica->machine.handover) <= map->version;
+           migration_job(&replica->machine.ownership) <= map->version;
 }
 
 Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct node_request *write)
@@ -68,7 +68,8 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     }
     /* A leader that is reached through another node does not replicate to this one. */
     const struct peer *leader = links_peer(router->links, replica->raft.leader);
-    return resolver_covers(write) && leader != NULL && leader->router->path.via == NODE_NONE &&
+    return outcome_lookup_covers(write) && leader != NULL &&
+           leader->router->path.via == NODE_NONE &&
            replica_age_ms(replica) < router->ctx->options.election_min_ms;
 }
 
@@ -123,10 +124,10 @@ struct node_request *attached_reads_release(struct router *router, const struct 
 
 /* ---- serving ---- */
 
-static struct node_request *find(struct router *router,
-                                 struct replica *replica,
-                                 raft_term term,
-                                 raft_index index)
+static struct node_request *find_attached(struct router *router,
+                                          struct replica *replica,
+                                          raft_term term,
+                                          raft_index index)
 {
     for (struct hash_entry *link = hash_table_chain(&router->attached.by_entry, index);
          link != NULL; link = link->next) {
@@ -146,13 +147,13 @@ static struct node_request *next_read(struct router *router,
     if (list_is_empty(&router->attached.all) || entry->kind != RAFT_ENTRY_COMMAND) {
         return NULL;
     }
-    struct node_request *read = find(router, replica, entry->term, index);
+    struct node_request *read = find_attached(router, replica, entry->term, index);
     if (read != NULL) {
         return read;
     }
     const struct request_origin origin = request_origin_of(entry->payload);
-    return origin.process == resolver_process(router->ctx)
-               ? find(router, replica, TERM_OF_FORWARD, origin.sequence)
+    return origin.process == outcome_lookup_process(router->ctx)
+               ? find_attached(router, replica, TERM_OF_FORWARD, origin.sequence)
                : NULL;
 }
 
@@ -172,9 +173,9 @@ bool attached_reads_serve(struct router *router,
     if (!replica_read_before(replica, entry, asked, replies)) {
         return false;
     }
-    struct reply_elsewhere elsewhere;
+    struct reply_redirect elsewhere;
     const struct bytes all = buf_bytes(replies);
-    if (reply_is_elsewhere(bytes_of(all.data + start, all.size - start), &elsewhere)) {
+    if (reply_is_redirect(bytes_of(all.data + start, all.size - start), &elsewhere)) {
         buf_chop_to(replies, start); /* A rerouted read would run after its write. */
         reply_error(replies, "TRYAGAIN", "%s", LOST);
     }

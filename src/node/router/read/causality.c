@@ -43,11 +43,11 @@ struct bytes causality_to_send(const struct router *router,
         token_encode(of, &w); /* In case another node has to be asked. */
     } else if (request_is_write(request)) {
         const hlc_time stable = router->leaderless->stable_time(router->leaderless_shards);
-        struct token past = *of;
-        token_settle(&past, stable);
-        token_drop_raft(&past, of->is_bound ? request->group : TOKEN_ALL_SHARDS);
-        if (token_is_kept(&past, stable)) {
-            token_encode(&past, &w);
+        struct token dependencies = *of;
+        token_drop_stable(&dependencies, stable);
+        token_drop_raft(&dependencies, of->is_bound ? request->group : TOKEN_ALL_SHARDS);
+        if (token_is_kept(&dependencies, stable)) {
+            token_encode(&dependencies, &w);
         }
     }
     return bytes_of(memory, writer_size(&w));
@@ -62,12 +62,13 @@ void causality_show(struct router *router, struct node_request *request)
         return;
     }
     const struct machine *machine = &replica->machine;
-    const uint64_t job = handover_job(&machine->handover);
+    const uint64_t job = migration_job(&machine->ownership);
     struct token *token = request->token;
-    if (machine->past != NULL) {
-        struct token past = *machine->past;
-        token_settle(&past, router->leaderless->stable_time(router->leaderless_shards));
-        token_merge(token, &past);
+    if (machine->dependencies != NULL) {
+        struct token dependencies = *machine->dependencies;
+        token_drop_stable(&dependencies,
+                          router->leaderless->stable_time(router->leaderless_shards));
+        token_merge(token, &dependencies);
         Q_MARK(CAUSALITY_PAST_SHOWN);
     }
     /* A node needs a map with this reshard to find the keys. */

@@ -34,7 +34,7 @@ Q_NOINLINE static void keep_lease(struct replica *replica, uint64_t now_ms)
     replica_touch(replica);
 }
 
-static void confirm(struct replica *replica, struct node_request *request, raft_index index)
+static void confirm_read(struct replica *replica, struct node_request *request, raft_index index)
 {
     replica->ctx->counters.lease_reads_total++;
     request_make_ready(replica, request, index);
@@ -50,12 +50,12 @@ Q_NOINLINE static void confirm_earlier(struct replica *replica, raft_index index
         link = link->next;
         if (may_use_lease(request)) {
             Q_MARK(LEASING_CONFIRMS_EARLIER);
-            confirm(replica, request, index);
+            confirm_read(replica, request, index);
         }
     }
 }
 
-bool leasing_read(struct router *router, struct replica *replica, struct node_request *request)
+bool lease_read_try(struct router *router, struct replica *replica, struct node_request *request)
 {
     if (replica->raft.config.lease_ms == 0 || !may_use_lease(request)) {
         return false;
@@ -73,7 +73,7 @@ bool leasing_read(struct router *router, struct replica *replica, struct node_re
         confirm_earlier(replica, index);
     }
     const bool is_first = list_is_empty(&replica->requests->ready);
-    confirm(replica, request, index);
+    confirm_read(replica, request, index);
     if (index <= replica->raft.applied_index && is_first && !router_has_read_enough(router)) {
         list_remove(&request->link);
         request_read_again(router, replica, request);
@@ -83,7 +83,7 @@ bool leasing_read(struct router *router, struct replica *replica, struct node_re
     return true;
 }
 
-void leasing_turn(struct replica *replica)
+void lease_read_turn(struct replica *replica)
 {
     if (!raft_lease_needs_announcing(&replica->raft) || snapshot_is_installing(replica)) {
         return;

@@ -17,9 +17,9 @@
 /* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
 #define READ_MS_MAX 4
 
-bool request_is_turned_away(struct router *router,
-                            struct replica *replica,
-                            struct node_request *request)
+bool request_divert_read(struct router *router,
+                         struct replica *replica,
+                         struct node_request *request)
 {
     if (!replica->fence.is_up) {
         return false;
@@ -50,8 +50,8 @@ Q_NOINLINE static void serve_poll(struct router *router,
     if (asked->op == OP_AWAIT) {
         awaiting_read(router, replica, request);
     } else {
-        (asked->op == OP_CHANGES ? changes_read : acknowledged_read)(router, replica, request,
-                                                                     asked);
+        (asked->op == OP_CHANGES ? changes_read : wait_replicas_read)(router, replica, request,
+                                                                      asked);
     }
 }
 
@@ -61,9 +61,9 @@ static void serve_read(struct router *router,
                        struct node_request *request,
                        struct buf *reply)
 {
-    if (request_is_turned_away(router, replica, request) ||
-        elsewhere_delays_scan(router, replica, request) ||
-        fetching_follows(router, replica, request)) {
+    if (request_divert_read(router, replica, request) ||
+        redirect_delays_scan(router, replica, request) ||
+        async_read_follows(router, replica, request)) {
         return;
     }
     if (!is_own_answer(request)) {
@@ -72,7 +72,7 @@ static void serve_read(struct router *router,
     /* An unconfirmed read expires keys by shard time alone. A confirmed one reads the clock once,
      * so that it need not wait for keys that expire while it waits. */
     if (!is_own_answer(request) && request->read_now_ms == 0) {
-        request->read_now_ms = expiring_clock_ms(router, replica);
+        request->read_now_ms = time_tick_clock_ms(router, replica);
     }
     const struct request *asked = &request->request;
     if (op_has(asked->op, COMMAND_POLLS)) {
@@ -85,14 +85,14 @@ static void serve_read(struct router *router,
     }
     if (op_has(asked->op, COMMAND_COUNTS)) {
         if (machine_admits(&replica->machine, asked, reply)) {
-            counting_start(router, replica, request);
+            key_count_start(router, replica, request);
         } else {
             request_finish(router, request, buf_bytes(reply));
         }
         return;
     }
     uint64_t due_ms = 0;
-    fetching_begin_read(router, request);
+    async_read_begin_read(router, request);
     replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
     /* The machine does not count the rows of a scan. */
     router->timing.work_before =
@@ -105,13 +105,13 @@ static void serve_read(struct router *router,
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     router->read_bytes += buf_size(reply);
     timing_end_command(router, &replica->machine, request, buf_size(reply));
-    if (!fetching_end_read(router, replica, request) &&
+    if (!async_read_end_read(router, replica, request) &&
         (router->ctx->ledger->claim_count == 0 ||
-         !fetching_awaits_memory(router, replica, request, read_err)) &&
-        (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
+         !async_read_awaits_memory(router, replica, request, read_err)) &&
+        (read_err != Q_OK || !time_tick_wait(replica, request, due_ms))) {
         request_finish(router, request, buf_bytes(reply));
     }
-    node_judge_read(router->ctx, read_err);
+    node_check_read(router->ctx, read_err);
 }
 
 /* Reads that are served one after the other share a buffer and their readings of the clock. */
@@ -187,7 +187,7 @@ void request_make_ready(struct replica *replica, struct node_request *request, r
     request_wait(request, REQUEST_READY, &replica->requests->ready);
 }
 
-static void confirm(struct replica *replica, struct node_request *request, raft_index index)
+static void confirm_read(struct replica *replica, struct node_request *request, raft_index index)
 {
     replica->ctx->counters.read_index_reads_total++;
     request_make_ready(replica, request, index);
@@ -198,14 +198,14 @@ void request_start_read(struct router *router,
                         struct node_request *request)
 {
     request->read_now_ms = 0;
-    if (leasing_read(router, replica, request)) {
+    if (lease_read_try(router, replica, request)) {
         return;
     }
     raft_index index = 0;
     /* A local read comes here so that a round tells the replicas their age. */
     if (request->request.level != LEVEL_LOCAL && forward_confirms_read(replica, request, &index)) {
         Q_MARK(READ_CONFIRMED_BY_ORIGIN);
-        confirm(replica, request, index);
+        confirm_read(replica, request, index);
         replica_touch(replica);
         return;
     }
@@ -238,7 +238,7 @@ void requests_reads_confirmed(struct router *router,
 {
     struct list *link = list_first(&replica->requests->reading);
     while (link != NULL && request_at(link)->read_context <= context) {
-        confirm(replica, request_at(link), index);
+        confirm_read(replica, request_at(link), index);
         link = list_first(&replica->requests->reading);
     }
     requests_serve_ready(router, replica);
@@ -252,7 +252,7 @@ bool router_has_read_enough(const struct router *router)
 /* Prefetches the keys of the next ready reads, and returns their number. */
 static size_t prepare_reads(struct router *router, struct replica *replica)
 {
-    const uint64_t now_ms = expiring_clock_ms(router, replica);
+    const uint64_t now_ms = time_tick_clock_ms(router, replica);
     struct node_request *reads[PREFETCH_REQUESTS_MAX];
     struct placed_key keys[PREFETCH_REQUESTS_MAX];
     size_t count = 0;
@@ -299,9 +299,9 @@ Q_NOINLINE Q_FLATTEN void requests_serve_ready(struct router *router, struct rep
     end_batch(router, &batch);
 }
 
-void requests_go_on_reading(struct router *router, struct replica *replica)
+void requests_continue_reads(struct router *router, struct replica *replica)
 {
-    /* No reads while a snapshot is installed; requests_jumped resumes them. */
+    /* No reads while a snapshot is installed; requests_on_snapshot resumes them. */
     if (!list_is_empty(&replica->requests->ready) && !snapshot_is_installing(replica)) {
         requests_serve_ready(router, replica);
     }

@@ -18,7 +18,7 @@
 
 #define TICK_EVERY_MS 100
 
-uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica)
+uint64_t time_tick_clock_ms(const struct router *router, const struct replica *replica)
 {
     /* The clock never falls behind a known timestamp, even if cluster time does. */
     const uint64_t now_ms =
@@ -50,17 +50,17 @@ static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
         return UINT64_MAX; /* Checked again when that entry is applied. */
     }
     const int err = machine_next_expiry(&replica->machine, &due_ms);
-    node_judge_read(replica->ctx, err);
+    node_check_read(replica->ctx, err);
     return err == Q_OK ? due_ms : UINT64_MAX;
 }
 
-void expiring_turn(struct router *router, struct replica *replica)
+void time_tick_turn(struct router *router, struct replica *replica)
 {
     shard_clock_turn(replica);
     if (!may_tick(replica) || router->ctx->now_ms < replica->requests->tick_at_ms) {
         return;
     }
-    const uint64_t clock_ms = expiring_clock_ms(router, replica);
+    const uint64_t clock_ms = time_tick_clock_ms(router, replica);
     if (next_due_ms(replica, clock_ms) <= clock_ms) {
         replica->requests->tick_at_ms = router->ctx->now_ms + TICK_EVERY_MS;
         Q_MARK(EXPIRING_TICK);
@@ -75,7 +75,7 @@ static uint64_t tick_deadline(struct router *router, struct replica *replica)
         return UINT64_MAX;
     }
     const uint64_t now_ms = router->ctx->now_ms;
-    const uint64_t clock_ms = expiring_clock_ms(router, replica);
+    const uint64_t clock_ms = time_tick_clock_ms(router, replica);
     const uint64_t due_ms = next_due_ms(replica, clock_ms);
     if (due_ms > clock_ms) {
         return due_ms - clock_ms < UINT64_MAX - now_ms ? now_ms + (due_ms - clock_ms) : UINT64_MAX;
@@ -83,14 +83,14 @@ static uint64_t tick_deadline(struct router *router, struct replica *replica)
     return replica->requests->tick_at_ms > now_ms ? replica->requests->tick_at_ms : now_ms;
 }
 
-uint64_t expiring_deadline(struct router *router, struct replica *replica)
+uint64_t time_tick_deadline(struct router *router, struct replica *replica)
 {
     const uint64_t tick_ms = tick_deadline(router, replica);
     const uint64_t rewind_ms = shard_clock_deadline(replica);
     return tick_ms < rewind_ms ? tick_ms : rewind_ms;
 }
 
-bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms)
+bool time_tick_wait(struct replica *replica, struct node_request *request, uint64_t due_ms)
 {
     /* Only a leader can advance shard time. */
     if (due_ms == 0 || replica->raft.role != RAFT_LEADER) {
@@ -120,7 +120,7 @@ static bool has_waited_enough(struct replica *replica, const struct node_request
     return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
 }
 
-void expiring_applied(struct router *router, struct replica *replica)
+void time_tick_applied(struct router *router, struct replica *replica)
 {
     shard_clock_applied(replica);
     if (list_is_empty(&replica->requests->due_reads)) {
@@ -135,7 +135,7 @@ void expiring_applied(struct router *router, struct replica *replica)
         list_append(&moved, link);
         link = list_first(&replica->requests->due_reads);
     }
-    const uint64_t clock_ms = expiring_clock_ms(router, replica);
+    const uint64_t clock_ms = time_tick_clock_ms(router, replica);
     link = list_first(&moved);
     while (link != NULL) {
         struct node_request *request = request_at(link);

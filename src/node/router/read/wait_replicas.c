@@ -18,7 +18,9 @@ static int64_t count_others(const struct replica *replica, raft_index index)
     return count;
 }
 
-static void answer(struct router *router, struct replica *replica, struct node_request *request)
+static void answer_count(struct router *router,
+                         struct replica *replica,
+                         struct node_request *request)
 {
     struct buf reply = {0};
     reply_integer(&reply, count_others(replica, request->index));
@@ -26,13 +28,13 @@ static void answer(struct router *router, struct replica *replica, struct node_r
     buf_deinit(&reply);
 }
 
-void acknowledged_read(struct router *router,
-                       struct replica *replica,
-                       struct node_request *request,
-                       const struct request *asked)
+void wait_replicas_read(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request,
+                        const struct request *asked)
 {
     if (count_others(replica, request->index) >= asked->a) {
-        answer(router, replica, request);
+        answer_count(router, replica, request);
         return;
     }
     Q_MARK(ACKNOWLEDGED_WAITS);
@@ -40,7 +42,7 @@ void acknowledged_read(struct router *router,
     request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
 }
 
-void acknowledged_time_is_up(struct router *router, struct node_request *request)
+void wait_replicas_expire(struct router *router, struct node_request *request)
 {
-    answer(router, groups_replica(router->groups, request->group), request);
+    answer_count(router, groups_replica(router->groups, request->group), request);
 }

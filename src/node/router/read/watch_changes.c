@@ -57,9 +57,9 @@ bool changes_need_leader(const struct replica *replica, const struct node_reques
            !follows_leader(replica);
 }
 
-static void answer(struct router *router,
-                   struct node_request *request,
-                   const struct change_page *page)
+static void answer_page(struct router *router,
+                        struct node_request *request,
+                        const struct change_page *page)
 {
     struct buf reply = {0};
     change_page_print(page, &reply);
@@ -68,9 +68,9 @@ static void answer(struct router *router,
 }
 
 /* A client that is told of a write must find it in a later read, whichever replica answers. */
-static void depend_on(const struct router *router,
-                      struct node_request *request,
-                      struct bytes events)
+static void add_dependencies(const struct router *router,
+                             struct node_request *request,
+                             struct bytes events)
 {
     struct token told = {.map_version = router->ctx->view.map->version};
     struct reader r = reader_of(events);
@@ -78,7 +78,7 @@ static void depend_on(const struct router *router,
     while (change_event_read(&r, &event)) {
         token_need(&told, request->group, event.version);
     }
-    token_settle(&told, router->leaderless->stable_time(router->leaderless_shards));
+    token_drop_stable(&told, router->leaderless->stable_time(router->leaderless_shards));
     token_merge(request->token, &told);
 }
 
@@ -122,9 +122,9 @@ void changes_answer(struct router *router,
     struct buf events = {0};
     const struct change_page found = changes_page(changes, asked, &events);
     if (request->token != NULL && changes->source.node != NODE_NONE) {
-        depend_on(router, request, found.events);
+        add_dependencies(router, request, found.events);
     }
-    answer(router, request, &found);
+    answer_page(router, request, &found);
     buf_deinit(&events);
 }
 
@@ -136,5 +136,5 @@ void changes_answer_nothing(struct router *router, struct node_request *request)
         return;
     }
     const struct change_page nothing = {0};
-    answer(router, request, &nothing);
+    answer_page(router, request, &nothing);
 }

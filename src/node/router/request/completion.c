@@ -35,7 +35,7 @@ void request_unlink_state(struct router *router, struct node_request *request)
     hash_link_remove(&request->id_link);
 }
 
-static void uncount(struct router *router, const struct node_request *request)
+static void uncount_request(struct router *router, const struct node_request *request)
 {
     Q_CHECK(router->request_count > 0 && router->request_bytes >= request->body_size);
     router->request_bytes -= request->body_size;
@@ -48,13 +48,13 @@ static void uncount(struct router *router, const struct node_request *request)
 
 void request_unlink(struct router *router, struct node_request *request)
 {
-    counting_stop(request);
+    key_count_stop(request);
     if (request->round != NULL) {
         router->leaderless->drop(request);
     }
     request_unlink_state(router, request);
     list_remove(&request->deadline_link);
-    uncount(router, request);
+    uncount_request(router, request);
     request_body_release(request);
     request_move(request, REQUEST_DONE);
 }
@@ -67,7 +67,7 @@ void request_enter_transaction(struct router *router,
     request_move(request, REQUEST_TRANSACTING);
     request->member = member;
     list_remove(&request->deadline_link);
-    uncount(router, request);
+    uncount_request(router, request);
 }
 
 void request_leave_transaction(struct router *router, struct node_request *request)
@@ -85,10 +85,10 @@ Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
 {
     Q_CHECK(request->state != REQUEST_DONE);
     const enum reply_outcome outcome = reply_outcome_of(reply);
-    struct reply_elsewhere elsewhere;
-    if (outcome == REPLY_OUTCOME_ELSEWHERE && !request_is_remote(request) &&
-        reply_is_elsewhere(reply, &elsewhere)) {
-        request_elsewhere(router, request, &elsewhere);
+    struct reply_redirect elsewhere;
+    if (outcome == REPLY_OUTCOME_REDIRECT && !request_is_remote(request) &&
+        reply_is_redirect(reply, &elsewhere)) {
+        request_redirect(router, request, &elsewhere);
         return;
     }
     /* The state machine refused an id that is too old to be known: it did nothing now, but cannot
@@ -96,7 +96,7 @@ Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
     if (request->maybe_executed && outcome == REPLY_OUTCOME_ID_EXPIRED) {
         Q_MARK(REQUEST_FORGOTTEN_AFTER_DOUBT);
         request->maybe_executed = false;
-        request_say_unknown(router, request);
+        request_finish_unknown(router, request);
         return;
     }
     if (!lanes_accept_reply(router, request, outcome)) {
@@ -127,7 +127,7 @@ void request_fail(struct router *router,
     buf_deinit(&reply);
 }
 
-Q_NOINLINE void request_say_unknown(struct router *router, struct node_request *request)
+Q_NOINLINE void request_finish_unknown(struct router *router, struct node_request *request)
 {
     Q_MARK(REQUEST_IN_DOUBT);
     if (request->index > 0) {
@@ -148,7 +148,7 @@ Q_NOINLINE void request_refuse(struct router *router,
 {
     if (request->maybe_executed || request->state == REQUEST_RESOLVING) {
         Q_MARK(REQUEST_REFUSED_AFTER_DOUBT);
-        request_say_unknown(router, request);
+        request_finish_unknown(router, request);
         return;
     }
     request->refused = true;
@@ -156,12 +156,12 @@ Q_NOINLINE void request_refuse(struct router *router,
     request_fail(router, request, prefix, "%s", text);
 }
 
-void request_refused_elsewhere(struct router *router,
-                               struct node_request *request,
-                               struct bytes reply)
+void request_refuse_remotely(struct router *router,
+                             struct node_request *request,
+                             struct bytes reply)
 {
     if (request->maybe_executed) {
-        request_say_unknown(router, request);
+        request_finish_unknown(router, request);
     } else {
         Q_MARK(FORWARD_REFUSED);
         request->refused = request_is_write(request);
@@ -170,14 +170,14 @@ void request_refused_elsewhere(struct router *router,
     }
 }
 
-bool request_survives_doubt(const struct node_request *request)
+bool request_is_retryable(const struct node_request *request)
 {
     return request_is_write(request) && !request_is_remote(request) &&
-           (request->request.request_id.size > 0 || resolver_covers(request) ||
+           (request->request.request_id.size > 0 || outcome_lookup_covers(request) ||
             op_has(request->request.op, COMMAND_REPEATABLE));
 }
 
-void request_unknown(struct router *router, struct node_request *request)
+void request_handle_unknown(struct router *router, struct node_request *request)
 {
     Q_CHECK(request_is_write(request));
     timing_charge(router, request, TIME_LEADER);
@@ -187,12 +187,12 @@ void request_unknown(struct router *router, struct node_request *request)
         request->maybe_executed = true;
         request_unlink_state(router, request);
         request_route(router, request);
-    } else if (resolver_covers(request)) {
-        resolver_begin(router, request);
+    } else if (outcome_lookup_covers(request)) {
+        outcome_lookup_begin(router, request);
     } else if (op_has(request->request.op, COMMAND_REPEATABLE)) {
         request_retry(router, request);
     } else {
-        request_say_unknown(router, request);
+        request_finish_unknown(router, request);
     }
 }
 

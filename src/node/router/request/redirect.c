@@ -31,7 +31,7 @@
  * in the log before it. */
 #define LARGE_WRITE_SIZE ((size_t)64 * 1024)
 
-void elsewhere_init(struct router *router)
+void redirect_init(struct router *router)
 {
     list_init(&router->unsettled);
     list_init(&router->reservations.all);
@@ -88,7 +88,7 @@ static bool is_scan_without_shard(const struct node_context *ctx,
            cluster_map_shard(ctx->view.map, request->group) == NULL;
 }
 
-void request_wait_a_moment(struct router *router, struct node_request *request)
+void request_retry_later(struct router *router, struct node_request *request)
 {
     const uint32_t tries = request->turned_away;
     request->again_ms =
@@ -109,7 +109,7 @@ void request_wait_a_moment(struct router *router, struct node_request *request)
 #define SEPARATED_TEXT " have been moved to different shards; nothing was done"
 
 /* Splits a request whose keys are now in several groups. */
-static void part(struct router *router, struct node_request *request)
+static void split_request(struct router *router, struct node_request *request)
 {
     struct request whole = request->request;
     if (!request_splits(&whole)) {
@@ -172,12 +172,12 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         request_refuse(router, request, "TRYAGAIN",
                        "the keyspace was resharded meanwhile; ask once more");
     } else if (!is_one && request->maybe_executed) {
-        request_say_unknown(router, request);
+        request_finish_unknown(router, request);
     } else if (!is_one) {
-        part(router, request);
+        split_request(router, request);
     } else if (finder.group == request->group || request->turned_away > HOPS_MAX) {
         request->group = finder.group;
-        request_wait_a_moment(router, request);
+        request_retry_later(router, request);
     } else {
         Q_MARK(ELSEWHERE_FOLLOWED);
         request->group = finder.group;
@@ -187,13 +187,13 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
     }
 }
 
-Q_NOINLINE void request_elsewhere(struct router *router,
-                                  struct node_request *request,
-                                  const struct reply_elsewhere *elsewhere)
+Q_NOINLINE void request_redirect(struct router *router,
+                                 struct node_request *request,
+                                 const struct reply_redirect *elsewhere)
 {
-    if (elsewhere->cause == ELSEWHERE_MOVED) {
+    if (elsewhere->cause == REDIRECT_MOVED) {
         view_learn(&router->ctx->view, request->group, elsewhere->job, elsewhere->passed);
-    } else if (elsewhere->cause == ELSEWHERE_PAUSED) {
+    } else if (elsewhere->cause == REDIRECT_PAUSED) {
         request_wait_for_pause(router, request);
     }
     request_unlink_state(router, request);
@@ -211,7 +211,7 @@ Q_NOINLINE void request_elsewhere(struct router *router,
     }
 }
 
-bool elsewhere_turns_away(struct router *router,
+bool redirect_if_migrated(struct router *router,
                           struct replica *replica,
                           struct node_request *request)
 {
@@ -222,8 +222,8 @@ bool elsewhere_turns_away(struct router *router,
          node_has_version(router->ctx, CLUSTER_VERSION_4));
     /* Outside a handover, requests for moved keys are too rare to check for. But a write's keys
      * must be known to be here before another write may follow it into the log. */
-    if ((machine->handover.tables == NULL && !checks_locks) ||
-        (!request_is_write(request) && handover_is_settled(&machine->handover))) {
+    if ((machine->ownership.tables == NULL && !checks_locks) ||
+        (!request_is_write(request) && migration_is_settled(&machine->ownership))) {
         return false;
     }
     /* Applying the request would give the same reply, at the cost of an entry for each try. */
@@ -238,12 +238,12 @@ bool elsewhere_turns_away(struct router *router,
     return is_away;
 }
 
-bool elsewhere_delays_scan(struct router *router,
-                           struct replica *replica,
-                           struct node_request *request)
+bool redirect_delays_scan(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request)
 {
-    const struct handover *handover = &replica->machine.handover;
-    if (handover->tables == NULL || handover->tables->has_whole_slots ||
+    const struct slot_ownership *ownership = &replica->machine.ownership;
+    if (ownership->tables == NULL || ownership->tables->has_whole_slots ||
         !is_about_slots(&request->request)) {
         return false;
     }
@@ -259,18 +259,18 @@ bool elsewhere_delays_scan(struct router *router,
             links_peer(router->links, LIST_ITEM(request, struct remote_request, base)->origin);
         known = origin != NULL ? origin->map_version : 0;
     }
-    if (known >= handover_job(handover)) {
+    if (known >= migration_job(ownership)) {
         return false;
     }
     struct buf reply = {0};
-    reply_elsewhere(&reply, (struct reply_elsewhere){.job = handover_job(handover),
-                                                     .passed = handover->passed});
+    reply_redirect(&reply, (struct reply_redirect){.job = migration_job(ownership),
+                                                   .passed = ownership->passed});
     request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
     return true;
 }
 
-void elsewhere_turn(struct router *router)
+void redirect_turn(struct router *router)
 {
     if (router->reservations.due_ms <= router->ctx->now_ms) {
         reservations_turn(router);
@@ -295,7 +295,7 @@ void elsewhere_turn(struct router *router)
     requests_route_all(router, &due);
 }
 
-uint64_t elsewhere_deadline(const struct router *router)
+uint64_t redirect_deadline(const struct router *router)
 {
     const uint64_t due_ms = router->reservations.due_ms;
     return list_is_empty(&router->unsettled) || due_ms < router->unsettled_at_ms

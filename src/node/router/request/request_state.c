@@ -103,7 +103,7 @@ static void check_request(const struct groups *groups, const struct node_request
     const uint32_t at_origin =
         IN(HELD) | IN(ATTACHED) | IN(UNSETTLED) | IN(FORWARDED) | IN(RESOLVING);
     Q_CHECK(!is_in(request, at_origin) || !request_is_remote(request));
-    Q_CHECK(request->state != REQUEST_RESOLVING || resolver_covers(request));
+    Q_CHECK(request->state != REQUEST_RESOLVING || outcome_lookup_covers(request));
     Q_CHECK(request->state != REQUEST_FORWARDED || request->forwarded_to != NODE_NONE);
     Q_CHECK((request->state == REQUEST_COORDINATED) == (request->round != NULL));
     Q_CHECK((request->state == REQUEST_COUNTING) == (request->counting != NULL));

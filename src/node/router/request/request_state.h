@@ -13,13 +13,13 @@
  * UNSETTLED    its keys to move or be unlocked    request_regroup       unsettled
  * FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
  * PROPOSED     its entry to be applied            propose               replica.proposed
- * RESOLVING    the outcome of a write in doubt    resolver_begin        an inquiry's
+ * RESOLVING    the outcome of a write in doubt    outcome_lookup_begin        an inquiry's
  * COMPLETING   the end of its apply batch         requests_applied      replica.completing
  * READING      a ReadIndex round                  request_start_read    replica.reading
  * READY        `index` to be applied              request_make_ready    replica.ready
- * DUE          shard time, a change or followers  expiring_wait, polls  replica.due_reads
- * FETCHING     the disk, or memory                fetching_end_read     a fetch's
- * COUNTING     its count of keys to end           counting_begin        counting
+ * DUE          shard time, a change or followers  time_tick_wait, polls  replica.due_reads
+ * FETCHING     the disk, or memory                async_read_end_read     a fetch's
+ * COUNTING     its count of keys to end           key_count_begin        counting
  * RUNNING      its long script to end             scripts/long_script_runs.c   the script's
  * COORDINATED  leaderless replicas                round_new             none
  *

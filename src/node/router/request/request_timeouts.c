@@ -30,7 +30,7 @@ static void doubt_hint(struct groups *groups, const struct node_request *request
 {
     struct route *route = groups_route(groups, request->group);
     if (request->state == REQUEST_FORWARDED && route->hint == request->forwarded_to &&
-        !busy_holds_up_leader(groups, request->group)) {
+        !stall_holds_up_leader(groups, request->group)) {
         route->hint = NODE_NONE;
     }
 }
@@ -92,8 +92,8 @@ static bool waits_for_busy_node(struct router *router, struct node_request *requ
     const enum op op = request->request.op;
     /* The earlier commands of its connection may be waiting for any shard. */
     const bool is_held_up = request->state == REQUEST_HELD
-                                ? busy_holds_up_any_node(router->groups)
-                                : busy_holds_up_group(router->groups, request->group);
+                                ? stall_holds_up_any_node(router->groups)
+                                : stall_holds_up_group(router->groups, request->group);
     return !op_has(op, COMMAND_POLLS | COMMAND_LOCKS | COMMAND_UNLOCKS) && op != OP_DECIDE &&
            op != OP_STAGE_PAGES && !op_takes_keys(op) && is_held_up &&
            request_wait_for_busy_node(router, request) > 0;
@@ -129,7 +129,7 @@ static void end_poll(struct router *router, struct node_request *request)
     } else if (request->request.op == OP_AWAIT) {
         awaiting_answer(router, groups_replica(router->groups, request->group), request);
     } else {
-        acknowledged_time_is_up(router, request);
+        wait_replicas_expire(router, request);
     }
 }
 
@@ -137,7 +137,7 @@ static void end_poll(struct router *router, struct node_request *request)
 static bool is_behind_busy_leader(const struct router *router, const struct node_request *request)
 {
     return !op_has(request->request.op, COMMAND_POLLS) &&
-           (request->waits_for_script || busy_holds_up_leader(router->groups, request->group));
+           (request->waits_for_script || stall_holds_up_leader(router->groups, request->group));
 }
 
 static void expire(struct router *router, struct node_request *request)
@@ -162,7 +162,7 @@ static void expire(struct router *router, struct node_request *request)
         end_poll(router, request);
     } else if (request_may_be_logged(request)) {
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
-        request_say_unknown(router, request);
+        request_finish_unknown(router, request);
     } else if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         request_refuse(router, request, "CLUSTERDOWN", "the node did not answer in time");
     } else if (request->state == REQUEST_HELD &&
@@ -207,7 +207,7 @@ static void expire(struct router *router, struct node_request *request)
 void requests_tick(struct router *router)
 {
     forward_check_tick(router);
-    resolver_turn(router);
+    outcome_lookup_turn(router);
     struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
@@ -225,7 +225,7 @@ void requests_tick(struct router *router)
     }
 }
 
-void requests_turn_away(struct router *router, const char *text)
+void requests_refuse_all(struct router *router, const char *text)
 {
     struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
@@ -243,7 +243,7 @@ void requests_stop(struct router *router)
         /* COMPLETING here: committed, and then storage failed. */
         if (request_may_be_logged(request) && request->state != REQUEST_RUNNING) {
             Q_MARK(REQUEST_STOPPED_IN_DOUBT);
-            request_say_unknown(router, request);
+            request_finish_unknown(router, request);
         } else if (request_is_remote(request) &&
                    !group_is_leaderless(router->groups, request->group)) {
             forward_reply_retry(router, request); /* Another replica will serve it. */
@@ -253,10 +253,10 @@ void requests_stop(struct router *router)
         }
         link = list_first(&router->deadlines);
     }
-    assemblies_stop(router);
+    gather_memory_stop(router);
     cross_shard_stop(router->cross_shard);
     long_scripts_deinit(router);
-    resolver_deinit(router);
+    outcome_lookup_deinit(router);
     blocking_stop(router);
 }
 
@@ -272,7 +272,7 @@ uint64_t requests_deadline(const struct router *router)
     }
     const uint64_t step_ms = cross_shard_deadline(router->cross_shard);
     at_ms = step_ms < at_ms ? step_ms : at_ms;
-    const uint64_t resolver_ms = resolver_deadline(router);
+    const uint64_t resolver_ms = outcome_lookup_deadline(router);
     return resolver_ms < at_ms ? resolver_ms : at_ms;
 }
 

@@ -18,7 +18,7 @@ enum time_cause {
 struct request_times {
     uint32_t ms[TIME_CAUSE_COUNT];
     /* Of a transaction: the command, from 1, that did much of its work; 0 = none. */
-    uint32_t heaviest;
+    uint32_t slowest;
 };
 
 static inline void request_times_add(struct request_times *sum, const struct request_times *more)
@@ -26,7 +26,7 @@ static inline void request_times_add(struct request_times *sum, const struct req
     for (int i = 0; i < TIME_CAUSE_COUNT; i++) {
         sum->ms[i] += more->ms[i];
     }
-    sum->heaviest = more->heaviest != 0 ? more->heaviest : sum->heaviest;
+    sum->slowest = more->slowest != 0 ? more->slowest : sum->slowest;
 }
 
 /* For the parts of a request that wait at the same time. */

@@ -91,7 +91,7 @@ static void take_body(struct router *router, struct node_request *request)
     if (!request_is_remote(request)) {
         uint8_t token[TOKEN_SIZE_MAX];
         request->request.token = causality_to_send(router, request, token);
-        request->request.origin = resolver_origin(router, request);
+        request->request.origin = outcome_lookup_origin(router, request);
         request_body_take(request);
     }
     router->request_count++;

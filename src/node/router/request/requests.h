@@ -71,9 +71,9 @@ void requests_deliver(struct router *router, struct replica *replica);
 /* Reroutes unconfirmed reads and parked requests after a change of leadership. */
 void requests_role_changed(struct router *router, struct replica *replica);
 /* Reroutes or refuses the reads of a replica that has been fenced. */
-void requests_fenced(struct router *router, struct replica *replica);
+void requests_on_quarantine(struct router *router, struct replica *replica);
 /* A snapshot at `index` has been installed: the proposals up to there are in doubt. */
-void requests_jumped(struct router *router, struct replica *replica, raft_index index);
+void requests_on_snapshot(struct router *router, struct replica *replica, raft_index index);
 /* Answers or reroutes all requests of a replica that is being removed. */
 void requests_leave(struct router *router, struct replica *replica);
 
@@ -86,13 +86,13 @@ void requests_reads_confirmed(struct router *router,
 bool router_has_read_enough(const struct router *router);
 void requests_serve_ready(struct router *router, struct replica *replica);
 /* Serves the reads that an earlier turn had no time for. */
-void requests_go_on_reading(struct router *router, struct replica *replica);
+void requests_continue_reads(struct router *router, struct replica *replica);
 
 /* request_timeouts.c */
 /* Answers everything that is in flight. */
 void requests_stop(struct router *router);
 /* Refuses all requests with `text`. Only parked ones may be in flight. */
-void requests_turn_away(struct router *router, const char *text);
+void requests_refuse_all(struct router *router, const char *text);
 void requests_tick(struct router *router);
 uint64_t requests_deadline(const struct router *router);
 /* Parked requests are tried again in this turn. */
@@ -100,13 +100,13 @@ void requests_retry_parked(struct router *router);
 
 /* lease_read.c */
 /* Lets a new leader announce its lease duration to the group, if that has changed. */
-void leasing_turn(struct replica *replica);
+void lease_read_turn(struct replica *replica);
 
 /* completion.c */
 /* Moves the request back to SUBMITTED, which leaves it unlisted. */
 void request_unlink_state(struct router *router, struct node_request *request);
 /* Ends a write with OUTCOMEUNKNOWN. */
-void request_say_unknown(struct router *router, struct node_request *request);
+void request_finish_unknown(struct router *router, struct node_request *request);
 /* Ends the request with an error that promises no effect, or with OUTCOMEUNKNOWN if an earlier
  * attempt is in doubt. */
 void request_refuse(struct router *router,
@@ -130,8 +130,8 @@ bool keyspace_admits(struct router *router, struct node_request *request);
 void request_regroup(struct router *router, struct node_request *request);
 /* Gives a held request the Raft group that has its keys now, if one has them all. */
 void request_update_group(const struct router *router, struct node_request *request);
-void elsewhere_turn(struct router *router);
-uint64_t elsewhere_deadline(const struct router *router);
+void redirect_turn(struct router *router);
+uint64_t redirect_deadline(const struct router *router);
 
 /* forwarding.c */
 /* A request that another node has forwarded to this one. */
@@ -183,17 +183,17 @@ void scan_snapshots_stop(struct router *router);
 
 /* scan/key_count.c */
 /* Starts counting the keys that exist now and have not expired by shard time. */
-void counting_begin(struct router *router, struct machine *machine, struct node_request *request);
+void key_count_begin(struct router *router, struct machine *machine, struct node_request *request);
 
 /* time_tick.c */
 /* A leader's clock for expiry. It is never behind a timestamp that the replica has issued or
  * seen. */
-uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica);
+uint64_t time_tick_clock_ms(const struct router *router, const struct replica *replica);
 /* Proposes an OP_TICK when keys are due to expire. */
-void expiring_turn(struct router *router, struct replica *replica);
-/* When expiring_turn will have something to do; UINT64_MAX when nothing is known to be due. */
-uint64_t expiring_deadline(struct router *router, struct replica *replica);
+void time_tick_turn(struct router *router, struct replica *replica);
+/* When time_tick_turn will have something to do; UINT64_MAX when nothing is known to be due. */
+uint64_t time_tick_deadline(struct router *router, struct replica *replica);
 /* Resumes the DUE reads whose wait may be over. */
-void expiring_applied(struct router *router, struct replica *replica);
+void time_tick_applied(struct router *router, struct replica *replica);
 
 #endif

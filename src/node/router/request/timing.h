@@ -36,11 +36,11 @@ void timing_note_execution(struct router *router, struct node_request *request, 
 void timing_end_long_command(struct router *router, struct node_request *request);
 
 /* The machine has just run the request. If that is NULL, the machine is not used. */
-static inline void timing_note_heaviest(const struct machine *machine, struct node_request *request)
+static inline void timing_note_slowest(const struct machine *machine, struct node_request *request)
 {
     if (request != NULL && request->request.op == OP_EXEC &&
-        heaviest_number(&machine->heaviest) != 0) {
-        request->times.heaviest = machine->heaviest.number;
+        slowest_command_number(&machine->slowest) != 0) {
+        request->times.slowest = machine->slowest.number;
     }
 }
 
@@ -53,7 +53,7 @@ static inline void timing_end_command(struct router *router,
     if (machine_work(machine) - router->timing.work_before + (int64_t)reply_size >=
         TIMED_WORK_MIN) {
         timing_end_long_command(router, request);
-        timing_note_heaviest(machine, request);
+        timing_note_slowest(machine, request);
     }
 }
 

@@ -17,7 +17,7 @@
 #define SLICE_KEYS 20000
 #define SLICE_SIZE ((size_t)4 * 1024 * 1024)
 
-struct counting {
+struct key_count_job {
     struct router *router;
     struct node_request *request;
     struct bulk_scan *scan; /* Owned. */
@@ -25,15 +25,15 @@ struct counting {
     group_id group;
     bool is_of_slot;
     uint16_t slot;
-    uint64_t now_ms;          /* Shard time of the snapshot, for expiry. */
-    struct handover handover; /* Owned: which keys the shard had then. */
+    uint64_t now_ms;                 /* Shard time of the snapshot, for expiry. */
+    struct slot_ownership ownership; /* Owned: which keys the shard had then. */
     /* A running slice changes these. */
     struct engine_iterator *iterator; /* Owned; NULL before the first slice. */
     int64_t count;
     bool is_done;
 };
 
-static void open_iterator(struct counting *counting)
+static void open_iterator(struct key_count_job *counting)
 {
     struct storage_key from;
     struct storage_key to;
@@ -47,7 +47,9 @@ static void open_iterator(struct counting *counting)
         counting->view, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
 }
 
-static bool is_there(const struct counting *counting, struct bytes storage_key, struct bytes row)
+static bool is_there(const struct key_count_job *counting,
+                     struct bytes storage_key,
+                     struct bytes row)
 {
     struct reader r = reader_of(row);
     struct value_header header;
@@ -55,12 +57,13 @@ static bool is_there(const struct counting *counting, struct bytes storage_key, 
     uint64_t place = 0;
     struct bytes key;
     return (header.expires_ms == 0 || header.expires_ms > counting->now_ms) &&
-           storage_key_split(storage_key, &place, &key) && handover_has(&counting->handover, key);
+           storage_key_split(storage_key, &place, &key) &&
+           slot_ownership_has(&counting->ownership, key);
 }
 
 static int count_slice(void *owner, struct engine *view)
 {
-    struct counting *counting = owner;
+    struct key_count_job *counting = owner;
     if (counting->iterator == NULL) {
         open_iterator(counting);
     }
@@ -78,7 +81,7 @@ static int count_slice(void *owner, struct engine *view)
 
 static void on_slice_counted(void *owner, int err)
 {
-    struct counting *counting = owner;
+    struct key_count_job *counting = owner;
     if (err != Q_OK) {
         request_fail(counting->router, counting->request, "ERR", "storage: %s", err_text(err));
     } else if (counting->is_done) {
@@ -123,22 +126,22 @@ static bool answer_at_once(struct router *router,
     return true;
 }
 
-Q_NOINLINE void counting_start(struct router *router,
-                               struct replica *replica,
-                               struct node_request *request)
+Q_NOINLINE void key_count_start(struct router *router,
+                                struct replica *replica,
+                                struct node_request *request)
 {
     uint64_t due_ms = 0;
     const int err = machine_last_due(&replica->machine, request->read_now_ms, &due_ms);
     if (err != Q_OK ||
-        (!expiring_wait(replica, request, due_ms) && !answer_at_once(router, replica, request))) {
-        counting_begin(router, &replica->machine, request);
+        (!time_tick_wait(replica, request, due_ms) && !answer_at_once(router, replica, request))) {
+        key_count_begin(router, &replica->machine, request);
     }
 }
 
-void counting_begin(struct router *router, struct machine *machine, struct node_request *request)
+void key_count_begin(struct router *router, struct machine *machine, struct node_request *request)
 {
     static const struct bulk_scan_ops ops = {.read = count_slice, .end = on_slice_counted};
-    struct counting *counting = heap_alloc(sizeof *counting);
+    struct key_count_job *counting = heap_alloc(sizeof *counting);
     counting->router = router;
     counting->request = request;
     counting->scan = bulk_scan_new(router->ctx, JOB_COUNT, &ops, counting);
@@ -147,22 +150,22 @@ void counting_begin(struct router *router, struct machine *machine, struct node_
     counting->is_of_slot = request->request.op == OP_SLOT_COUNT;
     counting->slot = (uint16_t)request->request.a;
     counting->now_ms = machine_expiry_ms(machine);
-    handover_copy(&counting->handover, &machine->handover);
+    slot_ownership_copy(&counting->ownership, &machine->ownership);
     request->counting = counting;
     request_wait(request, REQUEST_COUNTING, &router->counting);
     bulk_scan_request(counting->scan, 0);
 }
 
-void counting_stop(struct node_request *request)
+void key_count_stop(struct node_request *request)
 {
-    struct counting *counting = request->counting;
+    struct key_count_job *counting = request->counting;
     if (request->state != REQUEST_COUNTING || counting == NULL) {
         return;
     }
     bulk_scan_cancel(counting->scan);
     counting->view->ops->iterator_free(counting->iterator);
     bulk_scan_free(counting->scan);
-    handover_deinit(&counting->handover);
+    slot_ownership_deinit(&counting->ownership);
     heap_free(counting);
     request->counting = NULL;
 }

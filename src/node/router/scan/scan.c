@@ -62,7 +62,7 @@ struct scan {
     size_t walked_count; /* Groups passed. */
     struct buf found;    /* Their keys, encoded. */
     size_t found_count;
-    bool is_going_on; /* Guards go_on against reentry from a reply. */
+    bool is_going_on; /* Guards advance_scan against reentry from a reply. */
     struct scan_page page;
     struct buf reply; /* An error, or what the one group has said. */
     size_t part_count;
@@ -375,7 +375,7 @@ static bool is_outdated(const struct scan *scan)
 /* ---- the walk ---- */
 
 /* Whether the groups asked so far have left room in the call's budget of keys. */
-static bool may_walk_on(const struct scan *scan)
+static bool has_key_budget(const struct scan *scan)
 {
     const uint64_t each = scan->request.b > 0 ? (uint64_t)scan->request.b : 1;
     return scan->walked_count < GROUPS_MAX && scan->walked_count < KEYS_MAX / each &&
@@ -407,7 +407,7 @@ static bool finish_page(struct scan *scan, struct buf *out)
     struct bytes keys;
     scan->walked_count += scan->group_count;
     if (!scan_reply_read(buf_bytes(out), &cursor, &count, &keys) || is_enough(scan, count, keys) ||
-        cursor == 0 || cursor != scan->stop.next || !may_walk_on(scan)) {
+        cursor == 0 || cursor != scan->stop.next || !has_key_budget(scan)) {
         return true;
     }
     Q_MARK(SCAN_WALKS_ON);
@@ -419,7 +419,7 @@ static bool finish_page(struct scan *scan, struct buf *out)
 }
 
 /* Asks groups until it has to wait for one, or the client has its reply. */
-static void go_on(struct scan *scan)
+static void advance_scan(struct scan *scan)
 {
     struct buf reply = {0};
     bool is_over = false;
@@ -454,7 +454,7 @@ static void part_done(struct node_request *request, struct bytes reply)
         buf_append(&scan->reply, reply);
     }
     if (!scan->is_going_on) {
-        go_on(scan);
+        advance_scan(scan);
     }
 }
 
@@ -502,6 +502,6 @@ bool scan_submit(struct router *router, struct node_request *whole)
     whole->request.arg_count = 0;
     whole->refused = false;
     begin_page(scan);
-    go_on(scan);
+    advance_scan(scan);
     return true;
 }

@@ -48,7 +48,7 @@ void scan_page_deinit(struct scan_page *page)
     *page = (struct scan_page){0};
 }
 
-static void append(struct scan_page *page, struct scan_item *item)
+static void append_item(struct scan_page *page, struct scan_item *item)
 {
     if (page->count == page->capacity) {
         page->capacity = page->capacity > 0 ? 2 * page->capacity : 64;
@@ -83,7 +83,7 @@ static bool add_item(struct scan_page *page, struct reader *r)
                            .key = bytes_of(item->encoded + (key.bytes.data - from), key.bytes.size),
                            .size = size};
     memcpy(item->encoded, from, size);
-    append(page, item);
+    append_item(page, item);
     return true;
 }
 
@@ -143,7 +143,7 @@ void scan_page_cut(struct scan_page *page, size_t count)
             last->reply_count += item->reply_count;
             heap_free(item);
         } else {
-            append(page, item);
+            append_item(page, item);
             last = item;
         }
     }

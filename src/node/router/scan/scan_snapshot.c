@@ -45,14 +45,14 @@ static bool has_failed(const struct scan_snapshot *snapshot)
 }
 
 /* Only the first failure is recorded. */
-static void fail(struct scan_snapshot *snapshot, const char *why)
+static void fail_scan(struct scan_snapshot *snapshot, const char *why)
 {
     if (!has_failed(snapshot)) {
         reply_error(&snapshot->error, "NOSNAPSHOT", "%s", why);
     }
 }
 
-static void release(struct scan_snapshot *snapshot)
+static void release_snapshot(struct scan_snapshot *snapshot)
 {
     struct router *router = snapshot->router;
     if (router == NULL) {
@@ -79,20 +79,21 @@ static bool check_shards(struct scan_snapshot *snapshot)
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, snapshot->keyspace);
     if (keyspace == NULL || keyspace->changed != snapshot->changed ||
         view_is_resharded(&router->ctx->view, keyspace->id)) {
-        fail(snapshot, resharded);
+        fail_scan(snapshot, resharded);
     }
     for (size_t i = 0; i < snapshot->part_count && !has_failed(snapshot); i++) {
         const struct part *part = &snapshot->parts[i];
         const struct replica *replica = groups_replica(router->groups, part->group);
-        const uint64_t job = replica != NULL ? handover_job(&replica->machine.handover) : 0;
+        const uint64_t job = replica != NULL ? migration_job(&replica->machine.ownership) : 0;
         if (replica == NULL) {
-            fail(snapshot, "this node has no replica of some shard of the keyspace; ask one that "
-                           "has them all, or scan without a snapshot");
+            fail_scan(snapshot,
+                      "this node has no replica of some shard of the keyspace; ask one that "
+                      "has them all, or scan without a snapshot");
         } else if (snapshot_is_installing(replica) || replica->fence.is_up) {
-            fail(snapshot, "a replica on this node is being rebuilt; ask another node");
+            fail_scan(snapshot, "a replica on this node is being rebuilt; ask another node");
         } else if (job > router->ctx->view.map->version ||
                    (snapshot->state != NULL && job != part->job)) {
-            fail(snapshot, resharded);
+            fail_scan(snapshot, resharded);
         }
     }
     return !has_failed(snapshot);
@@ -110,7 +111,7 @@ static void on_barrier(struct node_request *barrier, struct bytes reply)
     } else if (item.kind == REPLY_ERROR && !has_failed(snapshot)) {
         buf_append(&snapshot->error, reply);
     } else {
-        fail(snapshot, "the leader of a shard runs an older version; upgrade all nodes");
+        fail_scan(snapshot, "the leader of a shard runs an older version; upgrade all nodes");
     }
 }
 
@@ -156,7 +157,7 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
     struct scan_snapshot *snapshot = heap_alloc(sizeof *snapshot);
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, like->request.keyspace);
     if (!router->ctx->booted || keyspace == NULL) {
-        fail(snapshot, "this node does not know the keyspace yet; see /status");
+        fail_scan(snapshot, "this node does not know the keyspace yet; see /status");
         return snapshot;
     }
     if (router->scan_snapshot_count >= SCAN_SNAPSHOTS_MAX) {
@@ -189,7 +190,7 @@ static void take_if_caught_up(struct scan_snapshot *snapshot)
             return;
         }
         part->time = hlc_from_ms(machine_expiry_ms(machine));
-        part->job = handover_job(&machine->handover);
+        part->job = migration_job(&machine->ownership);
     }
     snapshot->state = router->ctx->engine->ops->snapshot_new(router->ctx->engine);
     snapshot->until_ms = router->ctx->now_ms + SCAN_SNAPSHOT_MS;
@@ -231,7 +232,7 @@ static void read_part(const struct scan_snapshot *snapshot,
         buf_clear(out);
         reply_error(out, "ERR", "storage: %s", err_text(err));
     }
-    node_judge_read(snapshot->router->ctx, err);
+    node_check_read(snapshot->router->ctx, err);
 }
 
 static void read_merged(const struct scan_snapshot *snapshot,
@@ -282,11 +283,11 @@ static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
 }
 
 /* Answers the waiting page if possible. Its callback may free the snapshot. */
-static void serve(struct scan_snapshot *snapshot)
+static void serve_page(struct scan_snapshot *snapshot)
 {
     struct node_request *page = snapshot->page;
     if (has_failed(snapshot)) {
-        release(snapshot);
+        release_snapshot(snapshot);
     }
     if (page == NULL || (snapshot->state == NULL && !has_failed(snapshot))) {
         return;
@@ -308,12 +309,12 @@ void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *pag
     snapshot->page = page;
     buf_clear(&snapshot->pattern);
     buf_append(&snapshot->pattern, page->request.args[0]);
-    serve(snapshot);
+    serve_page(snapshot);
 }
 
 void scan_snapshot_free(struct scan_snapshot *snapshot)
 {
-    release(snapshot);
+    release_snapshot(snapshot);
     buf_deinit(&snapshot->error);
     buf_deinit(&snapshot->pattern);
     heap_free(snapshot->parts);
@@ -332,11 +333,12 @@ void scan_snapshots_turn(struct router *router)
             take_if_caught_up(snapshot);
         }
         if (router->ctx->now_ms >= snapshot->until_ms) {
-            fail(snapshot, snapshot->state != NULL
-                               ? "the snapshot has expired; start again, and read faster or less"
-                               : "the replicas here have not caught up in time; ask another node");
+            fail_scan(snapshot,
+                      snapshot->state != NULL
+                          ? "the snapshot has expired; start again, and read faster or less"
+                          : "the replicas here have not caught up in time; ask another node");
         }
-        serve(snapshot);
+        serve_page(snapshot);
     }
 }
 
@@ -358,7 +360,7 @@ void scan_snapshots_stop(struct router *router)
     while (router->scan_snapshot_count > 0) {
         struct scan_snapshot *snapshot =
             LIST_ITEM(router->scan_snapshots.next, struct scan_snapshot, link);
-        fail(snapshot, "this node is stopping; start again at another node");
-        serve(snapshot);
+        fail_scan(snapshot, "this node is stopping; start again at another node");
+        serve_page(snapshot);
     }
 }

@@ -41,7 +41,7 @@ static bool has_sound_replica(struct long_script *script)
 
 static struct long_script *take_request(struct router *router,
                                         const struct long_script_kind *kind,
-                                        const struct overrun *overrun)
+                                        const struct preempted_script *overrun)
 {
     const struct script_context *direct = overrun->evaluation->host->context;
     struct payload *payload = payload_ref(request_body_payload(overrun->request));
@@ -120,7 +120,7 @@ static void write_release(struct long_script *script)
 }
 
 bool long_scripts_take_write(struct router *router,
-                             const struct overrun *overrun,
+                             const struct preempted_script *overrun,
                              struct speculation *speculation,
                              hlc_time stamp)
 {
@@ -198,11 +198,11 @@ static bool read_finish(struct long_script *script)
         /* The script saw an expired key, which a later entry may have removed by now. */
         request_make_ready(replica, request, script->index);
         replica_touch(replica);
-    } else if (!expiring_wait(replica, request, due_ms)) {
+    } else if (!time_tick_wait(replica, request, due_ms)) {
         request_finish(router, request, buf_bytes(&script->evaluation.reply));
     }
     long_script_settle_kills(script, is_killed ? KILL_DONE : KILL_FOUND_NONE);
-    node_judge_read(router->ctx, script->err);
+    node_check_read(router->ctx, script->err);
     return true;
 }
 
@@ -215,7 +215,7 @@ static void read_release(struct long_script *script)
     heap_free(machine);
 }
 
-void long_scripts_take_read(struct router *router, const struct overrun *overrun)
+void long_scripts_take_read(struct router *router, const struct preempted_script *overrun)
 {
     static const struct long_script_kind READ = {read_is_valid, read_evaluate, read_finish,
                                                  read_release};

@@ -93,7 +93,7 @@ static void run_fiber(void *context)
     script->kind->evaluate(script);
 }
 
-static void resume(struct long_script *script)
+static void resume_script(struct long_script *script)
 {
     struct router *router = script->router;
     struct long_scripts *scripts = &router->long_scripts;
@@ -146,7 +146,7 @@ static void run_slice(struct long_script *script, uint64_t ms)
     /* The host points into the cluster map, which may have been replaced. */
     script->host = script_host_of(&script->context, &script->request);
     const uint64_t before_ms = script->evaluation.usage.ms;
-    resume(script);
+    resume_script(script);
     if (!list_is_empty(&script->waiter)) {
         request_at(script->waiter.next)->times.ms[TIME_EXECUTION] +=
             (uint32_t)(script->evaluation.usage.ms - before_ms);
@@ -210,7 +210,7 @@ void long_script_free(struct long_script *script)
     script->must_stop = true;
     if (script->fiber != NULL) {
         Q_MARK(SCRIPT_DISCARDED);
-        resume(script);
+        resume_script(script);
         Q_CHECK(script->has_returned);
     }
     list_remove(&script->link);
@@ -257,7 +257,7 @@ static bool may_start(const struct long_script *script,
 }
 
 /* Keeps the claim of a script that runs, or that waits for nothing else. */
-static bool may_go_on(const struct long_scripts *scripts, const struct long_script *script)
+static bool may_continue(const struct long_scripts *scripts, const struct long_script *script)
 {
     struct memory_ledger *ledger = script->router->ctx->ledger;
     if (script->wanted_memory == 0) {
@@ -269,7 +269,7 @@ static bool may_go_on(const struct long_scripts *scripts, const struct long_scri
 }
 
 /* The oldest script that may start, or else the one that has waited longest for a slice. */
-static struct long_script *choose(const struct long_scripts *scripts)
+static struct long_script *choose_script(const struct long_scripts *scripts)
 {
     struct long_script *active[FIBERS_MAX];
     struct long_script *chosen = NULL;
@@ -281,7 +281,7 @@ static struct long_script *choose(const struct long_scripts *scripts)
         }
         Q_CHECK(count < FIBERS_MAX);
         active[count++] = script;
-        if (may_go_on(scripts, script) &&
+        if (may_continue(scripts, script) &&
             (chosen == NULL || script->slice_number < chosen->slice_number)) {
             chosen = script;
         }
@@ -296,7 +296,7 @@ static struct long_script *choose(const struct long_scripts *scripts)
 }
 
 /* Gives the script a slice unless `ms` is 0, and frees it if it is over. */
-static void advance(struct long_script *script, uint64_t ms)
+static void advance_script(struct long_script *script, uint64_t ms)
 {
     const bool is_valid = script->kind->is_valid(script);
     if (is_valid && !script->has_returned && (ms > 0 || script->must_stop)) {
@@ -323,15 +323,15 @@ void long_scripts_turn(struct router *router)
         return;
     }
     const uint64_t now_ms = read_clock(router);
-    busy_announce(router->groups);
-    const struct long_script *chosen = choose(scripts);
+    stall_announce(router->groups);
+    const struct long_script *chosen = choose_script(scripts);
     /* Answering a request may append scripts, but removes none. */
     for (struct list *link = scripts->all.next; link != &scripts->all;) {
         struct long_script *script = long_script_at(link);
         const bool is_chosen = chosen != NULL && script == chosen;
         chosen = is_chosen ? NULL : chosen;
         link = link->next;
-        advance(script, is_chosen ? slice_ms(scripts, now_ms) : 0);
+        advance_script(script, is_chosen ? slice_ms(scripts, now_ms) : 0);
     }
     scripts->slice_at_ms = now_ms + 1;
     scripts->slice_ended_ms = read_clock(router);

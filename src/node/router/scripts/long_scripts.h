@@ -24,7 +24,7 @@ struct long_scripts {
 };
 
 /* The direct run of a request, which was interrupted. */
-struct overrun {
+struct preempted_script {
     struct replica *replica;
     struct node_request *request;
     const struct evaluation *evaluation;
@@ -42,10 +42,10 @@ struct script_slice long_scripts_direct_slice(const struct router *router,
                                               ledger_claim_id claim);
 /* Takes over the request and the speculation. False: the request is to be tried again later. */
 bool long_scripts_take_write(struct router *router,
-                             const struct overrun *overrun,
+                             const struct preempted_script *overrun,
                              struct speculation *speculation,
                              hlc_time stamp);
-void long_scripts_take_read(struct router *router, const struct overrun *overrun);
+void long_scripts_take_read(struct router *router, const struct preempted_script *overrun);
 /* Starts workspace_run, and sets workspace->long_script. */
 void long_scripts_take_workspace(struct router *router,
                                  keyspace_id keyspace,

@@ -14,7 +14,7 @@ static bool names_keyspace(const struct node_request *kill, const struct long_sc
     return false;
 }
 
-static bool covers(const struct node_request *kill, const struct long_script *script)
+static bool covers_script(const struct node_request *kill, const struct long_script *script)
 {
     return (kill->request.a & script->kill_kinds) != 0 && names_keyspace(kill, script);
 }
@@ -22,14 +22,14 @@ static bool covers(const struct node_request *kill, const struct long_script *sc
 static bool has_victim(const struct long_scripts *scripts, const struct node_request *kill)
 {
     for (struct list *link = scripts->all.next; link != &scripts->all; link = link->next) {
-        if (long_script_at(link)->is_killed && covers(kill, long_script_at(link))) {
+        if (long_script_at(link)->is_killed && covers_script(kill, long_script_at(link))) {
             return true;
         }
     }
     return false;
 }
 
-static void answer(struct router *router, struct node_request *kill, enum kill_result result)
+static void answer_kill(struct router *router, struct node_request *kill, enum kill_result result)
 {
     struct buf reply = {0};
     Q_MARK_IF(SCRIPT_KILLED, result == KILL_DONE);
@@ -49,8 +49,8 @@ void long_script_settle_kills(struct long_script *script, enum kill_result resul
     while (link != &scripts->kills) {
         struct node_request *kill = request_at(link);
         link = link->next;
-        if (covers(kill, script) && (result == KILL_DONE || !has_victim(scripts, kill))) {
-            answer(script->router, kill, result);
+        if (covers_script(kill, script) && (result == KILL_DONE || !has_victim(scripts, kill))) {
+            answer_kill(script->router, kill, result);
             link = scripts->kills.next; /* The answer may have cancelled others. */
         }
     }
@@ -62,7 +62,7 @@ void long_scripts_kill(struct router *router, struct node_request *request)
     enum kill_result result = KILL_FOUND_NONE;
     for (struct list *link = scripts->all.next; link != &scripts->all; link = link->next) {
         struct long_script *script = long_script_at(link);
-        if (!covers(request, script)) {
+        if (!covers_script(request, script)) {
             const bool is_first = result == KILL_FOUND_NONE && names_keyspace(request, script);
             result = is_first ? KILL_FOUND_OTHER_KIND : result;
             continue;
@@ -78,6 +78,6 @@ void long_scripts_kill(struct router *router, struct node_request *request)
     if (result != KILL_DONE && has_victim(scripts, request)) {
         request_wait(request, REQUEST_DUE, &scripts->kills);
     } else {
-        answer(router, request, result);
+        answer_kill(router, request, result);
     }
 }

@@ -92,7 +92,7 @@ static void on_fetched(struct node_request *fetch, struct bytes reply)
     }
 }
 
-static void ask(struct script_texts *texts, struct lookup *lookup, enum level level)
+static void request_text(struct script_texts *texts, struct lookup *lookup, enum level level)
 {
     const struct bytes sha = script_sha_bytes(&lookup->sha);
     lookup->state = LOOKUP_ASKED;
@@ -112,9 +112,9 @@ void script_texts_turn(struct script_texts *texts)
     for (size_t i = texts->lookup_count; i-- > 0;) {
         struct lookup *lookup = texts->lookups[i];
         if (lookup->state == LOOKUP_NEAREST) {
-            ask(texts, lookup, LEVEL_LOCAL);
+            request_text(texts, lookup, LEVEL_LOCAL);
         } else if (lookup->state == LOOKUP_LEADER) {
-            ask(texts, lookup, LEVEL_LINEARIZABLE);
+            request_text(texts, lookup, LEVEL_LINEARIZABLE);
         } else if (lookup->state == LOOKUP_FREE ||
                    (is_missing(lookup) && texts->router->ctx->now_ms >= lookup->until_ms)) {
             heap_free(lookup);

@@ -155,7 +155,7 @@ static void try_later(struct router *router, struct node_request *request)
     (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
 }
 
-static void put_off(struct router *router, struct node_request *request)
+static void defer_request(struct router *router, struct node_request *request)
 {
     try_later(router, request);
     requests_retry_parked(router);
@@ -337,7 +337,7 @@ struct evaluation_host script_host_of(struct script_context *asking, const struc
 /* ---- requests ---- */
 
 /* Returns false after refusing a script that does not compile. */
-static bool compiles(struct router *router, struct node_request *request)
+static bool check_compiles(struct router *router, struct node_request *request)
 {
     struct script_usage usage = {0};
     struct script_source source;
@@ -437,7 +437,7 @@ Q_NOINLINE static void submit_to_store(struct router *router, struct node_reques
                 : "functions need cluster version 3: run `quorate upgrade finalize` first");
     } else if (op == OP_FUNCTION_STORE) {
         submit_libraries(router, request);
-    } else if (op != OP_SCRIPT_STORE || compiles(router, request)) {
+    } else if (op != OP_SCRIPT_STORE || check_compiles(router, request)) {
         request_submit(router, request, CLUSTER_GROUP_ROOT);
     }
 }
@@ -478,7 +478,7 @@ static bool may_run(struct router *router,
         return false;
     }
     if (is_spent(router)) {
-        put_off(router, request);
+        defer_request(router, request);
         return false;
     }
     if (!script_texts_are_ready(router->scripting->texts, decoded)) {
@@ -489,9 +489,9 @@ static bool may_run(struct router *router,
 }
 
 /* The replica's speculation, at the end of its log. */
-static int speculate(struct router *router,
-                     struct replica *replica,
-                     struct speculation **out_speculation)
+static int prepare_speculation(struct router *router,
+                               struct replica *replica,
+                               struct speculation **out_speculation)
 {
     struct list *all = &scripting_of(router)->speculations;
     struct speculation *speculation = NULL;
@@ -542,9 +542,9 @@ int scripting_try_write(struct router *router,
         return Q_OK; /* Its evaluation is metered. */
     }
     struct speculation *speculation = NULL;
-    const int err = speculate(router, replica, &speculation);
+    const int err = prepare_speculation(router, replica, &speculation);
     if (err == Q_EAGAIN) {
-        put_off(router, request);
+        defer_request(router, request);
         return err;
     }
     /* The real machine reports storage errors. */
@@ -599,9 +599,9 @@ static void note_evaluation(struct router *router,
     }
     note_usage(router, &evaluation->usage);
     timing_note_execution(router, request, evaluation->usage.ms);
-    timing_note_heaviest(evaluation->machine, request);
+    timing_note_slowest(evaluation->machine, request);
     if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
-        busy_note_own(router->ctx);
+        stall_note_own(router->ctx);
     }
 }
 
@@ -617,7 +617,7 @@ void script_note_keys(struct router *router, const struct evaluation *evaluation
 static void fail_write(struct router *router, struct node_request *request, int err)
 {
     if (err == Q_EAGAIN) {
-        put_off(router, request);
+        defer_request(router, request);
         return;
     }
     if (err == Q_ECORRUPT && request_is_remote(request)) {
@@ -627,7 +627,7 @@ static void fail_write(struct router *router, struct node_request *request, int 
                        err == Q_OK ? "this request is malformed; nothing was done"
                                    : "storage: a read failed; nothing was done");
     }
-    node_judge_read(router->ctx, err);
+    node_check_read(router->ctx, err);
 }
 
 struct payload *script_conclude_write(struct router *router,
@@ -641,7 +641,7 @@ struct payload *script_conclude_write(struct router *router,
         err == Q_OK && !is_turned_away ? encode_entry(router->ctx, entry) : NULL;
     script_note_keys(router, evaluation);
     if (request == NULL) {
-        node_judge_read(router->ctx, err);
+        node_check_read(router->ctx, err);
     } else if (is_turned_away) {
         request_finish(router, request, buf_bytes(&evaluation->reply));
     } else if (payload == NULL) {
@@ -661,7 +661,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     }
     struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(router) : NULL;
     struct speculation *speculation = NULL;
-    int err = speculate(router, replica, &speculation);
+    int err = prepare_speculation(router, replica, &speculation);
     if (err != Q_OK) {
         fail_write(router, request, err);
         return NULL;
@@ -682,7 +682,8 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     if (err != Q_OK || !evaluation.usage.is_interrupted) {
         entry.flags |= recent_messages_entry_flags(replica);
         payload = script_conclude_write(router, request, &evaluation, &entry, err);
-    } else if (!long_scripts_take_write(router, &(struct overrun){replica, request, &evaluation},
+    } else if (!long_scripts_take_write(router,
+                                        &(struct preempted_script){replica, request, &evaluation},
                                         speculation, *stamp)) {
         try_later(router, request);
     }
@@ -708,20 +709,20 @@ Q_NOINLINE void scripting_read(struct router *router,
     take_spares(router, &evaluation);
     sample_keys(router, decoded, &evaluation);
     uint64_t due_ms = 0;
-    fetching_begin_read(router, request);
+    async_read_begin_read(router, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
     note_evaluation(router, request, &evaluation);
     router->read_bytes += buf_size(&evaluation.reply);
     script_note_keys(router, &evaluation);
-    const bool waits = fetching_end_read(router, replica, request) ||
-                       (err == Q_OK && expiring_wait(replica, request, due_ms));
+    const bool waits = async_read_end_read(router, replica, request) ||
+                       (err == Q_OK && time_tick_wait(replica, request, due_ms));
     if (!waits && err == Q_OK && evaluation.usage.is_interrupted) {
-        long_scripts_take_read(router, &(struct overrun){replica, request, &evaluation});
+        long_scripts_take_read(router, &(struct preempted_script){replica, request, &evaluation});
     } else if (!waits) {
         request_finish(router, request, buf_bytes(&evaluation.reply));
     }
     leave_spares(router, &evaluation);
-    node_judge_read(router->ctx, err);
+    node_check_read(router->ctx, err);
 }
 
 /* A group waits only for the texts of its first member. */

@@ -8,14 +8,15 @@
 
 static struct memory_ledger ledger;
 static uint64_t resident;
-static struct ledger_account *const table = &ledger.accounts[LEDGER_TABLE];
+static struct ledger_account *const table = &ledger.accounts[LEDGER_WRITE_CACHE];
 static struct ledger_account *const compaction = &ledger.accounts[LEDGER_COMPACTION];
 
 /* The table is always full, and shrinks at once unless it is draining. */
 static void sync_accounts(void *unused)
 {
     (void)unused;
-    table->used = table->is_draining ? table->used : ledger_limit(&ledger, LEDGER_TABLE, TABLE);
+    table->used =
+        table->is_draining ? table->used : ledger_limit(&ledger, LEDGER_WRITE_CACHE, TABLE);
     if (ledger.compaction_wanted > 0 && ledger.compaction_wanted <= ledger.terms.start_max) {
         compaction->used = ledger.compaction_wanted;
         ledger.compaction_wanted = 0;

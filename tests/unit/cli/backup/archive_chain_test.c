@@ -60,9 +60,9 @@ static void change_catalog(struct prng *prng, struct catalog *catalog)
 
 static void expect_cut_link_is_refused(struct bytes body, size_t link_size)
 {
-    struct link link;
+    struct segment_header link;
     for (size_t size = 1; size < link_size; size++) {
-        REQUIRE(!link_read(bytes_of(body.data, size), &link));
+        REQUIRE(!segment_header_read(bytes_of(body.data, size), &link));
     }
 }
 
@@ -81,25 +81,28 @@ TEST(links_carry_every_change_of_the_catalog)
         written.format = 2;
         for (int step = 0; step < 60; step++) {
             change_catalog(&prng, &written);
-            enum link_kind kind =
-                link_fingerprint(&written) == fingerprint ? LINK_PROGRESS : LINK_FULL;
-            kind = prng_chance(&prng, 1, 5) ? LINK_PART : kind;
-            fingerprint = kind == LINK_FULL ? link_fingerprint(&written) : fingerprint;
+            enum segment_header_kind kind = segment_header_fingerprint(&written) == fingerprint
+                                                ? SEGMENT_HEADER_PROGRESS
+                                                : SEGMENT_HEADER_FULL;
+            kind = prng_chance(&prng, 1, 5) ? SEGMENT_HEADER_PART : kind;
+            fingerprint =
+                kind == SEGMENT_HEADER_FULL ? segment_header_fingerprint(&written) : fingerprint;
             buf_clear(&body);
-            link_write(&body, kind, &written);
+            segment_header_write(&body, kind, &written);
             expect_cut_link_is_refused(buf_bytes(&body), buf_size(&body));
             const struct bytes items = bytes_of("items", prng_below(&prng, 3));
             buf_append(&body, items);
             const uint64_t number = written.end.segment;
-            const uint64_t hash = link_hash(buf_bytes(&body));
-            struct link link;
-            REQUIRE(link_read(buf_bytes(&body), &link) && link.kind == kind);
+            const uint64_t hash = segment_header_hash(buf_bytes(&body));
+            struct segment_header link;
+            REQUIRE(segment_header_read(buf_bytes(&body), &link) && link.kind == kind);
             REQUIRE(link.previous_hash == written.head_hash);
-            REQUIRE(bytes_equal(link_items(buf_bytes(&body)), items));
-            link_advance(&written, kind, hash, items.size > 0);
-            REQUIRE(!link_apply(&link, number + 1, hash, &read));
-            REQUIRE(link_apply(&link, number, hash, &read) == (kind != LINK_PART));
-            EXPECT(kind == LINK_PART || is_same_catalog(&read, &written));
+            REQUIRE(bytes_equal(segment_header_items(buf_bytes(&body)), items));
+            segment_header_advance(&written, kind, hash, items.size > 0);
+            REQUIRE(!segment_header_apply(&link, number + 1, hash, &read));
+            REQUIRE(segment_header_apply(&link, number, hash, &read) ==
+                    (kind != SEGMENT_HEADER_PART));
+            EXPECT(kind == SEGMENT_HEADER_PART || is_same_catalog(&read, &written));
         }
         catalog_deinit(&written);
         catalog_deinit(&read);

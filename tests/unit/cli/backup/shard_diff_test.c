@@ -90,7 +90,7 @@ static void set(struct scene *scene, struct key *key, size_t values, size_t size
     }
 }
 
-static void answer(struct scene *scene, const struct cut_run *run)
+static void answer(struct scene *scene, const struct remote_snapshot_run *run)
 {
     const bool has_records = strcmp(run->content, "records") == 0;
     const struct key *key = scene->keys;
@@ -118,7 +118,10 @@ static void answer(struct scene *scene, const struct cut_run *run)
 }
 
 /* Pages end anywhere, and may be empty. */
-static int read_page(void *context, const struct cut_run *run, uint64_t page, struct buf *out)
+static int read_page(void *context,
+                     const struct remote_snapshot_run *run,
+                     uint64_t page,
+                     struct buf *out)
 {
     struct scene *scene = context;
     if (page == 0) {
@@ -150,7 +153,7 @@ static int read_chain(struct scene *scene, struct shard_diff *diff)
 static void check_bytes(struct scene *scene, uint64_t size)
 {
     struct buf all = {0};
-    struct shard_stream stream;
+    struct shard_reader stream;
     struct bytes bytes;
     for (size_t i = 0; i < scene->count; i++) {
         buf_append(&all, buf_bytes(&scene->keys[i].record));

@@ -54,10 +54,10 @@ static enum leaderless_taken take(
     for (size_t i = 0; i < count; i++) {
         operations[i] = (struct origin_operation){.hlc = prev + 1 + i};
     }
-    const struct stretch stretch = {.origin = 2, .prev = prev, .until = until, .count = count};
-    REQUIRE(stretch_is_valid(&stretch, operations));
+    const struct origin_range range = {.origin = 2, .prev = prev, .until = until, .count = count};
+    REQUIRE(origin_range_is_valid(&range, operations));
     const enum leaderless_taken taken =
-        leaderless_take(&fixture->replica, &fixture->clock, WALL, &stretch, operations, out_new);
+        leaderless_take(&fixture->replica, &fixture->clock, WALL, &range, operations, out_new);
     leaderless_check(&fixture->replica);
     return taken;
 }
@@ -66,19 +66,19 @@ TEST(an_own_write_counts_and_leaves_when_it_is_durable)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
+    struct origin_range range;
     leaderless_reported(&fixture.replica, 2, 0, 0);
     write_at(&fixture, 10);
     EXPECT(has(&fixture, 1) == 0);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_NOTHING);
-    leaderless_beat(&fixture.replica, 12); /* Would say that nothing was written at 10. */
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
+    leaderless_heartbeat(&fixture.replica, 12); /* Would say that nothing was written at 10. */
     EXPECT(has(&fixture, 1) == 0);
     leaderless_applied(&fixture.replica, (struct dot){10, 1});
     EXPECT(has(&fixture, 1) == 10);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.origin == 1 && stretch.prev == 0 && stretch.until == 10 && stretch.count == 1);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_NOTHING);
-    leaderless_beat(&fixture.replica, 12);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.origin == 1 && range.prev == 0 && range.until == 10 && range.count == 1);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
+    leaderless_heartbeat(&fixture.replica, 12);
     EXPECT(has(&fixture, 1) == 12);
 }
 
@@ -114,7 +114,7 @@ TEST(what_cannot_be_taken_now_is_refused_with_the_reason)
     EXPECT(has(&fixture, 2) == 0 && fixture.clock.hlc.last < future);
     EXPECT(take(&fixture, 0, SLOTS + 1, SLOTS + 1, &new) == LEADERLESS_FULL);
     EXPECT(take(&fixture, 0, SLOTS, SLOTS, &new) == LEADERLESS_TAKEN);
-    const struct stretch stranger = {.origin = 4, .until = 5};
+    const struct origin_range stranger = {.origin = 4, .until = 5};
     EXPECT(leaderless_take(&fixture.replica, &fixture.clock, WALL, &stranger, NULL, &new) ==
            LEADERLESS_UNKNOWN_ORIGIN);
 }
@@ -123,57 +123,57 @@ TEST(what_a_peer_lost_is_sent_again)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
+    struct origin_range range;
     write_at(&fixture, 10);
     leaderless_applied(&fixture.replica, (struct dot){10, 1});
     /* Where it is, nobody knows before it has reported. */
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_NOTHING);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
     leaderless_reported(&fixture.replica, 2, 3, 0);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_STRETCH);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
     const uint64_t later = LEADERLESS_RESEND_MS;
-    EXPECT(leaderless_push(&fixture.replica, 0, later - 1, 1000, &stretch) == STREAM_NOTHING);
-    EXPECT(leaderless_push(&fixture.replica, 0, later, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.until == 10 && stretch.count == 1);
+    EXPECT(leaderless_push(&fixture.replica, 0, later - 1, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
+    EXPECT(leaderless_push(&fixture.replica, 0, later, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.until == 10 && range.count == 1);
     leaderless_reported(&fixture.replica, 2, 10, later);
     leaderless_reported(&fixture.replica, 2, 3, later); /* A late report. */
-    EXPECT(leaderless_push(&fixture.replica, 0, 10 * later, 1000, &stretch) == STREAM_NOTHING);
+    EXPECT(leaderless_push(&fixture.replica, 0, 10 * later, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
 }
 
 TEST(a_silent_peer_is_sent_a_window_and_no_more)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
+    struct origin_range range;
     leaderless_reported(&fixture.replica, 2, 0, 0);
     for (hlc_time time = 1; time <= LEADERLESS_WINDOW; time++) {
-        leaderless_beat(&fixture.replica, time);
-        EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_STRETCH);
+        leaderless_heartbeat(&fixture.replica, time);
+        EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
     }
-    leaderless_beat(&fixture.replica, LEADERLESS_WINDOW + 1);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_NOTHING);
+    leaderless_heartbeat(&fixture.replica, LEADERLESS_WINDOW + 1);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
     leaderless_reported(&fixture.replica, 2, 1, 0);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_STRETCH);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
 }
 
 TEST(another_origins_stream_is_passed_on_as_far_as_it_is_here)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
+    struct origin_range range;
     size_t new = 0;
-    EXPECT(leaderless_relay(&fixture.replica, 4, 0, 1000, &stretch) == STREAM_NOTHING);
+    EXPECT(leaderless_relay(&fixture.replica, 4, 0, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
     EXPECT(take(&fixture, 0, 2, 2, &new) == LEADERLESS_TAKEN);
     leaderless_applied(&fixture.replica, (struct dot){1, 2});
-    EXPECT(leaderless_relay(&fixture.replica, 2, 0, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.origin == 2 && stretch.until == 1 && stretch.count == 1);
-    EXPECT(leaderless_relay(&fixture.replica, 2, 1, 1000, &stretch) == STREAM_NOTHING);
+    EXPECT(leaderless_relay(&fixture.replica, 2, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.origin == 2 && range.until == 1 && range.count == 1);
+    EXPECT(leaderless_relay(&fixture.replica, 2, 1, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
 }
 
 TEST(streams_keep_what_somebody_lacks_within_their_size)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
+    struct origin_range range;
     leaderless_reported(&fixture.replica, 2, 0, 0);
     for (hlc_time time = 1; time <= 4; time++) {
         write_at(&fixture, time);
@@ -183,11 +183,11 @@ TEST(streams_keep_what_somebody_lacks_within_their_size)
     leaderless_trim(&fixture.replica, 2, 3 * (size_t)ORIGIN_OPERATION_OVERHEAD);
     const struct origin_stream *stream = leaderless_stream(&fixture.replica, 1);
     EXPECT(stream->count == 3 && stream->start == 2);
-    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &stretch) == STREAM_STRETCH);
+    EXPECT(leaderless_push(&fixture.replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
     leaderless_trim(&fixture.replica, 2, 0);
     EXPECT(stream->count == 1 && stream->start == 4);
-    EXPECT(leaderless_push(&fixture.replica, 0, LEADERLESS_RESEND_MS, 1000, &stretch) ==
-           STREAM_GONE);
+    EXPECT(leaderless_push(&fixture.replica, 0, LEADERLESS_RESEND_MS, 1000, &range) ==
+           ORIGIN_LOOKUP_GONE);
     leaderless_check(&fixture.replica);
 }
 
@@ -195,18 +195,19 @@ TEST(a_stable_beat_that_a_peer_has_forgotten_is_sent_again)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch = {0};
+    struct origin_range range = {0};
     write_at(&fixture, 1);
     leaderless_applied(&fixture.replica, (struct dot){1, 1});
-    leaderless_beat(&fixture.replica, 5);
+    leaderless_heartbeat(&fixture.replica, 5);
     leaderless_reported(&fixture.replica, 2, 5, 0);
-    for (uint64_t i = 0; i < LEADERLESS_ANEW; i++) {
-        leaderless_reported(&fixture.replica, 2, 1, i * LEADERLESS_ANEW_MS / (LEADERLESS_ANEW - 1));
+    for (uint64_t i = 0; i < LEADERLESS_RESET_REPORTS; i++) {
+        leaderless_reported(&fixture.replica, 2, 1,
+                            i * LEADERLESS_RESET_MS / (LEADERLESS_RESET_REPORTS - 1));
         leaderless_trim(&fixture.replica, 5, SIZE_MAX);
     }
-    EXPECT(leaderless_push(&fixture.replica, 0, LEADERLESS_ANEW_MS, 1000, &stretch) ==
-           STREAM_STRETCH);
-    EXPECT(stretch.prev == 1 && stretch.until == 5 && stretch.count == 0);
+    EXPECT(leaderless_push(&fixture.replica, 0, LEADERLESS_RESET_MS, 1000, &range) ==
+           ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 1 && range.until == 5 && range.count == 0);
 }
 
 TEST(after_a_start_the_replica_knows_what_was_durable_and_what_was_stable)
@@ -250,17 +251,17 @@ TEST(replicas_that_remain_are_sent_what_follows)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
+    struct origin_range range;
     struct leaderless *replica = &fixture.replica;
     leaderless_reported(replica, 2, 1, 0);
     leaderless_reported(replica, 3, 5, 0);
-    leaderless_beat(replica, 9);
+    leaderless_heartbeat(replica, 9);
     struct holders holders = holders_of_three();
     holders.members[1].node = 4; /* In the place of 2. */
     leaderless_set_peers(replica, &holders, 1);
     EXPECT(replica->peer_count == 2 && replica->peers[0].node == 4 && replica->peers[1].has == 5);
-    EXPECT(leaderless_push(replica, 0, 0, 1000, &stretch) == STREAM_NOTHING); /* Not heard. */
-    EXPECT(leaderless_push(replica, 1, 0, 1000, &stretch) == STREAM_STRETCH);
+    EXPECT(leaderless_push(replica, 0, 0, 1000, &range) == ORIGIN_LOOKUP_NOTHING); /* Not heard. */
+    EXPECT(leaderless_push(replica, 1, 0, 1000, &range) == ORIGIN_LOOKUP_RANGE);
 }
 
 TEST(a_write_that_others_have_is_waited_for_by_its_origin_alone)
@@ -295,15 +296,15 @@ TEST(the_own_stream_begins_after_the_writes_of_an_earlier_replica_on_this_node)
 {
     struct fixture fixture;
     start(&fixture);
-    struct stretch stretch;
-    leaderless_beat(&fixture.replica, 30);
+    struct origin_range range;
+    leaderless_heartbeat(&fixture.replica, 30);
     leaderless_jump(&fixture.replica,
                     &(struct vector){.floor = 5, .count = 1, .entries = {{20, 1}}});
-    EXPECT(leaderless_relay(&fixture.replica, 1, 19, 1000, &stretch) == STREAM_GONE);
+    EXPECT(leaderless_relay(&fixture.replica, 1, 19, 1000, &range) == ORIGIN_LOOKUP_GONE);
     /* A later transfer knows only of beats. */
     leaderless_jump(&fixture.replica, &(struct vector){.count = 1, .entries = {{25, 1}}});
-    REQUIRE(leaderless_relay(&fixture.replica, 1, 20, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 20 && stretch.until == 30);
+    REQUIRE(leaderless_relay(&fixture.replica, 1, 20, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 20 && range.until == 30);
     leaderless_check(&fixture.replica);
 }
 

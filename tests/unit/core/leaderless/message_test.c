@@ -34,9 +34,9 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
     struct leaderless_message message = {.kind = kind, .map_version = 3};
     const struct vector applied = {.count = 2, .entries = {{5, 1}, {0, 9}}};
     switch (kind) {
-    case LEADERLESS_MSG_STRETCH:
-        message.stretch =
-            (struct stretch){.origin = 4, .prev = 10, .until = 20, .count = OPERATIONS};
+    case LEADERLESS_MSG_RANGE:
+        message.range =
+            (struct origin_range){.origin = 4, .prev = 10, .until = 20, .count = OPERATIONS};
         break;
     case LEADERLESS_MSG_REPORT:
         message.asks = true;
@@ -106,9 +106,9 @@ static struct sample encode(const struct leaderless_message *message, origin_id 
     struct sample sample;
     struct writer w = writer_of(sample.bytes, sizeof sample.bytes);
     leaderless_message_encode(message, &w);
-    for (size_t i = 0; i < message->stretch.count + message->record_count; i++) {
+    for (size_t i = 0; i < message->range.count + message->record_count; i++) {
         uint8_t record[64];
-        const hlc_time hlc = message->stretch.prev + 1 + i;
+        const hlc_time hlc = message->range.prev + 1 + i;
         const struct origin_operation operation = {hlc, record_at(hlc, origin, record)};
         leaderless_operation_encode(&operation, &w);
     }
@@ -126,7 +126,7 @@ static int decode(const struct sample *sample, size_t size, struct leaderless_me
 
 TEST(every_message_survives_its_bytes_and_no_part_of_it_does)
 {
-    for (int kind = LEADERLESS_MSG_STRETCH; kind <= LEADERLESS_MSG_APPLIED; kind++) {
+    for (int kind = LEADERLESS_MSG_RANGE; kind <= LEADERLESS_MSG_APPLIED; kind++) {
         uint8_t record[64];
         const struct leaderless_message message =
             message_of((enum leaderless_message_kind)kind, record);
@@ -181,15 +181,15 @@ TEST(a_fetch_and_a_page_keep_their_position_and_any_damage_to_it_is_harmless)
 TEST(a_stretch_has_operations_of_its_origin_in_their_order)
 {
     uint8_t record[64];
-    struct leaderless_message message = message_of(LEADERLESS_MSG_STRETCH, record);
+    struct leaderless_message message = message_of(LEADERLESS_MSG_RANGE, record);
     struct leaderless_message back;
     struct sample sample = encode(&message, 5);
     EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
-    message.stretch.until = message.stretch.prev + OPERATIONS - 1; /* Before the last one. */
+    message.range.until = message.range.prev + OPERATIONS - 1; /* Before the last one. */
     sample = encode(&message, 4);
     EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
-    message.stretch.until = 20;
-    message.stretch.count = OPERATIONS + 1;
+    message.range.until = 20;
+    message.range.count = OPERATIONS + 1;
     sample = encode(&message, 4);
     EXPECT(decode(&sample, sample.size, &back) == Q_ETOOBIG);
 }
@@ -197,7 +197,7 @@ TEST(a_stretch_has_operations_of_its_origin_in_their_order)
 TEST(operations_of_a_stretch_are_whole_records)
 {
     uint8_t record[64];
-    const struct leaderless_message message = message_of(LEADERLESS_MSG_STRETCH, record);
+    const struct leaderless_message message = message_of(LEADERLESS_MSG_RANGE, record);
     struct leaderless_message back;
     struct sample sample = encode(&message, 4);
     const size_t first = 1 + 8 + 24 + 4; /* Where the first record begins. */
@@ -209,7 +209,7 @@ TEST(operations_of_a_stretch_are_whole_records)
     struct writer w = writer_of(record, sizeof record);
     leaderless_record_encode(&head, &w);
     struct leaderless_message one = message;
-    one.stretch.count = 1;
+    one.range.count = 1;
     w = writer_of(sample.bytes, sizeof sample.bytes);
     leaderless_message_encode(&one, &w);
     const struct origin_operation operation = {11, bytes_of(record, 13)};
@@ -220,15 +220,15 @@ TEST(operations_of_a_stretch_are_whole_records)
 TEST(a_stretch_that_asks_for_receipts_has_a_kind_byte_of_its_own)
 {
     uint8_t record[64];
-    struct leaderless_message message = message_of(LEADERLESS_MSG_STRETCH, record);
+    struct leaderless_message message = message_of(LEADERLESS_MSG_RANGE, record);
     for (int asks = 0; asks <= 1; asks++) {
         message.asks = asks == 1;
         const struct sample sample = encode(&message, 4);
         struct leaderless_message back;
         EXPECT(sample.bytes[0] == (message.asks ? 14 : 1));
         REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
-        EXPECT(back.kind == LEADERLESS_MSG_STRETCH && back.asks == message.asks);
-        EXPECT(back.stretch.count == OPERATIONS);
+        EXPECT(back.kind == LEADERLESS_MSG_RANGE && back.asks == message.asks);
+        EXPECT(back.range.count == OPERATIONS);
     }
 }
 
@@ -325,7 +325,7 @@ TEST(random_changes_of_bytes_do_no_harm)
     prng_init(&prng, 5);
     for (int i = 0; i < 30000; i++) {
         uint8_t record[64];
-        const uint64_t kind = prng_between(&prng, LEADERLESS_MSG_STRETCH, LEADERLESS_MSG_APPLIED);
+        const uint64_t kind = prng_between(&prng, LEADERLESS_MSG_RANGE, LEADERLESS_MSG_APPLIED);
         const struct leaderless_message message =
             message_of((enum leaderless_message_kind)kind, record);
         struct sample sample = encode(&message, 4);
@@ -334,7 +334,7 @@ TEST(random_changes_of_bytes_do_no_harm)
         }
         struct leaderless_message back;
         if (decode(&sample, sample.size, &back) == Q_OK) {
-            EXPECT(back.applied.count <= VECTOR_MAX && back.stretch.count <= OPERATIONS);
+            EXPECT(back.applied.count <= VECTOR_MAX && back.range.count <= OPERATIONS);
         }
     }
 }

@@ -28,57 +28,57 @@ static struct origin_stream three(void)
 TEST(a_peer_gets_what_follows_what_it_has)
 {
     const struct origin_stream stream = three();
-    struct stretch stretch;
-    EXPECT(origin_stream_after(&stream, 0, 35, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 0 && stretch.until == 35 && stretch.first == 0 && stretch.count == 3);
-    EXPECT(origin_stream_after(&stream, 10, 35, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 10 && stretch.first == 1 && stretch.count == 2);
+    struct origin_range range;
+    EXPECT(origin_stream_after(&stream, 0, 35, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 0 && range.until == 35 && range.first == 0 && range.count == 3);
+    EXPECT(origin_stream_after(&stream, 10, 35, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 10 && range.first == 1 && range.count == 2);
     /* Between operations: it begins after the last one, or a lost beat would leave a gap. */
-    EXPECT(origin_stream_after(&stream, 15, 35, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 10 && stretch.first == 1 && stretch.count == 2);
-    EXPECT(origin_stream_after(&stream, 30, 35, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 30 && stretch.until == 35 && stretch.count == 0); /* A beat. */
-    EXPECT(origin_stream_after(&stream, 35, 35, 1000, &stretch) == STREAM_NOTHING);
-    EXPECT(origin_stream_after(&stream, 40, 35, 1000, &stretch) == STREAM_NOTHING);
+    EXPECT(origin_stream_after(&stream, 15, 35, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 10 && range.first == 1 && range.count == 2);
+    EXPECT(origin_stream_after(&stream, 30, 35, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 30 && range.until == 35 && range.count == 0); /* A beat. */
+    EXPECT(origin_stream_after(&stream, 35, 35, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
+    EXPECT(origin_stream_after(&stream, 40, 35, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
 }
 
 TEST(what_is_not_applied_yet_is_not_sent)
 {
     const struct origin_stream stream = three();
-    struct stretch stretch;
-    EXPECT(origin_stream_after(&stream, 10, 20, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.until == 20 && stretch.count == 1);
+    struct origin_range range;
+    EXPECT(origin_stream_after(&stream, 10, 20, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.until == 20 && range.count == 1);
 }
 
 TEST(a_stretch_is_bounded_by_bytes_or_one_operation)
 {
     const struct origin_stream stream = three();
     const size_t one = ORIGIN_OPERATION_OVERHEAD + 8;
-    struct stretch stretch;
+    struct origin_range range;
     EXPECT(stream.bytes == 3 * one);
-    EXPECT(origin_stream_after(&stream, 0, 35, 2 * one, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.count == 2 && stretch.until == 20);
-    EXPECT(origin_stream_after(&stream, 0, 35, 2 * one - 1, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.count == 1 && stretch.until == 10);
-    EXPECT(origin_stream_after(&stream, 0, 35, 0, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.count == 1);
+    EXPECT(origin_stream_after(&stream, 0, 35, 2 * one, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.count == 2 && range.until == 20);
+    EXPECT(origin_stream_after(&stream, 0, 35, 2 * one - 1, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.count == 1 && range.until == 10);
+    EXPECT(origin_stream_after(&stream, 0, 35, 0, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.count == 1);
 }
 
 TEST(who_lacks_what_was_trimmed_needs_the_state)
 {
     struct origin_stream stream = three();
-    struct stretch stretch;
+    struct origin_range range;
     origin_stream_trim(&stream, 9);
     EXPECT(stream.count == 3 && stream.start == 0);
     origin_stream_trim(&stream, 25);
     EXPECT(stream.count == 1 && stream.start == 20);
-    EXPECT(origin_stream_after(&stream, 19, 35, 1000, &stretch) == STREAM_GONE);
-    EXPECT(origin_stream_after(&stream, 20, 35, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 20 && stretch.count == 1);
+    EXPECT(origin_stream_after(&stream, 19, 35, 1000, &range) == ORIGIN_LOOKUP_GONE);
+    EXPECT(origin_stream_after(&stream, 20, 35, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 20 && range.count == 1);
     origin_stream_trim(&stream, UINT64_MAX);
     EXPECT(stream.count == 0 && stream.start == 30 && stream.bytes == 0);
-    EXPECT(origin_stream_after(&stream, 30, 35, 1000, &stretch) == STREAM_STRETCH);
-    EXPECT(stretch.prev == 30 && stretch.count == 0);
+    EXPECT(origin_stream_after(&stream, 30, 35, 1000, &range) == ORIGIN_LOOKUP_RANGE);
+    EXPECT(range.prev == 30 && range.count == 0);
 }
 
 TEST(a_full_ring_grows_and_keeps_the_order)
@@ -100,17 +100,17 @@ TEST(a_full_ring_grows_and_keeps_the_order)
 TEST(times_of_a_stretch_ascend_within_its_ends)
 {
     const struct origin_operation operations[] = {{.hlc = 11}, {.hlc = 12}};
-    struct stretch stretch = {.prev = 10, .until = 12, .count = 2};
-    EXPECT(stretch_is_valid(&stretch, operations));
-    stretch.until = 11;
-    EXPECT(!stretch_is_valid(&stretch, operations));
-    stretch = (struct stretch){.prev = 11, .until = 12, .count = 2};
-    EXPECT(!stretch_is_valid(&stretch, operations));
-    stretch = (struct stretch){.prev = 12, .until = 12};
-    EXPECT(!stretch_is_valid(&stretch, NULL)); /* Says nothing. */
+    struct origin_range range = {.prev = 10, .until = 12, .count = 2};
+    EXPECT(origin_range_is_valid(&range, operations));
+    range.until = 11;
+    EXPECT(!origin_range_is_valid(&range, operations));
+    range = (struct origin_range){.prev = 11, .until = 12, .count = 2};
+    EXPECT(!origin_range_is_valid(&range, operations));
+    range = (struct origin_range){.prev = 12, .until = 12};
+    EXPECT(!origin_range_is_valid(&range, NULL)); /* Says nothing. */
     const struct origin_operation twice[] = {{.hlc = 11}, {.hlc = 11}};
-    stretch = (struct stretch){.prev = 10, .until = 12, .count = 2};
-    EXPECT(!stretch_is_valid(&stretch, twice));
+    range = (struct origin_range){.prev = 10, .until = 12, .count = 2};
+    EXPECT(!origin_range_is_valid(&range, twice));
 }
 
 TEST_MAIN(CASE(a_peer_gets_what_follows_what_it_has),

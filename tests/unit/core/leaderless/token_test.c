@@ -53,7 +53,7 @@ TEST(entries_that_are_stable_go_and_leave_a_floor)
     struct token token = {0};
     token_need(&token, 5, (struct dot){20, 2});
     token_need(&token, 5, (struct dot){30, 3});
-    token_settle(&token, 20);
+    token_drop_stable(&token, 20);
     EXPECT(token.exact_count == 1 && token.floor == 20);
     token_need(&token, 6, (struct dot){20, 1});
     EXPECT(token.exact_count == 1);
@@ -71,7 +71,7 @@ TEST(a_floor_from_the_stable_time_does_not_wait_for_a_dead_origin)
     const struct vector applied = three_times(19, 500, 500);
     struct dot missing;
     struct token token = {0};
-    token_settle(&token, 20);
+    token_drop_stable(&token, 20);
     EXPECT(token_is_covered(&token, 5, &holders, &applied, &missing));
     for (uint32_t i = 0; i <= TOKEN_EXACT_MAX + TOKEN_OTHERS_MAX; i++) {
         token_need(&token, 5 + i, (struct dot){100 + i, i == 0 ? 1 : 10 + i});
@@ -89,7 +89,7 @@ TEST(a_floor_below_the_stable_time_does_not_wait_for_idle_origins)
     const struct vector applied = three_times(19, 19, 500);
     struct dot missing;
     struct token token = {0};
-    token_settle(&token, 20);
+    token_drop_stable(&token, 20);
     EXPECT(!token_is_covered(&token, 5, &holders, &applied, &missing));
     holders.stable = 20;
     EXPECT(token_is_covered(&token, 5, &holders, &applied, &missing));
@@ -123,7 +123,7 @@ TEST(what_is_stable_takes_no_room)
     for (uint32_t i = 0; i < TOKEN_EXACT_MAX; i++) {
         token_need(&token, 100 + i, (struct dot){50 + i, 2});
     }
-    token_settle(&token, 40);
+    token_drop_stable(&token, 40);
     token_need(&token, 99, (struct dot){40, 3});
     EXPECT(token.exact_count == TOKEN_EXACT_MAX && token.others_count == 0);
 }
@@ -300,7 +300,7 @@ TEST(what_was_seen_of_raft_shards_stays_and_is_no_time_of_the_others)
     struct token token = {0};
     for (group_id shard = 1; shard <= 3 * TOKEN_EXACT_MAX; shard++) {
         token_need(&token, shard, (struct dot){1000 + shard, ORIGIN_RAFT});
-        token_settle(&token, 5000);
+        token_drop_stable(&token, 5000);
         for (group_id seen = 1; seen <= shard; seen++) {
             EXPECT(token_raft_time(&token, seen) >= 1000 + seen);
         }

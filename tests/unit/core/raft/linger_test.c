@@ -11,8 +11,8 @@ static raft_index start_busy(struct one *one)
     one_win_and_settle(one);
     one->raft.config.linger_ms = LINGER_MS;
     const raft_index index = one_propose(one, 10);
-    raft_stop_lingering(&one->raft, 2);
-    raft_stop_lingering(&one->raft, 3);
+    raft_send_delayed(&one->raft, 2);
+    raft_send_delayed(&one->raft, 3);
     one_collect(one);
     one_persist(one);
     REQUIRE(one_sent(one, RAFT_MSG_APPEND, 2, 0) != NULL);
@@ -29,7 +29,7 @@ static int entries_to(const struct one *one, node_id to)
 
 static bool lingers(const struct one *one, node_id to)
 {
-    return raft_append_lingers(&one->raft, raft_progress_of(&one->raft, to));
+    return raft_append_delayed(&one->raft, raft_progress_of(&one->raft, to));
 }
 
 TEST(entries_are_neither_sent_nor_saved_until_an_append_is_released)
@@ -43,7 +43,7 @@ TEST(entries_are_neither_sent_nor_saved_until_an_append_is_released)
         EXPECT(one_effect(&one, RAFT_EFFECT_SAVE) == NULL);
     }
     EXPECT(!lingers(&one, 1) && lingers(&one, 2) && lingers(&one, 3));
-    raft_stop_lingering(&one.raft, 2);
+    raft_send_delayed(&one.raft, 2);
     one_collect(&one);
     EXPECT(entries_to(&one, 2) == 5 && entries_to(&one, 3) == -1);
     EXPECT(one_effect(&one, RAFT_EFFECT_SAVE) != NULL);
@@ -56,7 +56,7 @@ TEST(a_commit_index_alone_lingers_too)
     one_ack(&one, 2, start_busy(&one));
     one_collect(&one);
     EXPECT(entries_to(&one, 2) == -1 && lingers(&one, 2));
-    raft_stop_lingering(&one.raft, 2);
+    raft_send_delayed(&one.raft, 2);
     one_collect(&one);
     EXPECT(entries_to(&one, 2) == 0 && !lingers(&one, 2));
 }
@@ -68,7 +68,7 @@ TEST(one_release_sends_a_backlog_of_several_messages)
     for (int i = 0; i < 3; i++) {
         (void)one_propose(&one, 900);
     }
-    raft_stop_lingering(&one.raft, 2);
+    raft_send_delayed(&one.raft, 2);
     one_collect(&one);
     EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 2) != NULL);
     (void)one_propose(&one, 10);

@@ -77,30 +77,30 @@ TEST(without_the_setting_nobody_is_ever_quiet)
     lead();
     one.raft.config.quiet_after_ms = 0;
     idle(5000);
-    EXPECT(raft_may_be_quiet(&one.raft) && !one.raft.quiet);
+    EXPECT(raft_may_quiesce(&one.raft) && !one.raft.quiet);
     EXPECT(raft_next_deadline(&one.raft) <= one.now_ms + 50);
 }
 
 TEST(a_leader_with_something_to_do_is_not_quiet)
 {
     lead();
-    EXPECT(raft_may_be_quiet(&one.raft));
+    EXPECT(raft_may_quiesce(&one.raft));
     uint64_t context = 0;
     EXPECT(raft_read_index(&one.raft, &context) == Q_OK); /* A read waits. */
-    EXPECT(!raft_may_be_quiet(&one.raft));
+    EXPECT(!raft_may_quiesce(&one.raft));
     lead();
     const raft_index index = one_propose(&one, 10);
-    EXPECT(!raft_may_be_quiet(&one.raft)); /* Not durable. */
+    EXPECT(!raft_may_quiesce(&one.raft)); /* Not durable. */
     one_collect(&one);
     one_persist(&one);
     one_ack(&one, 2, index);
-    EXPECT(one.raft.commit_index == index && !raft_may_be_quiet(&one.raft)); /* 3 lacks it. */
+    EXPECT(one.raft.commit_index == index && !raft_may_quiesce(&one.raft)); /* 3 lacks it. */
     one_ack(&one, 3, index);
-    EXPECT(!raft_may_be_quiet(&one.raft)); /* 3 does not know the commit. */
+    EXPECT(!raft_may_quiesce(&one.raft)); /* 3 does not know the commit. */
     one_collect(&one);
-    EXPECT(raft_may_be_quiet(&one.raft));
+    EXPECT(raft_may_quiesce(&one.raft));
     EXPECT(raft_transfer(&one.raft, one.now_ms, 2) == Q_OK);
-    EXPECT(!raft_may_be_quiet(&one.raft));
+    EXPECT(!raft_may_quiesce(&one.raft));
 }
 
 TEST(a_leader_that_does_not_hear_a_follower_is_not_quiet)
@@ -114,7 +114,7 @@ TEST(a_leader_that_does_not_hear_a_follower_is_not_quiet)
                                                 .term = one.raft.hard.term});
         one_collect(&one);
     }
-    EXPECT(one.raft.role == RAFT_LEADER && !one.raft.quiet && !raft_may_be_quiet(&one.raft));
+    EXPECT(one.raft.role == RAFT_LEADER && !one.raft.quiet && !raft_may_quiesce(&one.raft));
 }
 
 TEST(late_answers_and_strangers_do_not_wake_a_leader)

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-struct cell {
+struct item {
     struct bytes key;
     uint64_t number;
     uint64_t count;
@@ -28,16 +28,16 @@ static uint64_t read_slowly(struct reader *r)
 }
 
 /* False: it is malformed. */
-static bool decode_slowly(struct bytes in, size_t count, struct cell *out_cells)
+static bool decode_slowly(struct bytes in, size_t count, struct item *out_items)
 {
     struct reader r = reader_of(bytes_of(in.data + 2, in.size - 2));
-    for (struct cell *cell = out_cells; cell < out_cells + count; cell++) {
-        cell->key = read_bytes(&r, read_slowly(&r));
-        cell->number = read_slowly(&r);
-        cell->count = read_slowly(&r);
-        r.failed = r.failed || cell->number == 0 || cell->count == 0;
+    for (struct item *item = out_items; item < out_items + count; item++) {
+        item->key = read_bytes(&r, read_slowly(&r));
+        item->number = read_slowly(&r);
+        item->count = read_slowly(&r);
+        r.failed = r.failed || item->number == 0 || item->count == 0;
     }
-    return reader_is_done(&r) && out_cells[0].key.size == 0;
+    return reader_is_done(&r) && out_items[0].key.size == 0;
 }
 
 /* Mostly of the given size in bytes. */
@@ -69,16 +69,16 @@ static void draw_page(struct prng *prng, size_t count, struct buf *out)
 /* Returns whether it is well-formed. */
 static bool compare_decodings(struct bytes in, size_t count)
 {
-    struct cell cells[PAGE_CELLS_MAX] = {0};
+    struct item items[PAGE_ITEMS_MAX] = {0};
     struct page *page = page_read(in);
     const bool is_sound = page != NULL;
     uint64_t entries = is_sound ? page->entries : 0;
-    REQUIRE(is_sound == decode_slowly(in, count, cells));
+    REQUIRE(is_sound == decode_slowly(in, count, items));
     for (size_t i = 0; is_sound && i < count; i++) {
-        REQUIRE(bytes_equal(page_key(page, i), cells[i].key));
-        REQUIRE(page_child_number(page, i) == cells[i].number);
-        REQUIRE(page->children[i].count == cells[i].count && page->children[i].page == NULL);
-        entries -= cells[i].count;
+        REQUIRE(bytes_equal(page_key(page, i), items[i].key));
+        REQUIRE(page_child_number(page, i) == items[i].number);
+        REQUIRE(page->children[i].count == items[i].count && page->children[i].page == NULL);
+        entries -= items[i].count;
     }
     REQUIRE(entries == 0);
     page_free(page);
@@ -93,7 +93,7 @@ TEST(inner_pages_and_their_mutations_are_decoded_as_the_format_says)
         struct prng prng;
         prng_init(&prng, seed);
         struct buf drawn = {0};
-        const size_t count = 1 + prng_below(&prng, PAGE_CELLS_MAX);
+        const size_t count = 1 + prng_below(&prng, PAGE_ITEMS_MAX);
         draw_page(&prng, count, &drawn);
         /* Without spare room, so that the sanitizer sees a read past the end. */
         const size_t size = buf_size(&drawn);

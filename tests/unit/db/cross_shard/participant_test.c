@@ -116,9 +116,9 @@ TEST(a_waiting_holder_yields_to_an_older_transaction_also_after_a_restart)
     EXPECT(lock(&shard, 20, 1) == ANSWER_OK && lock(&shard, 10, 1) == ANSWER_WAIT);
     restart(&shard);
     const struct bytes set[] = {bytes_of("k", 1), bytes_of("x", 1)};
-    struct reply_elsewhere why;
+    struct reply_redirect why;
     (void)apply(&shard, OP_SET, 0, set, 2);
-    EXPECT(reply_is_elsewhere(buf_bytes(&shard.reply), &why) && why.cause == ELSEWHERE_LOCKED);
+    EXPECT(reply_is_redirect(buf_bytes(&shard.reply), &why) && why.cause == REDIRECT_LOCKED);
     EXPECT(lock(&shard, 20, 1) == ANSWER_OK); /* A copy of its first round changes nothing. */
     EXPECT(lock(&shard, 20, 2) == ANSWER_WAIT && lock(&shard, 30, 1) == ANSWER_WAIT);
     EXPECT(lock(&shard, 10, 2) == ANSWER_OK);
@@ -372,9 +372,9 @@ static void release(struct shard *shard, uint64_t number)
 static bool is_turned_away(struct shard *shard, enum op op)
 {
     const struct bytes args[] = {bytes_of("k", 1), bytes_of("v", 1)};
-    struct reply_elsewhere why;
+    struct reply_redirect why;
     (void)(op == OP_GET ? read_answer(shard, op, args, 1) : apply(shard, op, 0, args, 2));
-    return reply_is_elsewhere(buf_bytes(&shard->reply), &why) && bytes_equal(why.key, args[0]);
+    return reply_is_redirect(buf_bytes(&shard->reply), &why) && bytes_equal(why.key, args[0]);
 }
 
 TEST(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own)

@@ -23,9 +23,9 @@ TEST(what_writers_had_seen_is_there_after_a_restart)
     REQUIRE(machine_commit(&b.machine) == Q_OK);
     machine_deinit(&b.machine);
     REQUIRE(machine_init(&b.machine, b.engine, 1) == Q_OK);
-    EXPECT(b.machine.past != NULL && b.machine.past->exact_count == 2);
-    EXPECT(token_has(b.machine.past, 7, (struct dot){20, 3}));
-    EXPECT(token_raft_time(b.machine.past, 8) == 30);
+    EXPECT(b.machine.dependencies != NULL && b.machine.dependencies->exact_count == 2);
+    EXPECT(token_has(b.machine.dependencies, 7, (struct dot){20, 3}));
+    EXPECT(token_raft_time(b.machine.dependencies, 8) == 30);
     bench_close(&b);
 }
 
@@ -36,8 +36,8 @@ TEST(writers_that_have_seen_nothing_elsewhere_leave_no_row)
     (void)write_one(&b, (struct request){.op = OP_SET, ARGS(T("k"), T("v"))});
     struct storage_key key;
     struct engine_value value;
-    storage_key_past(&key, 1);
-    EXPECT(b.machine.past == NULL);
+    storage_key_dependencies(&key, 1);
+    EXPECT(b.machine.dependencies == NULL);
     EXPECT(engine_get(b.engine, storage_key_bytes(&key), &value) == Q_ENOTFOUND);
     bench_close(&b);
 }

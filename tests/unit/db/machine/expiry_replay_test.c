@@ -23,7 +23,7 @@ static struct engine *states[ENTRIES / STATE_ENTRIES + 1];
 struct cached {
     struct bench bench;
     struct engine *below;
-    struct table_options options;
+    struct write_cache_options options;
     struct prng prng;
     int (*job)(void *argument);
     void *argument;
@@ -128,7 +128,7 @@ static void restart(struct cached *cached)
     struct bench *bench = &cached->bench;
     machine_deinit(&bench->machine);
     bench->engine->ops->close(bench->engine);
-    bench->engine = table_new(cached->below, &cached->options);
+    bench->engine = write_cache_new(cached->below, &cached->options);
     load_machine(bench);
 }
 
@@ -137,7 +137,7 @@ static void install(struct cached *cached, struct engine *state)
 {
     struct bench *bench = &cached->bench;
     machine_deinit(&bench->machine);
-    REQUIRE(table_vacate(bench->engine, bytes_of("", 1), T("\xff"), true) == Q_OK);
+    REQUIRE(write_cache_vacate(bench->engine, bytes_of("", 1), T("\xff"), true) == Q_OK);
     struct engine_iterator *rows = state->ops->iterator_new(state, NULL, T(""), T(""));
     while (state->ops->iterator_next(rows)) {
         const struct engine_operation put = {ENGINE_PUT, state->ops->iterator_key(rows),
@@ -145,7 +145,7 @@ static void install(struct cached *cached, struct engine *state)
         REQUIRE(cached->below->ops->write(cached->below, &put, 1) == Q_OK);
     }
     state->ops->iterator_free(rows);
-    table_end_vacancy(bench->engine);
+    write_cache_end_vacancy(bench->engine);
     load_machine(bench);
 }
 
@@ -169,13 +169,13 @@ static void replay(uint64_t seed)
     static const uint64_t GAP_ROWS[] = {1, 16, 0};
     struct cached cached = {.below = memory_engine_new()};
     cached.options =
-        (struct table_options){.memory_max = (size_t)(seed % 2 == 0 ? 128 : 4096) << 10,
-                               .hash_seed = seed,
-                               .flusher = {&cached, start_flush, finish_flush},
-                               .gap_rows_min = GAP_ROWS[seed % 3]};
+        (struct write_cache_options){.memory_max = (size_t)(seed % 2 == 0 ? 128 : 4096) << 10,
+                                     .hash_seed = seed,
+                                     .flusher = {&cached, start_flush, finish_flush},
+                                     .gap_rows_min = GAP_ROWS[seed % 3]};
     prng_init(&cached.prng, seed);
     struct bench *bench = &cached.bench;
-    bench->engine = table_new(cached.below, &cached.options);
+    bench->engine = write_cache_new(cached.below, &cached.options);
     bench->follows_version_3 = true;
     load_machine(bench);
     for (size_t step = 1; bench->index < ENTRIES; step++) {

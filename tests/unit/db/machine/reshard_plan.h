@@ -21,14 +21,14 @@ static inline struct buf make_plan(void)
                                       .keyspace = *cluster_map_keyspace(&map, 1)};
     command.keyspace.shard_count = 4;
     REQUIRE(cluster_map_apply(&map, &command, &answer) == Q_OK);
-    handover_plan(&plan, &map, cluster_map_keyspace(&map, 1));
+    migration_plan(&plan, &map, cluster_map_keyspace(&map, 1));
     return plan;
 }
 
 /* A key that goes from the one to the other. */
 static inline struct bytes find_key(struct bytes plan, char *memory, size_t size)
 {
-    struct handover_tables *tables = handover_tables_take(NULL, plan);
+    struct migration_tables *tables = migration_tables_take(NULL, plan);
     struct bytes key = {0};
     for (uint32_t i = 0; key.size == 0; i++) {
         (void)snprintf(memory, size, "key%u", i);
@@ -38,7 +38,7 @@ static inline struct bytes find_key(struct bytes plan, char *memory, size_t size
             key = tried;
         }
     }
-    handover_tables_release(tables);
+    migration_tables_release(tables);
     return key;
 }
 

@@ -7,7 +7,7 @@ static void judge(struct metrics *metrics, const char *code)
 {
     struct buf reply = {0};
     reply_error(&reply, code, "%s", "text");
-    metrics_judge(metrics, buf_bytes(&reply));
+    metrics_check(metrics, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 

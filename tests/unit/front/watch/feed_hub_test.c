@@ -52,10 +52,10 @@ TEST(a_feed_whose_replica_was_behind_the_hub_looks_again)
                         .owner = &is_done};
     struct feed other = feed; /* Keeps the hub alive while the first one looks. */
     EXPECT(feed_init(&other, bytes_of_text("other"), bytes_of_text("")));
-    feed_go(&other);
+    feed_start(&other);
     EXPECT(answer(bench, false, 5, false));
     EXPECT(feed_init(&feed, bytes_of_text(""), bytes_of_text("")));
-    feed_go(&feed);
+    feed_start(&feed);
     EXPECT(answer(bench, false, 5, false));
     EXPECT(answer(bench, true, 6, true));   /* The hub hears of entry 5 from the leader. */
     EXPECT(answer(bench, false, 5, false)); /* The replica here does not have it yet. */
@@ -82,7 +82,7 @@ TEST(a_shard_that_is_merged_away_while_it_is_asked_is_a_gap_and_no_error)
                         .done = on_done,
                         .owner = &is_done};
     EXPECT(feed_init(&feed, bytes_of_text(""), bytes_of_text("")));
-    feed_go(&feed);
+    feed_start(&feed);
     EXPECT(answer(bench, false, 5, true));
     bench->node.map->shard_count = 1;
     struct buf refusal = {0};

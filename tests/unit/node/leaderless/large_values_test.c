@@ -241,7 +241,7 @@ TEST(the_limit_counts_living_siblings_and_more_from_a_merge_can_be_read_and_dele
     loose_open(3, 3, 1);
     create_keyspace(true, 1024);
     loose_cut_off(3, true);
-    for (size_t i = 0; i < CELLS_SIBLINGS_MAX; i++) {
+    for (size_t i = 0; i < CRDT_SIBLINGS_MAX; i++) {
         EXPECT(replace(1, "1.1", "left")->kind == REPLY_STATUS);
         EXPECT(replace(3, "", "right")->kind == REPLY_STATUS);
     }

@@ -49,7 +49,7 @@ TEST(a_replayed_entry_that_changes_no_key_can_be_dropped)
     root_start(&world, 1);
     root_run_for(&world, 3000);
     flush_engine();
-    leaderless_log_let_go(the_replica(), the_replica()->last);
+    leaderless_log_release(the_replica(), the_replica()->last);
     EXPECT(the_replica()->first > the_replica()->last && !holds_a_segment());
     loose_close();
 }
@@ -61,7 +61,7 @@ TEST(entries_are_released_although_the_state_was_saved_for_another_reason)
     the_replica()->release_at_ms = UINT64_MAX;
     leaderless_log_trim(the_replica(), 0);
     leaderless_save_state(the_replica());
-    leaderless_log_let_go(the_replica(), the_replica()->last);
+    leaderless_log_release(the_replica(), the_replica()->last);
     EXPECT(the_replica()->first > the_replica()->last && !holds_a_segment());
     loose_close();
 }

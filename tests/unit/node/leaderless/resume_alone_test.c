@@ -25,7 +25,7 @@ static void crash_all(void)
 static void start_and_wait(node_id at)
 {
     root_start(&world, at);
-    root_run_for(&world, RESUME_GRACE_MS + 100);
+    root_run_for(&world, ROLLBACK_CHECK_GRACE_MS + 100);
 }
 
 static void copy_directory(const char *from, const char *to)
@@ -118,7 +118,7 @@ TEST(a_new_raft_replica_does_not_stop_a_running_node)
     const struct replica *added = groups_replica(fourth->groups, CLUSTER_GROUP_ROOT);
     REQUIRE(added != NULL && !added->resume.is_done);
     EXPECT(leaderless_shards_may_run(fourth->leaderless));
-    EXPECT(groups_any_takes_part(fourth->groups));
+    EXPECT(groups_any_is_active(fourth->groups));
     loose_close();
 }
 

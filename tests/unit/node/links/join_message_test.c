@@ -5,30 +5,30 @@
 
 #include <string.h>
 
-static struct join_wish a_wish(void)
+static struct join_request a_wish(void)
 {
-    struct join_wish wish = {.lost_disk = true};
+    struct join_request wish = {.lost_disk = true};
     wish.node.nonce = 4711;
     REQUIRE(cluster_address_set(&wish.node.peer, bytes_of_text("host:7004")) == Q_OK);
     REQUIRE(cluster_name_set(&wish.node.zone, bytes_of_text("east")) == Q_OK);
     return wish;
 }
 
-static bool wish_reads(const uint8_t *data, size_t size, struct join_wish *out)
+static bool wish_reads(const uint8_t *data, size_t size, struct join_request *out)
 {
     struct reader r = reader_of(bytes_of(data, size));
-    join_wish_read(&r, out);
+    join_request_read(&r, out);
     return !r.failed;
 }
 
 TEST(a_wish_is_read_as_it_was_written)
 {
-    const struct join_wish wish = a_wish();
+    const struct join_request wish = a_wish();
     uint8_t data[JOIN_SIZE_MAX];
     struct writer w = writer_of(data, sizeof data);
-    join_wish_write(&w, &wish);
+    join_request_write(&w, &wish);
     REQUIRE(!w.failed);
-    struct join_wish back;
+    struct join_request back;
     REQUIRE(wish_reads(data, writer_size(&w), &back));
     EXPECT(!back.is_member && back.lost_disk && back.node.nonce == 4711);
     EXPECT(strcmp(back.node.peer.text, "host:7004") == 0);
@@ -37,12 +37,12 @@ TEST(a_wish_is_read_as_it_was_written)
 
 TEST(a_wish_that_is_cut_off_or_too_long_or_of_another_kind_is_none)
 {
-    const struct join_wish wish = a_wish();
+    const struct join_request wish = a_wish();
     uint8_t data[JOIN_SIZE_MAX + 1] = {0};
     struct writer w = writer_of(data, sizeof data);
-    join_wish_write(&w, &wish);
+    join_request_write(&w, &wish);
     const size_t size = writer_size(&w);
-    struct join_wish back;
+    struct join_request back;
     for (size_t i = 0; i < size; i++) {
         EXPECT(!wish_reads(data, i, &back));
     }
@@ -146,7 +146,7 @@ TEST(a_question_who_is_there_names_an_address)
 
 TEST(an_alias_goes_out_with_who_and_comes_back_with_a_wish)
 {
-    struct join_wish wish = a_wish();
+    struct join_request wish = a_wish();
     uint8_t data[JOIN_SIZE_MAX];
     REQUIRE(cluster_address_set(&wish.alias, bytes_of_text("10.0.0.4:7004")) == Q_OK);
     struct writer w = writer_of(data, sizeof data);
@@ -162,8 +162,8 @@ TEST(an_alias_goes_out_with_who_and_comes_back_with_a_wish)
         EXPECT(r.failed || strcmp(alias.text, size == plain_size ? "" : wish.alias.text) == 0);
     }
     w = writer_of(data, sizeof data);
-    join_wish_write(&w, &wish);
-    struct join_wish back;
+    join_request_write(&w, &wish);
+    struct join_request back;
     for (size_t size = 0; size <= writer_size(&w); size++) {
         EXPECT(wish_reads(data, size, &back) == (size == writer_size(&w)));
     }

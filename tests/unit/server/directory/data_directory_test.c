@@ -190,15 +190,16 @@ TEST(whoever_only_looks_locks_it_and_leaves_it_as_it_is)
     struct data_directory owner;
     struct data_directory guest;
     make(&place);
-    EXPECT(data_directory_look(place.path, &guest, place.error, sizeof place.error) == Q_EINVAL);
+    EXPECT(data_directory_inspect(place.path, &guest, place.error, sizeof place.error) == Q_EINVAL);
     EXPECT(access(place.path, F_OK) != 0);
     EXPECT(data_directory_open(place.path, &owner, place.error, sizeof place.error) == Q_OK);
-    EXPECT(data_directory_look(place.path, &guest, place.error, sizeof place.error) == Q_ELOCKED);
+    EXPECT(data_directory_inspect(place.path, &guest, place.error, sizeof place.error) ==
+           Q_ELOCKED);
     EXPECT(strstr(place.error, "is in use by process") != NULL);
     data_directory_close(&owner);
 
     put(&place, "LOCK", "4711\n");
-    EXPECT(data_directory_look(place.path, &guest, place.error, sizeof place.error) == Q_OK);
+    EXPECT(data_directory_inspect(place.path, &guest, place.error, sizeof place.error) == Q_OK);
     EXPECT(data_directory_open(place.path, &owner, place.error, sizeof place.error) == Q_ELOCKED);
     EXPECT(strstr(place.error, "4711") != NULL);
     data_directory_close(&guest);
@@ -206,7 +207,7 @@ TEST(whoever_only_looks_locks_it_and_leaves_it_as_it_is)
     char path[256];
     (void)snprintf(path, sizeof path, "%s/VERSION", place.path);
     EXPECT(unlink(path) == 0);
-    EXPECT(data_directory_look(place.path, &guest, place.error, sizeof place.error) == Q_EINVAL);
+    EXPECT(data_directory_inspect(place.path, &guest, place.error, sizeof place.error) == Q_EINVAL);
     EXPECT(access(path, F_OK) != 0);
     clean(&place);
 }

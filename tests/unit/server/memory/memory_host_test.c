@@ -17,11 +17,11 @@ TEST(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stoppin
     char error[512];
     const struct rocks_settings settings = {.urgency = &server.flush_thread.urgency,
                                             .cache_size = MIB};
-    REQUIRE(rocks_open_below_table(directory.path, &settings, &server.rocks, error, sizeof error) ==
+    REQUIRE(rocks_open_below_cache(directory.path, &settings, &server.rocks, error, sizeof error) ==
             Q_OK);
-    const struct table_options options = {.memory_max = 4 * MIB,
-                                          .flusher = flush_thread_init(&server.flush_thread)};
-    server.table = table_new(server.rocks, &options);
+    const struct write_cache_options options = {.memory_max = 4 * MIB,
+                                                .flusher = flush_thread_init(&server.flush_thread)};
+    server.table = write_cache_new(server.rocks, &options);
     server.config.cell_count = 1;
     server.config.table_memory = options.memory_max;
     server.config.memory = (struct memory_budget){.size = 80 * MIB, .command = 40 * MIB};

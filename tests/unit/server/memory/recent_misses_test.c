@@ -30,14 +30,16 @@ TEST(a_read_that_waits_for_a_fetch_counts_once)
     struct engine_ops ops = *below->ops;
     ops.get = get_later;
     below->ops = &ops;
-    struct engine *table = table_new(below, &(struct table_options){.memory_max = 1 << 20});
+    struct engine *table =
+        write_cache_new(below, &(struct write_cache_options){.memory_max = 1 << 20});
     const struct bytes key = bytes_of_text("key");
     struct engine_value value;
     EXPECT(engine_get(table, key, &value) == Q_EAGAIN);
-    table_offer(table, (struct table_offer){table_below_version(table), key, key});
+    write_cache_offer(table,
+                      (struct write_cache_offer){write_cache_below_version(table), key, key});
     REQUIRE(engine_get(table, key, &value) == Q_OK);
     engine_value_release(table, &value);
-    EXPECT(read_counts_of(table_stats(table)).reads == 1);
+    EXPECT(read_counts_of(write_cache_stats(table)).reads == 1);
     table->ops->close(table);
     below->ops->close(below);
 }

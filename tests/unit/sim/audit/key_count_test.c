@@ -32,21 +32,21 @@ static bool is_reported(const struct world *world)
 static struct operation *draw(struct world *world)
 {
     static struct operation operation;
-    tally_draw(world, &operation);
+    key_audit_draw(world, &operation);
     return &operation;
 }
 
 static void answer(struct world *world, struct resp_reply reply)
 {
-    tally_answered(world, draw(world), &reply);
+    key_audit_answered(world, draw(world), &reply);
 }
 
 TEST(a_run_counts_its_keys_before_it_ends)
 {
     struct world *world = run(1);
-    EXPECT(!tally_is_done(world));
+    EXPECT(!key_audit_is_done(world));
     world_run_until(world, UINT64_MAX);
-    EXPECT(!world->violation.found && world->phase == PHASE_OVER && tally_is_done(world));
+    EXPECT(!world->violation.found && world->phase == PHASE_OVER && key_audit_is_done(world));
     EXPECT(world->tally.count > 0);
     world_free(world);
 }
@@ -54,7 +54,7 @@ TEST(a_run_counts_its_keys_before_it_ends)
 TEST(a_number_of_keys_that_is_not_that_of_the_engines_is_reported)
 {
     struct world *world = run(2);
-    EXPECT(draw(world)->tally == TALLY_SIZE);
+    EXPECT(draw(world)->tally == KEY_AUDIT_SIZE);
     answer(world, (struct resp_reply){.kind = RESP_INTEGER, .integer = 1000});
     EXPECT(is_reported(world));
     world_free(world);
@@ -64,7 +64,7 @@ TEST(other_keys_of_the_same_number_are_reported)
 {
     struct world *world = run(3);
     (void)draw(world);
-    world->tally.next = TALLY_SCAN;
+    world->tally.next = KEY_AUDIT_SCAN;
     struct buf text = {0};
     buf_append_text(&text, "0");
     for (uint64_t i = 0; i < world->tally.keys.count; i++) {
@@ -81,10 +81,10 @@ TEST(keys_that_change_meanwhile_begin_the_count_anew)
 {
     struct world *world = run(4);
     (void)draw(world);
-    const struct tally_keys keys = world->tally.keys;
+    const struct key_audit_keys keys = world->tally.keys;
     world->tally.keys.hash++;
     answer(world, (struct resp_reply){.kind = RESP_INTEGER, .integer = 1000});
-    EXPECT(!world->violation.found && world->tally.next == TALLY_SIZE);
+    EXPECT(!world->violation.found && world->tally.next == KEY_AUDIT_SIZE);
     EXPECT(world->tally.keys.hash == keys.hash);
     world_free(world);
 }
@@ -95,7 +95,7 @@ TEST(keys_that_expire_may_be_counted_or_not)
     (void)draw(world);
     const int64_t stay = (int64_t)world->tally.keys.count;
     for (int64_t more = 0; more <= 3; more++) {
-        world->tally.next = TALLY_SIZE;
+        world->tally.next = KEY_AUDIT_SIZE;
         world->tally.keys.fading = 2;
         answer(world, (struct resp_reply){.kind = RESP_INTEGER, .integer = stay + more});
         EXPECT(is_reported(world) == (more == 3));

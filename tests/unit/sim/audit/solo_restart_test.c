@@ -35,7 +35,7 @@ TEST(every_node_has_its_state_again_from_its_own_disk)
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct world *world = run(seed);
         const uint64_t starts = world->hosts[1].incarnation;
-        alone_judge(world);
+        solo_restart_check(world);
         EXPECT(!world->violation.found);
         EXPECT(world->hosts[1].incarnation == starts + 1);
         world_free(world);
@@ -57,7 +57,7 @@ TEST(state_that_is_not_in_the_log_is_reported)
         struct engine *engine = world->hosts[2].engine;
         REQUIRE(engine->ops->flush(engine, true) == Q_OK);
         REQUIRE(engine->ops->write(engine, &put, 1) == Q_OK);
-        alone_judge(world);
+        solo_restart_check(world);
         reported += is_reported(world);
         /* What is left in the engine makes the node differ from the others. */
         EXPECT(is_reported(world) || strcmp(world->violation.checker, "state_machine") == 0);

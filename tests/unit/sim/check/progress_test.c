@@ -11,7 +11,7 @@ static const struct progress_limits LIMITS = {.settle_us = 1000000, .answer_us =
 /* Nodes 1 to 3, all well. */
 struct scene {
     struct progress progress;
-    struct progress_look look;
+    struct progress_sample look;
     struct violation violation;
 };
 
@@ -35,7 +35,7 @@ static void scene_open(struct scene *scene, node_id node_count)
 static void look(struct scene *scene)
 {
     scene->look.now_us += STEP_US;
-    progress_look(&scene->progress, &scene->look, &LIMITS, &scene->violation);
+    progress_sample(&scene->progress, &scene->look, &LIMITS, &scene->violation);
 }
 
 /* Time goes by; node `asked` is asked for a write in each step. True when that was reported. */

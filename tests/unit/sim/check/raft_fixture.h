@@ -58,7 +58,7 @@ static inline void fixture_append(struct fixture *fixture,
 static inline struct mirror *fixture_look(struct fixture *fixture, node_id id)
 {
     struct mirror *mirror = &fixture->oracle.mirrors[id];
-    mirror_look(&fixture->oracle, mirror, &fixture->rafts[id]);
+    mirror_update(&fixture->oracle, mirror, &fixture->rafts[id]);
     return mirror;
 }
 

@@ -5,7 +5,7 @@
 
 #define DISTINCT_MAX 4096
 
-struct tally {
+struct key_audit {
     uint64_t cuts;
     uint64_t at[64]; /* By point. */
     uint64_t kills;
@@ -14,7 +14,7 @@ struct tally {
     uint64_t sum; /* Of everything, in order. */
 };
 
-static void add_hash(struct tally *tally, uint64_t hash)
+static void add_hash(struct key_audit *tally, uint64_t hash)
 {
     for (uint64_t i = 0; i < tally->distinct; i++) {
         if (tally->hashes[i] == hash) {
@@ -42,16 +42,16 @@ static bool has_prefixes(const struct tape_cursor *cursor, const struct tape_cut
     return true;
 }
 
-static void enumerate(const struct tape *tape, bool is_sample, struct tally *out)
+static void enumerate(const struct tape *tape, bool is_sample, struct key_audit *out)
 {
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     memset(out, 0, sizeof *out);
-    cuts_init(&cuts, tape, 0, tape->op_count, 7);
+    crash_points_init(&cuts, tape, 0, tape->op_count, 7);
     if (is_sample) {
-        cuts_sample(&cuts);
+        crash_points_sample(&cuts);
     }
-    while (cuts_next(&cuts, &cut)) {
+    while (crash_points_next(&cuts, &cut)) {
         REQUIRE(cut.version >= cuts.cursor.flushed && cut.version <= cuts.cursor.version);
         REQUIRE(has_prefixes(&cuts.cursor, &cut));
         struct tape left;
@@ -64,13 +64,13 @@ static void enumerate(const struct tape *tape, bool is_sample, struct tally *out
         out->sum = out->sum * 31 + hash;
         add_hash(out, hash);
     }
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
 }
 
 TEST(a_short_script_has_all_its_crash_states)
 {
     struct tape tape;
-    struct tally tally;
+    struct key_audit tally;
     tape_init(&tape);
     script_name(&tape, TAPE_CREATE, "a", 0);
     script_write(&tape, 0, 0, "abcd");
@@ -99,7 +99,7 @@ TEST(a_short_script_has_all_its_crash_states)
 TEST(of_each_directory_a_prefix_of_names_survives)
 {
     struct tape tape;
-    struct tally tally;
+    struct key_audit tally;
     tape_init(&tape);
     script_name(&tape, TAPE_MAKE_DIRECTORY, "d", 0);
     script_name(&tape, TAPE_CREATE, "d/x", 1);
@@ -114,7 +114,7 @@ TEST(of_each_directory_a_prefix_of_names_survives)
 TEST(the_engine_keeps_each_prefix_in_kills_and_power_failures)
 {
     struct tape tape;
-    struct tally tally;
+    struct key_audit tally;
     tape_init(&tape);
     script_batch(&tape, '1');
     script_batch(&tape, '2');
@@ -145,14 +145,14 @@ static void many_writes(struct tape *tape, size_t count)
 TEST(twelve_outstanding_operations_are_taken_in_all_combinations)
 {
     struct tape tape;
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     static bool is_taken[2 * 4096];
     many_writes(&tape, 11);
     script_write(&tape, 0, 16, "z"); /* Makes the file longer. */
-    cuts_init(&cuts, &tape, tape.op_count, tape.op_count, 7);
+    crash_points_init(&cuts, &tape, tape.op_count, tape.op_count, 7);
     size_t count = 0;
-    while (cuts_next(&cuts, &cut)) {
+    while (crash_points_next(&cuts, &cut)) {
         size_t kept = (size_t)cut.is_sized << 12;
         for (size_t i = 0; i < 12; i++) {
             kept |= (size_t)(cut.fates[i] == FATE_KEPT) << i;
@@ -161,20 +161,20 @@ TEST(twelve_outstanding_operations_are_taken_in_all_combinations)
         is_taken[kept] = is_taken[kept] || !cut.is_kill;
     }
     EXPECT(count == 2 * (size_t)4096);
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
     tape_deinit(&tape);
 }
 
 TEST(of_fourteen_outstanding_operations_corners_and_drawn_combinations_are_taken)
 {
     struct tape tape;
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     many_writes(&tape, 14);
-    cuts_init(&cuts, &tape, tape.op_count, tape.op_count, 7);
+    crash_points_init(&cuts, &tape, tape.op_count, tape.op_count, 7);
     uint64_t count = 0;
     uint64_t losses_of_one = 0;
-    while (cuts_next(&cuts, &cut)) {
+    while (crash_points_next(&cuts, &cut)) {
         size_t lost = 0;
         for (size_t i = 0; i < 14; i++) {
             lost += cut.fates[i] == FATE_LOST;
@@ -183,9 +183,9 @@ TEST(of_fourteen_outstanding_operations_corners_and_drawn_combinations_are_taken
         count++;
     }
     /* A kill; all, none, each alone kept and lost; drawn ones. A byte cannot be torn. */
-    EXPECT(count == 1 + 2 + 28 + CUTS_RANDOM);
+    EXPECT(count == 1 + 2 + 28 + CRASH_POINTS_RANDOM);
     EXPECT(losses_of_one >= 14);
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
     tape_deinit(&tape);
 }
 
@@ -200,7 +200,7 @@ static void tear(size_t sectors, struct tears *out)
 {
     char text[3 * TAPE_SECTOR_SIZE + 1] = "";
     struct tape tape;
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     memset(text, 'x', sectors * TAPE_SECTOR_SIZE);
     memset(out, 0, sizeof *out);
@@ -208,8 +208,8 @@ static void tear(size_t sectors, struct tears *out)
     script_name(&tape, TAPE_CREATE, "a", 0);
     script_name(&tape, TAPE_SYNC_DIRECTORY, "", 0);
     script_write(&tape, 0, 0, text);
-    cuts_init(&cuts, &tape, 3, 3, 7);
-    while (cuts_next(&cuts, &cut)) {
+    crash_points_init(&cuts, &tape, 3, 3, 7);
+    while (crash_points_next(&cuts, &cut)) {
         if (!cut.is_kill && cut.fates[0] == FATE_TORN) {
             REQUIRE(cut.tear_size > 0 && cut.tear_size < sectors * TAPE_SECTOR_SIZE);
             out->at[cut.tear_size] = true;
@@ -219,7 +219,7 @@ static void tear(size_t sectors, struct tears *out)
             out->sets |= UINT64_C(1) << cut.sectors;
         }
     }
-    cuts_deinit(&cuts);
+    crash_points_deinit(&cuts);
     tape_deinit(&tape);
 }
 
@@ -238,20 +238,20 @@ TEST(several_sectors_are_torn_at_every_boundary_and_any_of_them_may_be_left)
     struct tears tears;
     tear(3, &tears);
     EXPECT(tears.at[512] && tears.at[1024]);
-    EXPECT(tears.count == 2 * (2 + (uint64_t)CUTS_TEARS));
+    EXPECT(tears.count == 2 * (2 + (uint64_t)CRASH_POINTS_TEARS));
     EXPECT(tears.sets == 0xff);
 }
 
 TEST(a_sample_takes_some_of_every_point)
 {
     struct tape tape;
-    static struct tally tally;
-    static struct tally again;
+    static struct key_audit tally;
+    static struct key_audit again;
     many_writes(&tape, 5);
     enumerate(&tape, true, &tally);
     enumerate(&tape, true, &again);
     for (size_t at = 0; at <= tape.op_count; at++) {
-        EXPECT(tally.at[at] == 1 + 2 + CUTS_SAMPLE);
+        EXPECT(tally.at[at] == 1 + 2 + CRASH_POINTS_SAMPLE);
     }
     EXPECT(tally.sum == again.sum);
     tape_deinit(&tape);
@@ -260,19 +260,19 @@ TEST(a_sample_takes_some_of_every_point)
 TEST(only_the_points_asked_for_are_taken)
 {
     struct tape tape;
-    struct cuts cuts;
+    struct crash_points cuts;
     struct tape_cut cut;
     many_writes(&tape, 2);
-    cuts_init(&cuts, &tape, 3, 5, 7);
+    crash_points_init(&cuts, &tape, 3, 5, 7);
     size_t low = SIZE_MAX;
     size_t high = 0;
-    while (cuts_next(&cuts, &cut)) {
+    while (crash_points_next(&cuts, &cut)) {
         low = cuts.cursor.at < low ? cuts.cursor.at : low;
         high = cuts.cursor.at > high ? cuts.cursor.at : high;
     }
     EXPECT(low == 3 && high == 5);
-    EXPECT(!cuts_next(&cuts, &cut));
-    cuts_deinit(&cuts);
+    EXPECT(!crash_points_next(&cuts, &cut));
+    crash_points_deinit(&cuts);
     tape_deinit(&tape);
 }
 

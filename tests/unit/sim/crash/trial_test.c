@@ -138,7 +138,7 @@ TEST(a_machine_that_keeps_its_promises_passes_and_can_go_on)
         start(&trial, &scene, &scene.run.rig, &scene.cursor, &cut);
         EXPECT(!trial.violation.found);
         EXPECT(rig_raft(&trial.rig)->log.last_index == 13);
-        trial_go_on(&trial, is_kill != 0);
+        trial_continue(&trial, is_kill != 0);
         EXPECT(!trial.violation.found);
         trial_deinit(&trial);
     }

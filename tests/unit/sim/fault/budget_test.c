@@ -18,10 +18,10 @@ static struct world *world_of(uint32_t nodes)
 static size_t most_damaged(uint32_t nodes)
 {
     struct world *world = world_of(nodes);
-    for (node_id id = 1; id <= nodes && atlas_may_damage(world, &world->hosts[id]); id++) {
-        atlas_damaged(&world->hosts[id]);
+    for (node_id id = 1; id <= nodes && budget_may_damage(world, &world->hosts[id]); id++) {
+        budget_damaged(&world->hosts[id]);
     }
-    const size_t count = atlas_damaged_count(world);
+    const size_t count = budget_damaged_count(world);
     heap_free(world);
     return count;
 }
@@ -36,34 +36,34 @@ TEST(a_minority_of_the_disks_may_be_damaged_and_no_more)
 TEST(a_damaged_disk_may_be_damaged_again_but_no_other_in_its_place)
 {
     struct world *world = world_of(3);
-    atlas_damaged(&world->hosts[2]);
-    EXPECT(atlas_may_damage(world, &world->hosts[2]));
-    EXPECT(!atlas_may_damage(world, &world->hosts[1]) &&
-           !atlas_may_damage(world, &world->hosts[3]));
+    budget_damaged(&world->hosts[2]);
+    EXPECT(budget_may_damage(world, &world->hosts[2]));
+    EXPECT(!budget_may_damage(world, &world->hosts[1]) &&
+           !budget_may_damage(world, &world->hosts[3]));
     heap_free(world);
 }
 
 TEST(a_repaired_disk_makes_room_for_the_next)
 {
     struct world *world = world_of(3);
-    atlas_damaged(&world->hosts[2]);
-    atlas_repaired(&world->hosts[2]);
-    EXPECT(atlas_damaged_count(world) == 0 && atlas_may_damage(world, &world->hosts[3]));
+    budget_damaged(&world->hosts[2]);
+    budget_repaired(&world->hosts[2]);
+    EXPECT(budget_damaged_count(world) == 0 && budget_may_damage(world, &world->hosts[3]));
     heap_free(world);
 }
 
 TEST(damaged_and_broken_nodes_are_a_minority_together)
 {
     struct world *world = world_of(5);
-    atlas_damaged(&world->hosts[1]);
-    EXPECT(atlas_may_stay_broken(world, &world->hosts[1]));
-    EXPECT(atlas_may_stay_broken(world, &world->hosts[2]));
+    budget_damaged(&world->hosts[1]);
+    EXPECT(budget_may_stay_broken(world, &world->hosts[1]));
+    EXPECT(budget_may_stay_broken(world, &world->hosts[2]));
     world->hosts[2].is_outside = true;
-    EXPECT(!atlas_may_stay_broken(world, &world->hosts[3]));
-    EXPECT(atlas_may_stay_broken(world, &world->hosts[1]));
+    EXPECT(!budget_may_stay_broken(world, &world->hosts[3]));
+    EXPECT(budget_may_stay_broken(world, &world->hosts[1]));
     heap_free(world);
     world = world_of(2);
-    EXPECT(!atlas_may_stay_broken(world, &world->hosts[1]));
+    EXPECT(!budget_may_stay_broken(world, &world->hosts[1]));
     heap_free(world);
 }
 
@@ -75,11 +75,12 @@ TEST(each_group_keeps_a_quorum_of_its_voters)
     map_book_init(&world->maps, &world->violation);
     raft_configuration_first(&world->oracles[GROUP_FIRST].configuration, 7);
     raft_configuration_first(&world->oracles[GROUP_FIRST + 1].configuration, 3);
-    atlas_damaged(&world->hosts[2]);
-    EXPECT(!atlas_may_damage(world, &world->hosts[3]));
-    EXPECT(!atlas_may_stay_broken(world, &world->hosts[1]));
-    EXPECT(atlas_may_damage(world, &world->hosts[2]) && atlas_may_damage(world, &world->hosts[4]));
-    EXPECT(atlas_may_stay_broken(world, &world->hosts[7]));
+    budget_damaged(&world->hosts[2]);
+    EXPECT(!budget_may_damage(world, &world->hosts[3]));
+    EXPECT(!budget_may_stay_broken(world, &world->hosts[1]));
+    EXPECT(budget_may_damage(world, &world->hosts[2]) &&
+           budget_may_damage(world, &world->hosts[4]));
+    EXPECT(budget_may_stay_broken(world, &world->hosts[7]));
     map_book_deinit(&world->maps);
     heap_free(world);
 }
@@ -90,8 +91,9 @@ TEST(the_core_is_who_is_neither_broken_for_ever_nor_refuses_to_start)
     world->hosts[2].is_outside = true;
     world->hosts[3].is_condemned = true;
     world->hosts[4].is_damaged = true; /* It may still prove to be whole. */
-    EXPECT(atlas_is_in_core(world, 1) && atlas_is_in_core(world, 4) && atlas_is_in_core(world, 5));
-    EXPECT(!atlas_is_in_core(world, 2) && !atlas_is_in_core(world, 3));
+    EXPECT(budget_is_in_core(world, 1) && budget_is_in_core(world, 4) &&
+           budget_is_in_core(world, 5));
+    EXPECT(!budget_is_in_core(world, 2) && !budget_is_in_core(world, 3));
     heap_free(world);
 }
 

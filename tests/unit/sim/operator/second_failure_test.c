@@ -34,7 +34,7 @@ static const struct cluster_shard *shard_now(void)
 
 static const struct node *node_of(node_id id)
 {
-    return ward_node(&fleet->ward, fleet_place_of(fleet, id));
+    return testnet_node(&fleet->testnet, fleet_place_of(fleet, id));
 }
 
 /* Each founder's id is its place. `default` has one shard with one replica. */
@@ -46,7 +46,7 @@ static void open_cluster(size_t founders)
     fleet = &session->fleet;
     fleet_prepare(fleet, 1, false, &violation);
     fleet->founder_count = founders;
-    fleet->options = ward_default_options();
+    fleet->options = testnet_default_options();
     fleet->options.replication = 1;
     fleet->options.shard_count = 1;
     fleet->options.quiet_after_ms = 500;
@@ -103,10 +103,10 @@ TEST(an_isolated_node_does_not_give_up_a_live_replica_under_removal)
         REQUIRE(command_set_state(session, old, CLUSTER_NODE_REMOVING));
         wait_until(has_new_copy);
         const node_id newcomer = shard_now()->target.nodes[0];
-        fleet->ward.places[newcomer].is_isolated = true;
+        fleet->testnet.places[newcomer].is_isolated = true;
         session_wait(session, 4 * DEAD_MS);
         EXPECT(!leaderless_has_state(groups_leaderless(node_of(newcomer)->groups, group)));
-        fleet->ward.places[newcomer].is_isolated = false;
+        fleet->testnet.places[newcomer].is_isolated = false;
         wait_until(is_whole);
         probe_keys_verify(session);
         EXPECT(session->keys[1].is_found);
@@ -122,7 +122,7 @@ TEST(a_minority_does_not_give_up_a_live_replica_under_removal)
     const node_id newcomer = shard_now()->target.nodes[0];
     REQUIRE(newcomer != 1);
     for (node_id id = 2; id <= 6; id++) { /* It hears node 1 alone. */
-        fleet->ward.places[id].delayed_until_ms[newcomer] = WARD_PARKED;
+        fleet->testnet.places[id].delayed_until_ms[newcomer] = TESTNET_PARKED;
     }
     session_wait(session, 2 * DEAD_MS);
     EXPECT(!leaderless_has_state(groups_leaderless(node_of(newcomer)->groups, group)));
@@ -133,7 +133,7 @@ TEST(the_removal_of_a_silent_host_ends)
 {
     for (size_t founders = 2; founders <= 4; founders++) {
         const node_id old = open_leaderless(founders);
-        fleet->ward.places[old].is_isolated = true;
+        fleet->testnet.places[old].is_isolated = true;
         session_wait(session, 2 * DEAD_MS);
         REQUIRE(command_set_state(session, old, CLUSTER_NODE_REMOVING));
         wait_until(is_whole);

@@ -37,7 +37,7 @@ TEST(a_campaign_that_reached_everything_is_complete)
     struct coverage coverage = {0};
     const struct seed_coverage seed = full_seed();
     coverage_add(&coverage, &seed);
-    EXPECT(coverage_judge(&coverage));
+    EXPECT(coverage_check(&coverage));
 }
 
 TEST(one_mark_that_no_seed_reached_is_a_gap)
@@ -48,10 +48,10 @@ TEST(one_mark_that_no_seed_reached_is_a_gap)
     for (int i = 0; i < 10; i++) {
         coverage_add(&coverage, &seed);
     }
-    EXPECT(!coverage_judge(&coverage));
+    EXPECT(!coverage_check(&coverage));
     seed.marks[MARK_COUNT - 1] = true;
     coverage_add(&coverage, &seed); /* One in eleven is enough. */
-    EXPECT(coverage_judge(&coverage));
+    EXPECT(coverage_check(&coverage));
 }
 
 /* Whether a class that happened in so many of 1,000 seeds is enough. */
@@ -63,7 +63,7 @@ static bool is_enough(enum fault_class class, uint32_t seeds)
         seed.faults[class] = i < seeds;
         coverage_add(&coverage, &seed);
     }
-    return coverage_judge(&coverage);
+    return coverage_check(&coverage);
 }
 
 TEST(a_class_of_faults_must_happen_in_a_fifth_of_the_seeds)
@@ -82,10 +82,10 @@ TEST(every_pair_of_features_is_required_except_the_two_protocols)
     feature_pairs_add(&seed.pairs, all & ~(1U << FEATURE_RESP2));
     feature_pairs_add(&seed.pairs, all & ~(1U << FEATURE_RESP3 | 1U << FEATURE_USER));
     coverage_add(&coverage, &seed);
-    EXPECT(!pair_counts_judge(&coverage.pairs));
+    EXPECT(!pair_counts_check(&coverage.pairs));
     feature_pairs_add(&seed.pairs, 1U << FEATURE_RESP2 | 1U << FEATURE_USER);
     coverage_add(&coverage, &seed);
-    EXPECT(pair_counts_judge(&coverage.pairs));
+    EXPECT(pair_counts_check(&coverage.pairs));
     EXPECT(coverage.pairs.seeds[FEATURE_RESP2][FEATURE_USER] == 1);
     EXPECT(coverage.pairs.seeds[FEATURE_MULTI][FEATURE_USER] == 2);
 }

@@ -12,7 +12,7 @@ TEST(moved_nodes_find_each_other_in_the_first_seeds)
     log_configure(LOG_OFF, false);
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct violation violation = {0};
-        new_addresses_judge(seed, &violation);
+        new_addresses_check(seed, &violation);
         if (violation.found) {
             print_message("seed %llu: %s\n", (unsigned long long)seed, violation.reason);
         }

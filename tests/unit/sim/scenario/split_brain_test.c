@@ -10,7 +10,7 @@ TEST(no_second_cluster_is_founded_in_the_first_seeds)
     log_configure(LOG_OFF, false);
     for (uint64_t seed = 1; seed <= 200; seed++) {
         struct violation violation = {0};
-        split_brain_judge(seed, &violation);
+        split_brain_check(seed, &violation);
         if (violation.found) {
             print_message("seed %llu: %s\n", (unsigned long long)seed, violation.reason);
         }

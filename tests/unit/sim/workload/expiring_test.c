@@ -33,9 +33,9 @@ static size_t told(enum operation_form form, uint64_t high_ms, uint64_t behind_m
     expiring_asked(&expiring, operation_of(HISTORY_WRITE, form), MS0);
     expiring_read_clock(&expiring, MS0 + behind_ms, MS0);
     expiring_read_clock(&expiring, high_ms, high_ms);
-    expiring_tell(&expiring, history, 5);
+    expiring_record_expiries(&expiring, history, 5);
     const size_t count = history_count(history);
-    expiring_tell(&expiring, history, 6);
+    expiring_record_expiries(&expiring, history, 6);
     REQUIRE(history_count(history) == count); /* Once for each value. */
     history_free(history);
     expiring_deinit(&expiring);
@@ -66,10 +66,10 @@ TEST(without_a_reading_nothing_vanishes)
     struct history *history = history_new();
     expiring_init(&expiring);
     expiring_asked(&expiring, operation_of(HISTORY_ADD, FORM_PX), MS0);
-    expiring_tell(&expiring, history, 5);
+    expiring_record_expiries(&expiring, history, 5);
     EXPECT(history_count(history) == 0);
     expiring_read_clock(&expiring, MS0 + 200, MS0 + 200);
-    expiring_tell(&expiring, history, 6);
+    expiring_record_expiries(&expiring, history, 6);
     struct buf out = {0};
     history_write(history, &out);
     const char *wanted = "quorate-history 1\n"
@@ -140,7 +140,7 @@ TEST(only_keys_of_their_class_expire_and_only_when_the_run_has_them)
             EXPECT(operation.form == FORM_PLAIN || operation.class == KEY_EXPIRING);
             EXPECT(operation.kind != HISTORY_ADD || operation.key[0] == 't');
             EXPECT(operation.ttl_ms <= ttl_ms);
-            EXPECT(operation_is_judged(&operation) == (operation.form < FORM_EXPIRE_GT) ||
+            EXPECT(operation_is_checked(&operation) == (operation.form < FORM_EXPIRE_GT) ||
                    operation.is_local);
         }
         for (size_t form = FORM_PX; form <= FORM_LOOK; form++) {

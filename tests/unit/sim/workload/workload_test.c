@@ -75,7 +75,7 @@ TEST(values_are_unique_and_belong_to_one_register)
     for (int n = 0; n < DRAWS; n++) {
         workload_draw(&workload, &operation, 1, 1000);
         const bool writes = operation.kind == HISTORY_WRITE || operation.kind == HISTORY_CAS;
-        if (operation.class != KEY_REGISTER || !writes || !operation_is_judged(&operation)) {
+        if (operation.class != KEY_REGISTER || !writes || !operation_is_checked(&operation)) {
             continue;
         }
         written++;
@@ -112,7 +112,7 @@ TEST(every_key_has_one_closing_read)
         EXPECT(strcmp(operation.key, keys[i]) == 0);
         EXPECT(workload_key(&workload, operation.key) == i);
         EXPECT(operation.kind == (i >= 6 && i < 9 ? HISTORY_RANGE : HISTORY_READ));
-        EXPECT(operation.is_closing && !operation.is_local && operation_is_judged(&operation));
+        EXPECT(operation.is_closing && !operation.is_local && operation_is_checked(&operation));
     }
     workload_deinit(&workload);
 }
@@ -137,7 +137,7 @@ TEST(tags_deal_the_keys_out_to_all_shards)
     workload_deinit(&workload);
 }
 
-static bool is_named_before(const struct many *many, size_t place)
+static bool is_named_before(const struct multi_key *many, size_t place)
 {
     bool found = false;
     for (size_t i = 0; i < place; i++) {
@@ -150,7 +150,7 @@ TEST(commands_on_several_keys_name_each_once_and_write_registers_only)
 {
     static struct workload workload;
     static struct operation operation;
-    int kinds[MANY_EXISTS + 1] = {0};
+    int kinds[MULTI_KEY_EXISTS + 1] = {0};
     struct sim_options options = {0};
     sim_options_plain(&options, 7);
     options.keys_per_class = 3;
@@ -158,21 +158,22 @@ TEST(commands_on_several_keys_name_each_once_and_write_registers_only)
     workload_init(&workload, 7, &options);
     for (int n = 0; n < 1000; n++) {
         workload_draw(&workload, &operation, 1, 1000);
-        const struct many *many = &operation.many;
+        const struct multi_key *many = &operation.many;
         kinds[many->kind]++;
-        EXPECT(many->count >= 2 && many->count <= MANY_KEYS_MAX);
-        EXPECT(!operation_is_judged(&operation) && operation.kind == many_part_kind(many));
-        EXPECT(operation_writes(&operation) == many_writes(many));
+        EXPECT(many->count >= 2 && many->count <= MULTI_KEY_KEYS_MAX);
+        EXPECT(!operation_is_checked(&operation) && operation.kind == multi_key_part_kind(many));
+        EXPECT(operation_writes(&operation) == multi_key_writes(many));
         for (size_t i = 0; i < many->count; i++) {
             EXPECT(many->parts[i].key[0] != 'l');
-            EXPECT(!many_writes(many) || many->parts[i].key[0] == 'r');
+            EXPECT(!multi_key_writes(many) || many->parts[i].key[0] == 'r');
             EXPECT(!is_named_before(many, i));
-            EXPECT(many->kind != MANY_SET || workload_wrote(&workload, many->parts[i].key,
-                                                            bytes_of_text(many->parts[i].value)));
+            EXPECT(
+                many->kind != MULTI_KEY_SET ||
+                workload_wrote(&workload, many->parts[i].key, bytes_of_text(many->parts[i].value)));
         }
     }
-    EXPECT(kinds[MANY_NONE] == 0 && kinds[MANY_GET] > 300 && kinds[MANY_SET] > 300 &&
-           kinds[MANY_DEL] > 60 && kinds[MANY_EXISTS] > 60);
+    EXPECT(kinds[MULTI_KEY_NONE] == 0 && kinds[MULTI_KEY_GET] > 300 && kinds[MULTI_KEY_SET] > 300 &&
+           kinds[MULTI_KEY_DEL] > 60 && kinds[MULTI_KEY_EXISTS] > 60);
     workload_deinit(&workload);
 }
 
@@ -201,7 +202,7 @@ TEST(an_operation_is_written_with_all_it_carries)
     EXPECT(bytes_equal(buf_bytes(&out),
                        bytes_of_text("*6\r\n$6\r\nLRANGE\r\n$2\r\nl0\r\n$1\r\n0\r\n$2\r\n-1\r\n"
                                      "$5\r\nLEVEL\r\n$5\r\nlocal\r\n")));
-    EXPECT(!operation_is_judged(&operation));
+    EXPECT(!operation_is_checked(&operation));
     buf_deinit(&out);
 }
 

@@ -171,14 +171,14 @@ TEST(over_a_half_open_connection_nothing_arrives_and_its_sender_does_not_know)
 }
 
 /* Sends one spoilt frame and says how it arrived. */
-static int spoil_one(enum network_spoil spoil, uint64_t seed, struct frame *out_frame)
+static int spoil_one(enum network_corrupt spoil, uint64_t seed, struct frame *out_frame)
 {
     struct events events = {0};
     struct network network;
     network_init(&network, &CALM, &events, seed);
     network.node_count = 3;
     network_connect(&network, 1, 2);
-    network_spoil(&network, 1, 2, spoil, 0);
+    network_corrupt(&network, 1, 2, spoil, 0);
     const struct frame frame = {
         .from = 1, .to = 2, .cluster_id = 5, .body = bytes_of_text("a body of some bytes")};
     network_send(&network, 0, &frame);
@@ -216,7 +216,7 @@ TEST(the_frame_to_be_spoilt_is_counted_out_and_the_others_are_whole)
     struct events events;
     struct network network;
     start(&network, &events);
-    network_spoil(&network, 1, 2, SPOIL_TO, 5);
+    network_corrupt(&network, 1, 2, SPOIL_TO, 5);
     EXPECT(run(&network, &events, 5).arrived == 5);
     const struct counts counts = run(&network, &events, 10);
     EXPECT(counts.arrived == 9 && counts.damaged == 1);
@@ -264,7 +264,7 @@ TEST(healing_ends_all_of_this)
     struct network network;
     start(&network, &events);
     network_cap(&network, 1, 2, 1, 1);
-    network_spoil(&network, 1, 2, SPOIL_CUT, 0);
+    network_corrupt(&network, 1, 2, SPOIL_CUT, 0);
     network_block(&network, 1, 2, true);
     network_heal(&network);
     const struct counts counts = run(&network, &events, 10);

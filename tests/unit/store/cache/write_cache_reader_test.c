@@ -83,7 +83,7 @@ static void write_randomly(struct engine *table, uint32_t *values, struct prng *
     } else if (prng_chance(prng, 1, 10)) { /* These two sort the active layer. */
         table->ops->snapshot_free(table, table->ops->snapshot_new(table));
     } else if (prng_chance(prng, 1, 10)) {
-        (void)table_unflushed_size(table, operation.key, bytes_of_text("z"));
+        (void)write_cache_unflushed_size(table, operation.key, bytes_of_text("z"));
     }
     REQUIRE(table->ops->write(table, &operation, 1) == Q_OK);
 }
@@ -117,9 +117,9 @@ TEST(a_reader_sees_exactly_its_snapshot_whatever_the_owner_does_meanwhile)
     char error[512];
     REQUIRE(rocks_open(directory.path, &rocks, error, sizeof error) == Q_OK);
     struct flush_thread thread;
-    const struct table_options options = {
+    const struct write_cache_options options = {
         .memory_max = (size_t)384 * 1024, .gap_rows_min = 1, .flusher = flush_thread_init(&thread)};
-    struct engine *table = table_new(rocks, &options);
+    struct engine *table = write_cache_new(rocks, &options);
     struct engine *reader = engine_reader_new(table);
     uint32_t values[KEYS] = {0};
     struct prng prng;
@@ -128,7 +128,7 @@ TEST(a_reader_sees_exactly_its_snapshot_whatever_the_owner_does_meanwhile)
         read_beside_writes(table, reader, values, &prng);
     }
     REQUIRE(table->ops->flush(table, true) == Q_OK);
-    EXPECT(table_stats(table).flushes > 1 && table_stats(table).seeks >= ROUNDS);
+    EXPECT(write_cache_stats(table).flushes > 1 && write_cache_stats(table).seeks >= ROUNDS);
     engine_reader_free(table, reader);
     table->ops->close(table);
     rocks->ops->close(rocks);

@@ -50,9 +50,9 @@ static bool finish(void *context, enum flusher_need need, int *out_result)
 static void bench_open(struct bench *bench)
 {
     *bench = (struct bench){.below = memory_engine_new()};
-    const struct table_options options = {
+    const struct write_cache_options options = {
         .memory_max = MEMORY, .gap_rows_min = 1, .flusher = {bench, start, finish}};
-    bench->table = table_new(bench->below, &options);
+    bench->table = write_cache_new(bench->below, &options);
 }
 
 static void bench_close(struct bench *bench)
@@ -187,7 +187,8 @@ static void scan_while_writing(struct prng *prng, struct engine *const pair[2])
 static void fetch(const struct bench *bench, struct fetched_rows *rows, uint64_t number)
 {
     char key[KEY_SIZE];
-    struct table_offer row = {table_below_version(bench->table), key_of(number, key), {0}};
+    struct write_cache_offer row = {
+        write_cache_below_version(bench->table), key_of(number, key), {0}};
     struct engine_value value;
     if (engine_get(bench->below, row.key, &value) == Q_OK) {
         row.value = value.bytes;
@@ -205,7 +206,7 @@ TEST(a_fetched_row_is_read_without_a_second_lookup)
     fetch(&bench, &rows, 1);
     REQUIRE(put(bench.table, 2, 8) == Q_OK);
     fetched_rows_deliver(&rows, bench.table);
-    EXPECT(get(bench.table, 1) == 7 && table_stats(bench.table).misses == 0);
+    EXPECT(get(bench.table, 1) == 7 && write_cache_stats(bench.table).misses == 0);
     bench_close(&bench);
 }
 
@@ -226,14 +227,14 @@ TEST(a_fetched_row_never_replaces_a_write_or_a_deletion)
         for (uint64_t left = prng_below(&prng, 60); left > 0; left--) {
             write_random(&prng, pair);
         }
-        table_resize(bench.table, prng_chance(&prng, 1, 3) ? MEMORY / 8 : MEMORY);
-        table_resize(bench.table, MEMORY);
+        write_cache_resize(bench.table, prng_chance(&prng, 1, 3) ? MEMORY / 8 : MEMORY);
+        write_cache_resize(bench.table, MEMORY);
         fetched_rows_deliver(&rows, bench.table);
         for (uint64_t i = 0; i < 200; i++) {
             REQUIRE(get(pair[0], (first + i) % KEYS) == get(pair[1], (first + i) % KEYS));
         }
     }
-    EXPECT(table_stats(bench.table).flushes > 0);
+    EXPECT(write_cache_stats(bench.table).flushes > 0);
     pair[1]->ops->close(pair[1]);
     bench_close(&bench);
 }
@@ -244,14 +245,14 @@ TEST(a_row_that_was_fetched_from_a_vacant_range_is_not_cached)
     bench_open(&bench);
     char from[KEY_SIZE];
     char to[KEY_SIZE];
-    REQUIRE(table_vacate(bench.table, key_of(0, from), key_of(9, to), true) == Q_OK);
+    REQUIRE(write_cache_vacate(bench.table, key_of(0, from), key_of(9, to), true) == Q_OK);
     REQUIRE(put(bench.below, 1, 7) == Q_OK);
     struct fetched_rows rows = {0};
     fetch(&bench, &rows, 1);
     fetched_rows_deliver(&rows, bench.table);
     fetch(&bench, &rows, 1);
     REQUIRE(put(bench.below, 1, 8) == Q_OK);
-    table_end_vacancy(bench.table);
+    write_cache_end_vacancy(bench.table);
     fetched_rows_deliver(&rows, bench.table);
     EXPECT(get(bench.table, 1) == 8);
     bench_close(&bench);
@@ -260,7 +261,8 @@ TEST(a_row_that_was_fetched_from_a_vacant_range_is_not_cached)
 TEST(fetched_rows_take_bounded_memory)
 {
     static const uint8_t value[FETCHED_VALUE_SIZE_MAX + 1];
-    struct table_offer row = {.key = bytes_of_text("key"), .value = bytes_of(value, sizeof value)};
+    struct write_cache_offer row = {.key = bytes_of_text("key"),
+                                    .value = bytes_of(value, sizeof value)};
     struct fetched_rows rows = {0};
     EXPECT(!fetched_rows_add(&rows, row));
     row.value.size--;
@@ -282,7 +284,7 @@ TEST(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is)
         bench.may_flush = prng_chance(&prng, 1, 3);
         scan_while_writing(&prng, pair);
     }
-    const struct table_stats stats = table_stats(bench.table);
+    const struct write_cache_stats stats = write_cache_stats(bench.table);
     EXPECT(stats.stalls > 0 && stats.hits > 0 && stats.misses > 0);
     pair[1]->ops->close(pair[1]);
     bench_close(&bench);
@@ -299,13 +301,13 @@ struct real {
 static void real_open(struct real *real)
 {
     char error[256];
-    const struct table_options options = {
+    const struct write_cache_options options = {
         .memory_max = MEMORY, .gap_rows_min = 1, .flusher = flush_thread_init(&real->thread)};
     const struct rocks_settings settings = {.urgency = &real->thread.urgency,
                                             .cache_size = ROCKS_CACHE_SIZE_DEFAULT};
-    REQUIRE(rocks_open_below_table(real->directory.path, &settings, &real->rocks, error,
+    REQUIRE(rocks_open_below_cache(real->directory.path, &settings, &real->rocks, error,
                                    sizeof error) == Q_OK);
-    real->table = table_new(real->rocks, &options);
+    real->table = write_cache_new(real->rocks, &options);
 }
 
 static void real_close(const struct real *real)
@@ -327,7 +329,7 @@ TEST(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts)
         for (size_t round = 0; round < 20; round++) {
             scan_while_writing(&prng, (struct engine *[]){real.table, plain});
         }
-        EXPECT(table_stats(real.table).flushes > 4); /* Enough for a compaction. */
+        EXPECT(write_cache_stats(real.table).flushes > 4); /* Enough for a compaction. */
         real_close(&real);
     }
     plain->ops->close(plain);
@@ -366,7 +368,7 @@ TEST(draining_a_queue_steps_over_each_deleted_row_once)
         REQUIRE(first_value(bench.table, 0) == i);
         delete_key(bench.table, i);
     }
-    EXPECT(first_value(bench.table, 0) == 0 && table_stats(bench.table).skipped == KEYS);
+    EXPECT(first_value(bench.table, 0) == 0 && write_cache_stats(bench.table).skipped == KEYS);
     bench_close(&bench);
 }
 
@@ -385,7 +387,7 @@ TEST(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them
         REQUIRE(put(real.table, i, i) == Q_OK && first_value(real.table, i) == i);
         REQUIRE(first_value(real.table, i / 2 + 1) == i / 2 + 1);
     }
-    EXPECT(table_stats(real.table).skipped == KEYS);
+    EXPECT(write_cache_stats(real.table).skipped == KEYS);
     real.rocks->ops->snapshot_free(real.rocks, snapshot);
     real_close(&real);
     temporary_directory_remove(&real.directory);
@@ -403,14 +405,14 @@ TEST(partly_flushed_deletions_are_crossed_once_also_in_an_old_snapshot)
     }
     REQUIRE(real.table->ops->flush(real.table, true) == Q_OK);
     struct bench bench = {0};
-    struct engine *table =
-        table_new(real.rocks, &(struct table_options){.memory_max = MEMORY,
-                                                      .flusher = {&bench, start, finish}});
+    struct engine *table = write_cache_new(
+        real.rocks,
+        &(struct write_cache_options){.memory_max = MEMORY, .flusher = {&bench, start, finish}});
     for (uint64_t i = 99; i < KEYS; i += 100) {
         delete_key(table, i);
     }
     EXPECT(first_value(table, 0) == 0 && first_value(table, 0) == 0);
-    EXPECT(table_stats(table).skipped == KEYS);
+    EXPECT(write_cache_stats(table).skipped == KEYS);
 
     struct engine_snapshot *snapshot = table->ops->snapshot_new(table);
     REQUIRE(put(table, 7, 7) == Q_OK);
@@ -420,7 +422,7 @@ TEST(partly_flushed_deletions_are_crossed_once_also_in_an_old_snapshot)
         EXPECT(!table->ops->iterator_next(old));
         table->ops->iterator_free(old);
     }
-    EXPECT(table_stats(table).skipped == (uint64_t)2 * KEYS && first_value(table, 0) == 7);
+    EXPECT(write_cache_stats(table).skipped == (uint64_t)2 * KEYS && first_value(table, 0) == 7);
     table->ops->snapshot_free(table, snapshot);
     table->ops->close(table);
     real.rocks->ops->snapshot_free(real.rocks, keeps_tombstones);
@@ -435,10 +437,10 @@ TEST(a_gap_that_is_found_during_a_flush_hides_no_row_of_an_older_snapshot)
     real_open(&real);
     REQUIRE(put(real.table, 1, 1) == Q_OK && real.table->ops->flush(real.table, true) == Q_OK);
     struct bench bench = {0};
-    struct engine *table =
-        table_new(real.rocks, &(struct table_options){.memory_max = MEMORY,
-                                                      .gap_rows_min = 1,
-                                                      .flusher = {&bench, start, finish}});
+    struct engine *table = write_cache_new(
+        real.rocks, &(struct write_cache_options){.memory_max = MEMORY,
+                                                  .gap_rows_min = 1,
+                                                  .flusher = {&bench, start, finish}});
     struct engine_snapshot *snapshot = table->ops->snapshot_new(table);
     delete_key(table, 1);
     /* The flusher's job has run, and the table has not seen its end. */
@@ -462,11 +464,11 @@ TEST(no_gap_hides_rows_that_are_given_to_the_engine_below)
     char keys[2][KEY_SIZE];
     delete_key(bench.table, 1);
     EXPECT(first_value(bench.table, 0) == 0);
-    REQUIRE(table_vacate(bench.table, key_of(5, keys[0]), key_of(9, keys[1]), true) == Q_OK);
+    REQUIRE(write_cache_vacate(bench.table, key_of(5, keys[0]), key_of(9, keys[1]), true) == Q_OK);
     delete_key(bench.table, 2);
     EXPECT(first_value(bench.table, 0) == 0);
     EXPECT(put(bench.below, 7, 7) == Q_OK && first_value(bench.table, 0) == 7);
-    table_end_vacancy(bench.table);
+    write_cache_end_vacancy(bench.table);
     EXPECT(first_value(bench.table, 0) == 7);
     bench_close(&bench);
 }
@@ -501,7 +503,7 @@ TEST(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded)
     uint64_t below = 0;
     for (uint64_t i = 0; i < 10000; i++) {
         REQUIRE(put(bench.table, i, 1) == Q_OK);
-        REQUIRE(table_stats(bench.table).memory < MEMORY + MEMORY / 4);
+        REQUIRE(write_cache_stats(bench.table).memory < MEMORY + MEMORY / 4);
     }
     for (uint64_t i = 0; i < 10000; i++) {
         REQUIRE(get(bench.below, i) == 0 || below++ == i);
@@ -523,14 +525,14 @@ TEST(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller)
         if (i % 2000 == 1999 && i / 2000 < SNAPSHOTS) {
             snapshots[i / 2000] = table->ops->snapshot_new(table);
         }
-        most = table_stats(table).memory > most ? table_stats(table).memory : most;
+        most = write_cache_stats(table).memory > most ? write_cache_stats(table).memory : most;
     }
     EXPECT(most > MEMORY && most < 5 * MEMORY / 2);
     for (size_t i = 0; i < SNAPSHOTS; i++) {
         table->ops->snapshot_free(table, snapshots[i]);
     }
-    table_poll(table);
-    EXPECT(table_stats(table).memory <= MEMORY + MEMORY / 16);
+    write_cache_poll(table);
+    EXPECT(write_cache_stats(table).memory <= MEMORY + MEMORY / 16);
     bench_close(&bench);
 }
 
@@ -539,11 +541,11 @@ TEST(a_key_that_is_written_again_takes_no_more_memory)
     struct bench bench;
     bench_open(&bench);
     EXPECT(put(bench.table, 7, 1) == Q_OK);
-    const size_t memory = table_stats(bench.table).memory;
+    const size_t memory = write_cache_stats(bench.table).memory;
     for (uint64_t i = 1; i < 10000; i++) {
         REQUIRE(put(bench.table, 7, get(bench.table, 7) + 1) == Q_OK);
     }
-    EXPECT(get(bench.table, 7) == 10000 && table_stats(bench.table).memory == memory);
+    EXPECT(get(bench.table, 7) == 10000 && write_cache_stats(bench.table).memory == memory);
     bench_close(&bench);
 }
 
@@ -555,13 +557,14 @@ TEST(rows_that_are_written_again_and_again_are_not_flushed_while_they_fit)
     for (uint64_t i = 0; i < 20000; i++) {
         REQUIRE(put(bench.table, i / 2 % 500, i) == Q_OK);
     }
-    EXPECT(table_stats(bench.table).memory > MEMORY / 4 && table_stats(bench.table).flushes == 0);
+    EXPECT(write_cache_stats(bench.table).memory > MEMORY / 4 &&
+           write_cache_stats(bench.table).flushes == 0);
     bench.may_flush = false;
     for (uint64_t i = 0; i < 20000; i++) {
         REQUIRE(put(bench.table, i / 2, i) == Q_OK);
-        REQUIRE(table_stats(bench.table).memory < MEMORY + MEMORY / 4);
+        REQUIRE(write_cache_stats(bench.table).memory < MEMORY + MEMORY / 4);
     }
-    EXPECT(table_stats(bench.table).stalls > 0);
+    EXPECT(write_cache_stats(bench.table).stalls > 0);
     bench_close(&bench);
 }
 
@@ -570,10 +573,10 @@ TEST(one_key_that_is_written_with_every_other_does_not_put_off_a_flush)
     struct bench bench;
     bench_open(&bench);
     bench.may_flush = true;
-    for (uint64_t i = 1; table_stats(bench.table).flushes == 0; i++) {
+    for (uint64_t i = 1; write_cache_stats(bench.table).flushes == 0; i++) {
         REQUIRE(put(bench.table, i, 1) == Q_OK && put(bench.table, 0, i) == Q_OK);
     }
-    EXPECT(table_stats(bench.table).memory < MEMORY / 2);
+    EXPECT(write_cache_stats(bench.table).memory < MEMORY / 2);
     bench_close(&bench);
 }
 
@@ -583,11 +586,11 @@ TEST(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written)
     bench_open(&bench);
     EXPECT(put(bench.table, 7, 1) == Q_OK);
     struct engine_snapshot *snapshot = bench.table->ops->snapshot_new(bench.table);
-    const size_t memory = table_stats(bench.table).memory;
+    const size_t memory = write_cache_stats(bench.table).memory;
     for (uint64_t i = 1; i < 100; i++) {
         REQUIRE(put(bench.table, 7, get(bench.table, 7) + 1) == Q_OK);
     }
-    EXPECT(get(bench.table, 7) == 100 && table_stats(bench.table).memory < memory + 100);
+    EXPECT(get(bench.table, 7) == 100 && write_cache_stats(bench.table).memory < memory + 100);
     bench.table->ops->snapshot_free(bench.table, snapshot);
     bench_close(&bench);
 }
@@ -601,12 +604,13 @@ TEST(keys_that_fit_stay_in_memory_through_flushes_and_so_do_hot_ones_among_many)
         REQUIRE(put(bench.table, i % 700, get(bench.table, i % 700) + 1) == Q_OK);
         REQUIRE(i % 300 > 0 || bench.table->ops->flush(bench.table, false) == Q_OK);
     }
-    EXPECT(table_stats(bench.table).misses == 700 && table_stats(bench.table).flushes > 20);
+    EXPECT(write_cache_stats(bench.table).misses == 700 &&
+           write_cache_stats(bench.table).flushes > 20);
     for (uint64_t i = 0; i < 20000; i++) {
         REQUIRE(get(bench.table, i % 20) == 10 && get(bench.table, 1000 + i) == 0);
-        REQUIRE(table_stats(bench.table).memory < MEMORY + MEMORY / 4);
+        REQUIRE(write_cache_stats(bench.table).memory < MEMORY + MEMORY / 4);
     }
-    EXPECT(table_stats(bench.table).misses < 700 + 20000 + 20);
+    EXPECT(write_cache_stats(bench.table).misses < 700 + 20000 + 20);
     bench_close(&bench);
 }
 
@@ -627,7 +631,7 @@ TEST(large_rows_that_are_not_read_again_do_not_push_out_small_ones)
         REQUIRE(i % 8 > 0 || bench.table->ops->write(bench.table, &large, 1) == Q_OK);
         REQUIRE(get(bench.table, i % SMALL) == 1);
     }
-    EXPECT(table_stats(bench.table).misses < ROUNDS * SMALL / 20);
+    EXPECT(write_cache_stats(bench.table).misses < ROUNDS * SMALL / 20);
     bench_close(&bench);
 }
 
@@ -662,7 +666,8 @@ TEST(a_row_that_grows_step_by_step_takes_memory_by_its_size)
         page.value = bytes_of(value, size);
         REQUIRE(bench.table->ops->write(bench.table, &page, 1) == Q_OK);
     }
-    EXPECT(table_stats(bench.table).memory < 4 * sizeof value); /* All its versions have 50 kB. */
+    EXPECT(write_cache_stats(bench.table).memory <
+           4 * sizeof value); /* All its versions have 50 kB. */
     bench_close(&bench);
 }
 
@@ -672,7 +677,7 @@ TEST(what_was_read_from_below_is_cached_until_its_range_is_deleted)
     bench_open(&bench);
     EXPECT(put(bench.below, 7, 1) == Q_OK);
     EXPECT(get(bench.table, 7) == 1);
-    EXPECT(get(bench.table, 7) == 1 && table_stats(bench.table).misses == 1);
+    EXPECT(get(bench.table, 7) == 1 && write_cache_stats(bench.table).misses == 1);
     const struct engine_operation all = {ENGINE_DELETE_RANGE, bytes_of_text("0"),
                                          bytes_of_text("1")};
     EXPECT(bench.table->ops->write(bench.table, &all, 1) == Q_OK);
@@ -702,16 +707,16 @@ TEST(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher)
     struct bench bench;
     bench_open(&bench);
     uint64_t number = 0;
-    while (!table_is_stalled(bench.table) && number < 20000) {
+    while (!write_cache_is_stalled(bench.table) && number < 20000) {
         for (int i = 0; i < 100; i++) {
             EXPECT(put(bench.table, number++, 1) == Q_OK);
         }
     }
-    EXPECT(table_is_stalled(bench.table) && table_stats(bench.table).flushes == 0);
+    EXPECT(write_cache_is_stalled(bench.table) && write_cache_stats(bench.table).flushes == 0);
     for (int i = 0; i < 1000; i++) {
         EXPECT(put(bench.table, number++, 1) == Q_OK);
     }
-    EXPECT(table_stats(bench.table).flushes > 0);
+    EXPECT(write_cache_stats(bench.table).flushes > 0);
     bench_close(&bench);
 }
 
@@ -726,24 +731,25 @@ TEST(memory_beyond_that_of_the_layers_keeps_flushed_rows_and_a_full_cache_counts
 {
     enum { COUNT = 8000 };
     struct bench bench = {.below = memory_engine_new(), .may_flush = true};
-    struct table_options options = {
+    struct write_cache_options options = {
         .memory_max = 16 * MEMORY, .unflushed_max = MEMORY, .flusher = {&bench, start, finish}};
-    bench.table = table_new(bench.below, &options);
+    bench.table = write_cache_new(bench.below, &options);
     for (uint64_t number = 0; number < COUNT; number++) {
-        EXPECT(put(bench.table, number, 1) == Q_OK && table_stats(bench.table).unflushed < MEMORY);
+        EXPECT(put(bench.table, number, 1) == Q_OK &&
+               write_cache_stats(bench.table).unflushed < MEMORY);
     }
     read_keys(bench.table, COUNT);
-    EXPECT(table_stats(bench.table).misses == 0);
+    EXPECT(write_cache_stats(bench.table).misses == 0);
     EXPECT(bench.table->ops->flush(bench.table, true) == Q_OK);
     bench.table->ops->close(bench.table);
 
-    bench.table = table_new(bench.below, &options);
+    bench.table = write_cache_new(bench.below, &options);
     read_keys(bench.table, COUNT);
-    EXPECT(table_stats(bench.table).misses == COUNT &&
-           table_stats(bench.table).capacity_misses == 0);
-    table_resize(bench.table, 3 * MEMORY);
+    EXPECT(write_cache_stats(bench.table).misses == COUNT &&
+           write_cache_stats(bench.table).capacity_misses == 0);
+    write_cache_resize(bench.table, 3 * MEMORY);
     read_keys(bench.table, COUNT);
-    EXPECT(table_stats(bench.table).capacity_misses > COUNT / 4);
+    EXPECT(write_cache_stats(bench.table).capacity_misses > COUNT / 4);
     bench_close(&bench);
 }
 

@@ -25,13 +25,13 @@ struct bench {
 static void open_engines(struct bench *bench)
 {
     char error[512];
-    const struct table_options options = {.memory_max = (size_t)64 * 1024 * 1024,
-                                          .flusher = flush_thread_init(&bench->flusher)};
+    const struct write_cache_options options = {.memory_max = (size_t)64 * 1024 * 1024,
+                                                .flusher = flush_thread_init(&bench->flusher)};
     const struct rocks_settings settings = {.urgency = &bench->flusher.urgency,
                                             .cache_size = (size_t)1024 * 1024};
-    REQUIRE(rocks_open_below_table(bench->directory.path, &settings, &bench->rocks, error,
+    REQUIRE(rocks_open_below_cache(bench->directory.path, &settings, &bench->rocks, error,
                                    sizeof error) == Q_OK);
-    bench->table = table_new(bench->rocks, &options);
+    bench->table = write_cache_new(bench->rocks, &options);
 }
 
 static void close_engines(struct bench *bench)
@@ -92,10 +92,10 @@ TEST(absent_keys_seldom_reach_a_new_database_or_take_memory)
 {
     struct bench bench;
     bench_open(&bench);
-    const size_t memory = table_stats(bench.table).memory;
+    const size_t memory = write_cache_stats(bench.table).memory;
     look_up_absent(bench.table, ABSENT, KEYS);
-    EXPECT(table_stats(bench.table).misses < KEYS / 100);
-    EXPECT(table_stats(bench.table).memory < memory + KEYS);
+    EXPECT(write_cache_stats(bench.table).misses < KEYS / 100);
+    EXPECT(write_cache_stats(bench.table).memory < memory + KEYS);
     EXPECT(count_passing(&bench, 0, KEYS) == KEYS);
     bench_close(&bench);
 }

@@ -49,10 +49,10 @@ static void start(struct scene *scene)
     char error[512];
     (void)snprintf(path, sizeof path, "%s/db", scene->directory.path);
     const struct rocks_settings settings = {.urgency = &scene->urgency, .cache_size = 1 << 20};
-    REQUIRE(rocks_open_below_table(path, &settings, &scene->rocks, error, sizeof error) == Q_OK);
-    const struct table_options options = {.memory_max = 1 << 22,
-                                          .flusher = {scene, start_job, finish_job}};
-    scene->table = table_new(scene->rocks, &options);
+    REQUIRE(rocks_open_below_cache(path, &settings, &scene->rocks, error, sizeof error) == Q_OK);
+    const struct write_cache_options options = {.memory_max = 1 << 22,
+                                                .flusher = {scene, start_job, finish_job}};
+    scene->table = write_cache_new(scene->rocks, &options);
     scene->ingester =
         rocks_ingester_new(scene->table, scene->rocks, scene->directory.path, options.flusher);
 }

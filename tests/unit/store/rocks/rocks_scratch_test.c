@@ -53,7 +53,7 @@ static void open_preloaded(struct scratch *scratch)
     temporary_directory_make(&scratch->directory);
     const struct rocks_settings settings = {
         .urgency = &scratch->urgency, .cache_size = (size_t)1024 * 1024, .is_scratch = true};
-    REQUIRE(rocks_open_below_table(scratch->directory.path, &settings, &scratch->rocks, error,
+    REQUIRE(rocks_open_below_cache(scratch->directory.path, &settings, &scratch->rocks, error,
                                    sizeof error) == Q_OK);
     const struct scratch_sizes sizes = {DATA_SIZE, DATA_SIZE, DATA_SIZE / STRIDE};
     rocks_scratch_configure(scratch->rocks, sizes);

@@ -33,14 +33,14 @@ struct bench {
 static void open_engines_with(struct bench *bench, bool starts_paused)
 {
     char error[512];
-    const struct table_options options = {.memory_max = (size_t)32 * 1024 * 1024,
-                                          .flusher = flush_thread_init(&bench->flusher)};
+    const struct write_cache_options options = {.memory_max = (size_t)32 * 1024 * 1024,
+                                                .flusher = flush_thread_init(&bench->flusher)};
     const struct rocks_settings settings = {.urgency = &bench->flusher.urgency,
                                             .starts_paused = starts_paused,
                                             .cache_size = (size_t)1024 * 1024};
-    REQUIRE(rocks_open_below_table(bench->directory.path, &settings, &bench->rocks, error,
+    REQUIRE(rocks_open_below_cache(bench->directory.path, &settings, &bench->rocks, error,
                                    sizeof error) == Q_OK);
-    bench->table = table_new(bench->rocks, &options);
+    bench->table = write_cache_new(bench->rocks, &options);
 }
 
 static void open_engines(struct bench *bench)
@@ -95,10 +95,11 @@ static void bench_open(struct bench *bench)
     write_rows(bench, 2, ENGINE_PUT, VALUE_SIZE);
     const struct bytes from = bytes_of(BOUNDS[1], 4);
     const struct bytes to = bytes_of(BOUNDS[2], 4);
-    REQUIRE(is_about(table_unflushed_size(bench->table, from, to), ALL));
-    REQUIRE(is_about(table_stats(bench->table).unflushed, 2 * ALL));
+    REQUIRE(is_about(write_cache_unflushed_size(bench->table, from, to), ALL));
+    REQUIRE(is_about(write_cache_stats(bench->table).unflushed, 2 * ALL));
     flush(bench);
-    REQUIRE(table_stats(bench->table).unflushed == 0 && rocks_usage(bench->rocks).garbage == 0);
+    REQUIRE(write_cache_stats(bench->table).unflushed == 0 &&
+            rocks_usage(bench->rocks).garbage == 0);
     REQUIRE(is_about(rocks_size_of(bench->rocks, from, to), ALL));
 }
 
@@ -127,7 +128,7 @@ TEST(deleted_rows_are_garbage_also_after_a_restart)
     struct bench bench;
     bench_open(&bench);
     write_rows(&bench, 1, ENGINE_DELETE, 0);
-    EXPECT(is_about(table_stats(bench.table).freed, ALL));
+    EXPECT(is_about(write_cache_stats(bench.table).freed, ALL));
     flush(&bench);
     close_engines(&bench);
     open_engines(&bench);
@@ -237,7 +238,7 @@ TEST(a_thorough_order_frees_garbage_that_the_estimate_has_missed_and_then_rests)
     lose_estimate(&bench);
     judge_once(&bench, order);
     EXPECT(is_about(rocks_usage(bench.rocks).size, 2 * ALL));
-    order.is_thorough = true;
+    order.is_full_compaction = true;
     reclaim_until(&bench, order, 1);
     EXPECT(is_about(rocks_usage(bench.rocks).size, ALL));
     judge_once(&bench, order);

@@ -199,7 +199,7 @@ TEST(after_a_failed_job_appends_are_swallowed_and_never_durable)
         struct wal_model found;
         struct wal *wal = NULL;
         EXPECT(open_log(&f, &found, &wal) == Q_OK);
-        const wal_ticket first = wal_append_state(wal, 1, bytes_of_text("a"));
+        const wal_lsn first = wal_append_state(wal, 1, bytes_of_text("a"));
         EXPECT(wal_job_begin(wal));
         EXPECT(!wal_job_begin(wal)); /* One at a time. */
         f.fail_at = f.operations + (point == 0 ? 1 : 5);
@@ -212,7 +212,7 @@ TEST(after_a_failed_job_appends_are_swallowed_and_never_durable)
         EXPECT(result == Q_ENOSPC && wal_in_flight(wal));
         wal_job_end(wal, result);
         EXPECT(wal_has_failed(wal) && !wal_in_flight(wal) && wal_durable(wal) < first);
-        const wal_ticket second = wal_append_state(wal, 1, bytes_of_text("b"));
+        const wal_lsn second = wal_append_state(wal, 1, bytes_of_text("b"));
         EXPECT(second > first && wal_appended(wal) == second);
         EXPECT(!wal_has_pending(wal) && !wal_job_begin(wal));
         const uint64_t before = f.operations;

@@ -25,12 +25,12 @@ TEST(a_record_is_durable_when_the_job_that_took_it_has_ended)
     struct seen seen;
     struct wal *wal = open_log(&f.files, &seen);
     EXPECT(!wal_has_pending(wal) && !wal_job_begin(wal));
-    const wal_ticket first = append(wal, 1, 1, 10);
-    const wal_ticket second = wal_append_state(wal, 1, bytes_of_text("s"));
+    const wal_lsn first = append(wal, 1, 1, 10);
+    const wal_lsn second = wal_append_state(wal, 1, bytes_of_text("s"));
     EXPECT(first < second && wal_appended(wal) == second && wal_durable(wal) < first);
     EXPECT(wal_job_begin(wal) && wal_in_flight(wal) && !wal_has_pending(wal));
-    const wal_ticket third = append(wal, 1, 2, 10);
-    const wal_ticket fourth = append(wal, 1, 3, 10);
+    const wal_lsn third = append(wal, 1, 2, 10);
+    const wal_lsn fourth = append(wal, 1, 3, 10);
     EXPECT(!wal_job_begin(wal));
     EXPECT(wal_job_write(wal) == Q_OK && wal_job_sync(wal) == Q_OK);
     EXPECT(wal_durable(wal) < first);

@@ -52,15 +52,15 @@ bool archiver_store(struct archiver *archiver, int (*call)(struct archive_writer
     while (!archiver->has_failed) {
         const int result = call(&archiver->writer);
         if (result == Q_OK && last != Q_OK) {
-            cluster_complain(archiver->client, "the archive can be written again");
+            cluster_error(archiver->client, "the archive can be written again");
         }
         if (result == Q_OK) {
             return true;
         }
         archiver->has_failed = result == Q_ELOCKED || is_stopping;
         if (result != last || archiver->has_failed) {
-            cluster_complain(archiver->client, "%s%s", archive_error(archiver->writer.archive),
-                             archiver->has_failed ? "" : "; trying again");
+            cluster_error(archiver->client, "%s%s", archive_error(archiver->writer.archive),
+                          archiver->has_failed ? "" : "; trying again");
         }
         last = result;
         archiver_report_health(archiver, false);
@@ -92,18 +92,17 @@ static void note_progress(struct archiver *archiver, bool is_answered)
     }
     archiver->is_stalled = is_stalled;
     if (!is_stalled) {
-        cluster_complain(archiver->client, "the archive advances again");
+        cluster_error(archiver->client, "the archive advances again");
     } else if (!is_answered) {
         const char *cause = archiver->log.error;
-        cluster_complain(archiver->client,
-                         "warning: no node of the cluster answers%s%s; trying again",
-                         cause[0] != '\0' ? ": " : "", cause);
+        cluster_error(archiver->client, "warning: no node of the cluster answers%s%s; trying again",
+                      cause[0] != '\0' ? ": " : "", cause);
     } else {
-        cluster_complain(archiver->client, "warning: the archive waits for shard %u, which %s",
-                         log_tracker_slowest(archiver->tracker),
-                         log_tracker_has_more(archiver->tracker)
-                             ? "has more entries to be read"
-                             : "has no leader that answers: see `quorate doctor`");
+        cluster_error(archiver->client, "warning: the archive waits for shard %u, which %s",
+                      log_tracker_slowest(archiver->tracker),
+                      log_tracker_has_more(archiver->tracker)
+                          ? "has more entries to be read"
+                          : "has no leader that answers: see `quorate doctor`");
     }
 }
 
@@ -122,8 +121,8 @@ static bool read_logs(struct archiver *archiver)
     const int result = log_client_poll(&archiver->log, archiver->tracker);
     archiver->has_failed |= result == Q_EINVAL;
     if (log_tracker_is_outdated(archiver->tracker)) {
-        cluster_complain(archiver->client, "%s: upgrade it while the nodes hold their log",
-                         log_tracker_gap(archiver->tracker));
+        cluster_error(archiver->client, "%s: upgrade it while the nodes hold their log",
+                      log_tracker_gap(archiver->tracker));
         archiver->has_failed = true;
         return false;
     }
@@ -170,12 +169,12 @@ static void announce_range(struct archiver *archiver)
         const uint64_t from_ms =
             range.from_ms > archiver->replaced_ms ? range.from_ms : archiver->replaced_ms;
         archiver->has_announced_range = true;
-        cluster_complain(archiver->client, "following: any time from %s on can be restored",
-                         archive_time_text(from_ms, time));
+        cluster_error(archiver->client, "following: any time from %s on can be restored",
+                      archive_time_text(from_ms, time));
     }
 }
 
-static void follow(struct archiver *archiver)
+static void follow_logs(struct archiver *archiver)
 {
     while (!is_stopping && !archiver->has_failed) {
         const uint64_t next_at_ms = clock_monotonic_ms() + ROUND_MS;
@@ -223,8 +222,8 @@ static void stop(struct archiver *archiver)
     char time[ARCHIVE_TIME_SIZE];
     if (!archiver_commit(archiver)) {
         if (archiver->committed_ms != 0) {
-            cluster_complain(archiver->client, "giving up: this archiver has reached %s",
-                             archive_time_text(archiver->committed_ms, time));
+            cluster_error(archiver->client, "giving up: this archiver has reached %s",
+                          archive_time_text(archiver->committed_ms, time));
         }
         return;
     }
@@ -232,10 +231,10 @@ static void stop(struct archiver *archiver)
     (void)hold_log(archiver); /* Otherwise the nodes hold a little more. */
     archiver_save_retention(archiver, true);
     if (archiver->committed_ms == 0) {
-        cluster_complain(archiver->client, "stopped: no time can be restored yet");
+        cluster_error(archiver->client, "stopped: no time can be restored yet");
     } else {
-        cluster_complain(archiver->client, "stopped: the last time that can be restored is %s",
-                         archive_time_text(archiver->committed_ms, time));
+        cluster_error(archiver->client, "stopped: the last time that can be restored is %s",
+                      archive_time_text(archiver->committed_ms, time));
     }
 }
 
@@ -245,35 +244,35 @@ static bool open_archiver(struct archiver *archiver,
                           struct object_store *store)
 {
     *archiver = (struct archiver){.request = request, .client = &request->client};
-    if (!cut_client_init(&archiver->cuts, archiver->client)) {
+    if (!snapshot_client_init(&archiver->snapshots, archiver->client)) {
         return false;
     }
     cluster_learn_members(archiver->client);
     char unused[24];
     char error[ARCHIVE_ERROR_SIZE];
-    const char *id = cluster_field(archiver->cuts.cluster, "cluster", unused);
+    const char *id = cluster_field(archiver->snapshots.cluster, "cluster", unused);
     uint64_t cluster_id = 0;
     if (!manifest_read_hex(id, &cluster_id) || cluster_id == 0) {
-        cluster_complain(archiver->client, "%s is not in a cluster yet", archiver->client->http);
+        cluster_error(archiver->client, "%s is not in a cluster yet", archiver->client->http);
         return false;
     }
-    archiver->log = (struct log_client){.cuts = &archiver->cuts, .name = archiver->name};
+    archiver->log = (struct log_client){.snapshots = &archiver->snapshots, .name = archiver->name};
     if (log_client_check_right(&archiver->log) == Q_EINVAL) {
         return false;
     }
     if (!archive_writer_open(&archiver->writer, store, cluster_id, error)) {
-        cluster_complain(archiver->client, "%s", error);
+        cluster_error(archiver->client, "%s", error);
         return false;
     }
     if (archive_end_warning(archiver->writer.archive) != NULL) {
-        cluster_complain(archiver->client, "warning: %s; continuing from what is there",
-                         archive_end_warning(archiver->writer.archive));
+        cluster_error(archiver->client, "warning: %s; continuing from what is there",
+                      archive_end_warning(archiver->writer.archive));
     }
     if (!object_store_creates_atomically(store)) {
-        cluster_complain(archiver->client,
-                         "warning: the server of %s has no conditional writes, so only a lease "
-                         "keeps two archivers apart",
-                         object_store_location(store));
+        cluster_error(archiver->client,
+                      "warning: the server of %s has no conditional writes, so only a lease "
+                      "keeps two archivers apart",
+                      object_store_location(store));
     }
     archiver->catalog = &archiver->writer.archive->catalog;
     (void)snprintf(archiver->name, sizeof archiver->name, "%016" PRIx64,
@@ -289,7 +288,7 @@ static void close_archiver(struct archiver *archiver)
     event_names_deinit(&archiver->names);
     heap_free(archiver->arguments);
     archive_writer_close(&archiver->writer);
-    cut_client_deinit(&archiver->cuts);
+    snapshot_client_deinit(&archiver->snapshots);
 }
 
 enum cli_exit archiver_run(const struct backup_request *request,
@@ -308,11 +307,11 @@ enum cli_exit archiver_run(const struct backup_request *request,
     archiver.changed_at_ms = archiver.advanced_at_ms;
     archiver.cataloged_at_ms = archiver.advanced_at_ms;
     watch_signals();
-    cluster_complain(archiver.client, "%s archive %s in %s",
-                     archiver.catalog->base_count > 0 ? "resuming" : "taking the first base of",
-                     archiver.name, object_store_location(store));
+    cluster_error(archiver.client, "%s archive %s in %s",
+                  archiver.catalog->base_count > 0 ? "resuming" : "taking the first base of",
+                  archiver.name, object_store_location(store));
     archiver_start_first_job(&archiver);
-    follow(&archiver);
+    follow_logs(&archiver);
     stop(&archiver);
     const enum cli_exit code = archiver.has_failed ? CLI_ERROR : CLI_OK;
     archiver_clear_health(&archiver);

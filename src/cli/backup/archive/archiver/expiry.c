@@ -45,13 +45,13 @@ static void announce(struct archiver *archiver)
     char left[DURATION_TEXT_SIZE];
     archiver->remind_at_ms = clock_monotonic_ms() + HOUR_MS;
     if (retention->pending_ms == 0) {
-        cluster_complain(archiver->client, "the retention is %s",
-                         duration_text(retention->retain_ms, old));
+        cluster_error(archiver->client, "the retention is %s",
+                      duration_text(retention->retain_ms, old));
         return;
     }
     const uint64_t step_ms = retention->grace_left_ms > 2 * HOUR_MS ? HOUR_MS : 1000;
     const bool is_known = retention->retain_ms != RETENTION_UNKNOWN;
-    cluster_complain(
+    cluster_error(
         archiver->client,
         "warning: the retention changes from %s to %s in about %s, and older history is then "
         "deleted; restart with a longer --retain-s to keep it, or with --confirm-retention to "
@@ -61,7 +61,7 @@ static void announce(struct archiver *archiver)
         duration_text((retention->grace_left_ms + step_ms - 1) / step_ms * step_ms, left));
 }
 
-static void advance(struct archiver *archiver)
+static void advance_retention(struct archiver *archiver)
 {
     struct retention *retention = &archiver->retention;
     const bool was_pending = retention->pending_ms != 0;
@@ -103,11 +103,11 @@ bool archiver_open_retention(struct archiver *archiver)
         result = retention_store_load(archive, archiver->retention_number, retention);
     }
     if (result == Q_ECORRUPT) {
-        cluster_complain(archiver->client, "warning: %s", archive_error(archive));
+        cluster_error(archiver->client, "warning: %s", archive_error(archive));
         const uint64_t previous_ms = load_previous(archiver);
         wanted_ms = wanted_ms != 0 ? wanted_ms : previous_ms;
     } else if (result != Q_OK) {
-        cluster_complain(archiver->client, "%s", archive_error(archive));
+        cluster_error(archiver->client, "%s", archive_error(archive));
         return false;
     }
     retention_resume(retention, archiver->catalog, read_clock(archiver));
@@ -123,7 +123,7 @@ void archiver_save_retention(struct archiver *archiver, bool is_urgent)
     if (archiver->has_failed) {
         return;
     }
-    advance(archiver);
+    advance_retention(archiver);
     const struct retention *retention = &archiver->retention;
     const uint64_t now_ms = clock_monotonic_ms();
     const uint64_t share_ms = retention->retain_ms / SAVES_PER_RETENTION;
@@ -148,8 +148,8 @@ void archiver_save_retention(struct archiver *archiver, bool is_urgent)
         return;
     }
     if (archiver->retention_retry_at_ms == 0) {
-        cluster_complain(archiver->client, "warning: cannot store the retention: %s; trying again",
-                         archive_error(archive));
+        cluster_error(archiver->client, "warning: cannot store the retention: %s; trying again",
+                      archive_error(archive));
     }
     archiver->retention_retry_at_ms = clock_monotonic_ms() + SAVE_RETRY_MS;
 }
@@ -161,10 +161,10 @@ static void drop_bases(struct archiver *archiver, size_t count, const char *caus
         char folder[ARCHIVE_FOLDER_SIZE];
         char from[ARCHIVE_TIME_SIZE];
         char to[ARCHIVE_TIME_SIZE];
-        cluster_complain(archiver->client, "deleting %s and the history from %s to %s: %s",
-                         archive_base_folder(bases[i].number, folder),
-                         archive_time_text(bases[i].time_ms, from),
-                         archive_time_text(bases[i + 1].time_ms, to), cause);
+        cluster_error(archiver->client, "deleting %s and the history from %s to %s: %s",
+                      archive_base_folder(bases[i].number, folder),
+                      archive_time_text(bases[i].time_ms, from),
+                      archive_time_text(bases[i + 1].time_ms, to), cause);
     }
     catalog_drop_bases(archiver->catalog, count);
     archiver->has_garbage |= count > 0;
@@ -177,7 +177,7 @@ void archiver_expire(struct archiver *archiver)
     if (archiver->has_failed) {
         return; /* The retention may not be loaded. */
     }
-    advance(archiver);
+    advance_retention(archiver);
     (void)snprintf(cause, sizeof cause, "it is older than %s",
                    duration_text(archiver->retention.retain_ms, duration));
     drop_bases(archiver, retention_expired_count(&archiver->retention, archiver->catalog), cause);
@@ -185,7 +185,7 @@ void archiver_expire(struct archiver *archiver)
 
 size_t archiver_spare_bases(struct archiver *archiver)
 {
-    advance(archiver);
+    advance_retention(archiver);
     return retention_spare_count(&archiver->retention, archiver->catalog);
 }
 
@@ -203,14 +203,14 @@ void archiver_explain_full_store(struct archiver *archiver)
     archiver->explain_at_ms = clock_monotonic_ms() + HOUR_MS;
     const uint64_t pending_ms = archiver->retention.pending_ms;
     if (pending_ms == 0) {
-        cluster_complain(archiver->client,
-                         "warning: the destination is full, and nothing has expired: add space, or "
-                         "restart with a shorter --retain-s and --confirm-retention");
+        cluster_error(archiver->client,
+                      "warning: the destination is full, and nothing has expired: add space, or "
+                      "restart with a shorter --retain-s and --confirm-retention");
         return;
     }
-    cluster_complain(archiver->client,
-                     "warning: the destination is full, and the shorter retention is not in force "
-                     "yet: add space, or restart with --retain-s %" PRIu64
-                     " --confirm-retention to delete older history now",
-                     pending_ms / 1000);
+    cluster_error(archiver->client,
+                  "warning: the destination is full, and the shorter retention is not in force "
+                  "yet: add space, or restart with --retain-s %" PRIu64
+                  " --confirm-retention to delete older history now",
+                  pending_ms / 1000);
 }

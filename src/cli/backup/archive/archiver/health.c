@@ -90,7 +90,7 @@ bool archive_health_write(const struct cluster_client *client,
 {
     const char *cause = replace_file(path, health);
     if (cause != NULL && !is_quiet) {
-        cluster_complain(client, "cannot write --health-file %s: %s", path, cause);
+        cluster_error(client, "cannot write --health-file %s: %s", path, cause);
     }
     return cause == NULL;
 }
@@ -103,26 +103,26 @@ enum cli_exit archive_health_check(const struct cluster_client *client,
     char text[TEXT_SIZE];
     const bool is_read = read_text(path, text);
     if (!is_read || !has_heading(text)) {
-        cluster_complain(client, "unhealthy: cannot read --health-file %s: %s", path,
-                         is_read ? "no archiver has written it" : strerror(errno));
+        cluster_error(client, "unhealthy: cannot read --health-file %s: %s", path,
+                      is_read ? "no archiver has written it" : strerror(errno));
         return CLI_ERROR;
     }
     const struct archive_health health = health_of(text);
     const uint64_t at_ms = is_liveness ? health.attempt_at_ms : health.progress_at_ms;
     const uint64_t now_ms = clock_monotonic_ms();
     if (at_ms == 0 || at_ms > now_ms) {
-        cluster_complain(client, "unhealthy: the archiver has stopped%s",
-                         is_liveness ? "" : ", or has made no progress yet");
+        cluster_error(client, "unhealthy: the archiver has stopped%s",
+                      is_liveness ? "" : ", or has made no progress yet");
         return CLI_ERROR;
     }
     const uint64_t age_ms = now_ms - at_ms;
     if (age_ms > limit_ms) {
-        cluster_complain(client, "unhealthy: the archiver has %s for %" PRIu64 " s: %s",
-                         is_liveness ? "hung" : "made no progress", age_ms / 1000,
-                         is_liveness ? "restart it" : "see its log");
+        cluster_error(client, "unhealthy: the archiver has %s for %" PRIu64 " s: %s",
+                      is_liveness ? "hung" : "made no progress", age_ms / 1000,
+                      is_liveness ? "restart it" : "see its log");
         return CLI_ERROR;
     }
-    cluster_complain(client, "healthy: the archiver %s %" PRIu64 " s ago",
-                     is_liveness ? "was running" : "made progress", age_ms / 1000);
+    cluster_error(client, "healthy: the archiver %s %" PRIu64 " s ago",
+                  is_liveness ? "was running" : "made progress", age_ms / 1000);
     return CLI_OK;
 }

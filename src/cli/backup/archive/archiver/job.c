@@ -21,20 +21,20 @@ struct archive_job {
     struct archive archive; /* With a store of its own. */
 };
 
-static bool may_go_on(void *context)
+static bool may_continue(void *context)
 {
     const struct archive_job *job = context;
     return !job->is_cancelled;
 }
 
-static bool check_cut(void *context, const struct backup *backup)
+static bool check_snapshot(void *context, const struct backup *backup)
 {
     const struct archive_job *job = context;
     if ((uint64_t)cluster_number(backup->map, "version") < job->task.map_version) {
-        cluster_complain(&job->request.client, "%s has an old cluster map", job->locator.address);
+        cluster_error(&job->request.client, "%s has an old cluster map", job->locator.address);
         return false;
     }
-    return may_go_on(context);
+    return may_continue(context);
 }
 
 static bool is_previous_intact(struct archive_job *job)
@@ -42,8 +42,8 @@ static bool is_previous_intact(struct archive_job *job)
     json_t *known = json_object();
     const int result = base_files_verify(&job->archive, job->task.previous_base, known);
     if (result != Q_OK) {
-        cluster_complain(&job->request.client, "warning: %s; the next base shares nothing with it",
-                         job->archive.error);
+        cluster_error(&job->request.client, "warning: %s; the next base shares nothing with it",
+                      job->archive.error);
     }
     json_decref(known);
     return result == Q_OK;
@@ -56,7 +56,7 @@ static bool describe_base(struct archive_job *job)
     struct catalog_base *base = &job->task.base;
     json_t *manifest = manifest_load(job->request.store, &base->id, error, sizeof error);
     if (manifest == NULL) {
-        cluster_complain(&job->request.client, "%s", error);
+        cluster_error(&job->request.client, "%s", error);
         return false;
     }
     json_t *entries = manifest_entries(manifest);
@@ -84,7 +84,7 @@ static bool verify_base(struct archive_job *job)
     catalog_add_base(&job->archive.catalog, &task->base);
     const int result = base_files_verify(&job->archive, task->base.number, known);
     if (result != Q_OK) {
-        cluster_complain(&job->request.client, "%s", job->archive.error);
+        cluster_error(&job->request.client, "%s", job->archive.error);
     }
     json_decref(known);
     return result == Q_OK;
@@ -130,15 +130,15 @@ static int check_files(struct archive_job *job)
     return result == Q_OK ? archive_check_log(archive, &job->is_cancelled) : result;
 }
 
-static enum bases_state judge_files(const struct archive_job *job, int result)
+static enum bases_state record_file_checks(const struct archive_job *job, int result)
 {
     if (result == Q_OK) {
         return BASES_PRESENT;
     }
     const bool is_lost = result == Q_ENOTFOUND || result == Q_ECORRUPT || result == Q_EGONE;
-    cluster_complain(&job->request.client, "warning: %s; %s", job->archive.error,
-                     is_lost ? "the times that need it cannot be restored, and a new base is taken"
-                             : "the archive will be checked again");
+    cluster_error(&job->request.client, "warning: %s; %s", job->archive.error,
+                  is_lost ? "the times that need it cannot be restored, and a new base is taken"
+                          : "the archive will be checked again");
     return is_lost ? BASES_LOST : BASES_UNKNOWN;
 }
 
@@ -150,14 +150,14 @@ static bool do_upkeep(struct archive_job *job)
         !job->task.deletes || (archive_delete_log(archive, &job->is_cancelled) == Q_OK &&
                                archive_delete_bases(archive) == Q_OK);
     if (!is_deleted) {
-        cluster_complain(client, "warning: cannot delete old objects: %s", archive->error);
+        cluster_error(client, "warning: cannot delete old objects: %s", archive->error);
     }
     const int packed = archive_pack_segments(archive, &job->is_cancelled);
     if (packed != Q_OK && packed != Q_EGONE) {
-        cluster_complain(client, "warning: cannot pack segments: %s", archive->error);
+        cluster_error(client, "warning: cannot pack segments: %s", archive->error);
     }
     job->task.next_pack = archive->catalog.next_pack;
-    job->task.bases = judge_files(job, packed == Q_EGONE ? packed : check_files(job));
+    job->task.bases = record_file_checks(job, packed == Q_EGONE ? packed : check_files(job));
     return is_deleted && packed == Q_OK && job->task.bases != BASES_UNKNOWN;
 }
 
@@ -166,11 +166,11 @@ static bool reread(struct archive_job *job)
     const int result =
         archive_reread(&job->archive, job->task.rate, &job->is_cancelled, &job->task.replay_ns);
     /* After a cancellation, the files may have expired. */
-    job->task.bases = job->is_cancelled ? BASES_UNKNOWN : judge_files(job, result);
+    job->task.bases = job->is_cancelled ? BASES_UNKNOWN : record_file_checks(job, result);
     return result == Q_OK;
 }
 
-static void *run(void *context)
+static void *run_job(void *context)
 {
     struct archive_job *job = context;
     switch (job->task.kind) {
@@ -204,12 +204,12 @@ struct archive_job *archive_job_start(const struct backup_request *request,
                                            .may_refer = true,
                                            .takes_rows = task->base.is_full,
                                            .only_leaderless = !task->base.is_full,
-                                           .on_cut = check_cut,
-                                           .on_progress = may_go_on,
+                                           .on_cut = check_snapshot,
+                                           .on_progress = may_continue,
                                            .context = job};
     job->request.client.locator = &job->locator;
     job->request.client.http = job->locator.address;
-    if (pthread_create(&job->thread, NULL, run, job) != 0) {
+    if (pthread_create(&job->thread, NULL, run_job, job) != 0) {
         free_job(job);
         return NULL;
     }

@@ -51,7 +51,7 @@ static void finish_base(struct archiver *archiver, const struct archive_task *ta
     char size[SIZE_TEXT_SIZE];
     (void)archive_base_folder(task->base.number, folder);
     if (!task->has_succeeded || task->base.span != catalog_last_span(archiver->catalog)->number) {
-        cluster_complain(archiver->client, "%s was not completed, and will be taken again", folder);
+        cluster_error(archiver->client, "%s was not completed, and will be taken again", folder);
         delay_next_base(archiver);
         /* Garbage that is still there may be all that is in the way. */
         if (task->lacked_room && !archiver->has_garbage) {
@@ -83,10 +83,10 @@ static void finish_base(struct archiver *archiver, const struct archive_task *ta
     archiver->uncommitted_base = task->base.number;
     if (archiver_commit(archiver)) {
         archiver->uncommitted_base = 0;
-        cluster_complain(archiver->client, "%s is complete: %s at %s, %s added", folder,
-                         task->base.is_full ? "all keyspaces" : "the leaderless keyspaces",
-                         archive_time_text(task->base.time_ms, time),
-                         size_text((int64_t)task->stored_size, size));
+        cluster_error(archiver->client, "%s is complete: %s at %s, %s added", folder,
+                      task->base.is_full ? "all keyspaces" : "the leaderless keyspaces",
+                      archive_time_text(task->base.time_ms, time),
+                      size_text((int64_t)task->stored_size, size));
         if (archiver->failed_bases == 0) {
             report_backup(archiver);
         }
@@ -169,7 +169,7 @@ static struct archive_job *start_thread(struct archiver *archiver, const struct 
 {
     struct archive_job *job = archive_job_start(archiver->request, archiver->writer.archive, task);
     if (job == NULL) {
-        cluster_complain(archiver->client, "cannot start a thread");
+        cluster_error(archiver->client, "cannot start a thread");
         archiver->has_failed = true;
     }
     return job;
@@ -272,7 +272,7 @@ static enum schedule_need needed_base(const struct archiver *archiver)
     const uint64_t interval_ms = archiver->options.base_interval_ms;
     const struct schedule_input input = {
         .now_ms = cluster_time_ms(archiver),
-        .cluster_size = archive_cluster_size(archiver->cuts.cluster),
+        .cluster_size = archive_cluster_size(archiver->snapshots.cluster),
         .has_leaderless = has_leaderless(archiver->map),
         .replay_ns = archiver->replay_ns,
         .replay_limit_ms = archiver->options.base_replay_ms,
@@ -355,8 +355,8 @@ bool archiver_make_room(struct archiver *archiver, const atomic_bool *is_cancell
     }
     if (archive_delete_log(archive, is_cancelled) != Q_OK ||
         archive_delete_bases(archive) != Q_OK) {
-        cluster_complain(archiver->client, "warning: cannot delete old objects: %s",
-                         archive_error(archive));
+        cluster_error(archiver->client, "warning: cannot delete old objects: %s",
+                      archive_error(archive));
         archiver->room_at_ms = clock_monotonic_ms() + UPKEEP_RETRY_MS;
         return false;
     }

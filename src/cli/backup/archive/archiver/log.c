@@ -135,9 +135,8 @@ void archiver_start_tracker(struct archiver *archiver)
             ? log_tracker_new(&sink)
             : log_tracker_resume(&sink, buf_bytes(&catalog->map), buf_bytes(&catalog->positions));
     if (archiver->tracker == NULL) {
-        cluster_complain(archiver->client,
-                         "this release cannot read the positions in " ARCHIVE_CATALOG
-                         ": continue the archive with the release that wrote it");
+        cluster_error(archiver->client, "this release cannot read the positions in " ARCHIVE_CATALOG
+                                        ": continue the archive with the release that wrote it");
         archiver->has_failed = true;
         return;
     }
@@ -145,7 +144,7 @@ void archiver_start_tracker(struct archiver *archiver)
     archiver->rewound_ms = 0;
     archiver->earliest_entry_ms = 0;
     if (buf_size(&catalog->positions) > 0) {
-        archive_recall(archiver->writer.archive, archiver->tracker);
+        archive_resume_tracker(archiver->writer.archive, archiver->tracker);
     }
     cluster_map_copy(archiver->map, log_tracker_map(archiver->tracker));
 }
@@ -156,10 +155,10 @@ static uint64_t limit_by_own_clock(struct archiver *archiver, uint64_t time_ms)
     const uint64_t own_ms = clock_wall_ms();
     const bool is_far_ahead = time_ms > own_ms + CLOCK_WARNING_MS;
     if (is_far_ahead && !archiver->has_warned_of_clock) {
-        cluster_complain(archiver->client,
-                         "warning: the cluster's clock is %" PRIu64 " s ahead of this machine's; "
-                         "a time can be restored only once both have passed it",
-                         (time_ms - own_ms) / 1000);
+        cluster_error(archiver->client,
+                      "warning: the cluster's clock is %" PRIu64 " s ahead of this machine's; "
+                      "a time can be restored only once both have passed it",
+                      (time_ms - own_ms) / 1000);
     }
     archiver->has_warned_of_clock = is_far_ahead;
     return time_ms < own_ms ? time_ms : own_ms;
@@ -202,10 +201,9 @@ void archiver_store_catalog(struct archiver *archiver, bool is_final)
     }
     const bool has_failed = archive_writer_store_catalog(&archiver->writer, is_final) != Q_OK;
     if (has_failed && (is_final || !archiver->has_catalog_failed)) {
-        cluster_complain(archiver->client, "warning: %s; %s",
-                         archive_error(archiver->writer.archive),
-                         is_final ? "the end of the archive is not recorded"
-                                  : "trying again after the next commit");
+        cluster_error(archiver->client, "warning: %s; %s", archive_error(archiver->writer.archive),
+                      is_final ? "the end of the archive is not recorded"
+                               : "trying again after the next commit");
     }
     archiver->has_catalog_failed = has_failed;
     archiver->cataloged_at_ms = has_failed ? 0 : archiver->committed_at_ms;
@@ -218,11 +216,11 @@ void archiver_record_gap(struct archiver *archiver, const char *reason)
         return;
     }
     if (catalog_latest_ms(archiver->catalog) == 0) {
-        cluster_complain(archiver->client, "warning: %s; starting again", reason);
+        cluster_error(archiver->client, "warning: %s; starting again", reason);
     } else {
-        cluster_complain(archiver->client,
-                         "warning: %s; the archive has a gap from %s until its next base", reason,
-                         archive_time_text(catalog_latest_ms(archiver->catalog), time));
+        cluster_error(archiver->client,
+                      "warning: %s; the archive has a gap from %s until its next base", reason,
+                      archive_time_text(catalog_latest_ms(archiver->catalog), time));
     }
     catalog_end_span(archiver->catalog, reason);
     log_tracker_free(archiver->tracker);

@@ -22,11 +22,11 @@ static void update_nodes(struct log_client *client, bool is_urgent)
             client->refreshed_at_ms + (is_urgent ? REFRESH_SOON_MS : REFRESH_MS)) {
             return;
         }
-        (void)cut_client_refresh(client->cuts); /* Else the last list is used. */
+        (void)snapshot_client_refresh(client->snapshots); /* Else the last list is used. */
     }
     client->refreshed_at_ms = clock_monotonic_ms();
     client->has_failure = false;
-    const json_t *members = json_object_get(client->cuts->cluster, "nodes");
+    const json_t *members = json_object_get(client->snapshots->cluster, "nodes");
     struct log_node nodes[CLUSTER_NODES_MAX];
     size_t count = 0;
     for (; count < json_array_size(members) && count < CLUSTER_NODES_MAX; count++) {
@@ -64,15 +64,15 @@ static bool call_node(struct log_client *client,
 }
 
 /* The status is 0 without an answer. The caller owns the body. */
-static struct http_answer ask(struct log_client *client,
-                              struct log_node *node,
-                              struct http_call call)
+static struct http_answer send_to_node(struct log_client *client,
+                                       struct log_node *node,
+                                       struct http_call call)
 {
     const uint64_t began_ms = clock_monotonic_ms();
     struct http_answer answer = {0};
-    call.address = cut_client_address(client->cuts, node->id);
-    call.pool = client->cuts->pool;
-    call.cluster_id = json_string_value(json_object_get(client->cuts->cluster, "cluster"));
+    call.address = snapshot_client_address(client->snapshots, node->id);
+    call.pool = client->snapshots->pool;
+    call.cluster_id = json_string_value(json_object_get(client->snapshots->cluster, "cluster"));
     if (call.address == NULL || began_ms < node->retry_at_ms) {
         client->has_failure = true;
         return answer;
@@ -101,22 +101,22 @@ static void note_answer(struct http_answer *answer, struct http_answer *refusal)
     }
 }
 
-static void complain(const struct log_client *client, const struct http_answer *refusal)
+static void print_refusal(const struct log_client *client, const struct http_answer *refusal)
 {
-    const struct cluster_client *cluster = &client->cuts->client;
+    const struct cluster_client *cluster = &client->snapshots->client;
     const struct bytes text = buf_bytes(&refusal->body);
     json_t *json = json_loadb((const char *)text.data, text.size, 0, NULL);
     if (refusal->status == 401 || refusal->status == 403) {
-        cluster_complain(
+        cluster_error(
             cluster,
             "this needs a user with +@backup or @admin, and all keyspaces" CREDENTIALS_HINT);
     } else if (refusal->status == 404) {
-        cluster_complain(cluster, "an archive needs cluster version 4: upgrade the nodes first");
+        cluster_error(cluster, "an archive needs cluster version 4: upgrade the nodes first");
     } else {
-        (void)cluster_complain_of(cluster, refusal->status, json); /* The caller has its own. */
+        (void)cluster_error_of(cluster, refusal->status, json); /* The caller has its own. */
     }
     if (refusal->status == 421) {
-        cluster_complain(cluster, "to archive that cluster, give its archiver a new destination");
+        cluster_error(cluster, "to archive that cluster, give its archiver a new destination");
     }
     json_decref(json);
 }
@@ -127,7 +127,7 @@ static int conclude(struct log_client *client, bool is_served, struct http_answe
     if (is_served) {
         client->error[0] = '\0';
     } else if (refusal->status != 0) {
-        complain(client, refusal);
+        print_refusal(client, refusal);
     }
     buf_deinit(&refusal->body);
     return is_served ? Q_OK : refusal->status != 0 ? Q_EINVAL : Q_EUNAVAILABLE;
@@ -142,7 +142,7 @@ int log_client_check_right(struct log_client *client)
     struct http_answer refusal = {0};
     bool is_served = false;
     for (size_t i = 0; i < client->node_count && !is_served; i++) {
-        struct http_answer answer = ask(client, &client->nodes[i], call);
+        struct http_answer answer = send_to_node(client, &client->nodes[i], call);
         is_served = answer.status != 0 && answer.status != 401 && answer.status != 403;
         note_answer(&answer, &refusal);
     }
@@ -151,7 +151,7 @@ int log_client_check_right(struct log_client *client)
 
 int log_client_poll(struct log_client *client, struct log_tracker *tracker)
 {
-    const uint64_t version = (uint64_t)cluster_number(client->cuts->cluster, "version");
+    const uint64_t version = (uint64_t)cluster_number(client->snapshots->cluster, "version");
     const uint64_t complete_ms = log_tracker_complete_ms(tracker);
     update_nodes(client, client->has_failure || log_tracker_map(tracker)->version > version);
     node_id ids[CLUSTER_NODES_MAX] = {0};
@@ -170,7 +170,7 @@ int log_client_poll(struct log_client *client, struct log_tracker *tracker)
         }
         const struct http_call call = {
             .method = "POST", .path = "/v1/cluster/log", .body = buf_bytes(&request)};
-        struct http_answer answer = ask(client, &client->nodes[place], call);
+        struct http_answer answer = send_to_node(client, &client->nodes[place], call);
         if (log_tracker_receive(tracker, answer.status == 200 ? buf_bytes(&answer.body)
                                                               : bytes_of_text(""))) {
             is_served = true;
@@ -189,7 +189,10 @@ int log_client_poll(struct log_client *client, struct log_tracker *tracker)
 
 /* Nodes pass a report on, but one that begins or ends a hold goes to each, so that it is in force
  * on return. */
-static int tell(struct log_client *client, const char *method, struct bytes body, bool tells_all)
+static int send_report(struct log_client *client,
+                       const char *method,
+                       struct bytes body,
+                       bool tells_all)
 {
     update_nodes(client, client->has_failure);
     char path[128];
@@ -198,8 +201,8 @@ static int tell(struct log_client *client, const char *method, struct bytes body
     bool is_served = false;
     for (size_t i = 0; i < client->node_count && (tells_all || !is_served); i++) {
         struct log_node *node = &client->nodes[(client->last_place + i) % client->node_count];
-        struct http_answer answer =
-            ask(client, node, (struct http_call){.method = method, .path = path, .body = body});
+        struct http_answer answer = send_to_node(
+            client, node, (struct http_call){.method = method, .path = path, .body = body});
         is_served |= answer.status == 200 || (answer.status == 404 && body.size == 0);
         note_answer(&answer, &refusal);
     }
@@ -212,12 +215,12 @@ int log_client_hold(struct log_client *client, struct bytes positions, uint64_t 
         .hold_ms = HOLD_MS, .archived_ms = archived_ms, .positions = positions};
     struct buf body = {0};
     log_report_write(&body, &report);
-    const int err = tell(client, "PUT", buf_bytes(&body), positions.size == 0);
+    const int err = send_report(client, "PUT", buf_bytes(&body), positions.size == 0);
     buf_deinit(&body);
     return err;
 }
 
 int log_client_release(struct log_client *client)
 {
-    return tell(client, "DELETE", bytes_of_text(""), true);
+    return send_report(client, "DELETE", bytes_of_text(""), true);
 }

@@ -7,8 +7,8 @@
 
 /* Zeroed but for the first two fields. */
 struct log_client {
-    struct cut_client *cuts; /* Borrowed, like the next. */
-    const char *name;        /* Of the archive: 1 to 63 of [A-Za-z0-9._-], starting alphanumeric. */
+    struct snapshot_client *snapshots; /* Borrowed, like the next. */
+    const char *name; /* Of the archive: 1 to 63 of [A-Za-z0-9._-], starting alphanumeric. */
 
     struct log_node {
         node_id id;

@@ -24,7 +24,7 @@ struct archiver {
     struct archiver_options options;
     struct archive_writer writer;
     struct catalog *catalog; /* The writer's. */
-    struct cut_client cuts;
+    struct snapshot_client snapshots;
     struct log_client log;
     char name[20]; /* Of the archive, in the cluster. */
     /* After a message. Entries may have been dropped, so nothing more is committed. */

@@ -6,7 +6,7 @@
 /* If an archive has any entries of an abandoned history, its last ones are among them. */
 #define SEGMENTS_MAX 16
 
-void archive_recall(struct archive *archive, struct log_tracker *tracker)
+void archive_resume_tracker(struct archive *archive, struct log_tracker *tracker)
 {
     const struct catalog *catalog = &archive->catalog;
     const struct catalog_base *base =

@@ -6,6 +6,6 @@
 #include "db/archive/log_tracker.h"
 
 /* Reads the last segments. If they cannot be read, the tracker compares only terms. */
-void archive_recall(struct archive *archive, struct log_tracker *tracker);
+void archive_resume_tracker(struct archive *archive, struct log_tracker *tracker);
 
 #endif

@@ -94,9 +94,9 @@ static void warn_of_end(struct archive *archive)
     archive->is_damaged = true;
 }
 
-/* Applies the commit in segment `number`, if it has one. A LINK_PROGRESS needs its full link first:
- * if the catalog does not have that, the result is Q_EAGAIN. */
-static int apply_segment(struct archive *archive, uint64_t number, struct link *out_link)
+/* Applies the commit in segment `number`, if it has one. A SEGMENT_HEADER_PROGRESS needs its full
+ * link first: if the catalog does not have that, the result is Q_EAGAIN. */
+static int apply_segment(struct archive *archive, uint64_t number, struct segment_header *out_link)
 {
     char name[ARCHIVE_NAME_SIZE];
     struct buf body = {0};
@@ -105,13 +105,14 @@ static int apply_segment(struct archive *archive, uint64_t number, struct link *
         buf_deinit(&body);
         return result;
     }
-    const bool is_read = link_read(buf_bytes(&body), out_link);
-    if (is_read && out_link->kind == LINK_PROGRESS && out_link->full_link < number &&
+    const bool is_read = segment_header_read(buf_bytes(&body), out_link);
+    if (is_read && out_link->kind == SEGMENT_HEADER_PROGRESS && out_link->full_link < number &&
         !catalog_has_full_link(&archive->catalog, out_link->full_link)) {
         result = Q_EAGAIN;
     } else if (!is_read ||
-               (out_link->kind >= LINK_PROGRESS &&
-                !link_apply(out_link, number, link_hash(buf_bytes(&body)), &archive->catalog))) {
+               (out_link->kind >= SEGMENT_HEADER_PROGRESS &&
+                !segment_header_apply(out_link, number, segment_header_hash(buf_bytes(&body)),
+                                      &archive->catalog))) {
         result = archive_decode_result(archive, archive_object_name(ENVELOPE_SEGMENT, number, name),
                                        Q_ECORRUPT);
     }
@@ -122,7 +123,7 @@ static int apply_segment(struct archive *archive, uint64_t number, struct link *
 /* Sets *number to the segment that is at fault. */
 static int apply_with_full_link(struct archive *archive, uint64_t *number)
 {
-    struct link link = {0};
+    struct segment_header link = {0};
     int result = apply_segment(archive, *number, &link);
     if (result != Q_EAGAIN) {
         return result;
@@ -278,12 +279,12 @@ static bool read_item_end(struct archive *archive, uint64_t number, uint64_t *ou
         return true;
     }
     struct buf body = {0};
-    struct link link;
+    struct segment_header link;
     const bool is_read = !catalog_is_void(&archive->catalog, number) &&
                          archive_get_segment(archive, number, &body) == Q_OK &&
-                         link_read(buf_bytes(&body), &link);
+                         segment_header_read(buf_bytes(&body), &link);
     if (is_read) {
-        *out_item_end = link.kind != LINK_NONE ? link.item_end : UINT64_MAX;
+        *out_item_end = link.kind != SEGMENT_HEADER_NONE ? link.item_end : UINT64_MAX;
     }
     buf_deinit(&body);
     return is_read;
@@ -316,9 +317,10 @@ uint64_t chain_find_empty_end(struct archive *archive, uint64_t number)
 int chain_check_link(struct archive *archive, uint64_t number, struct bytes body, uint64_t *hash)
 {
     const struct catalog *catalog = &archive->catalog;
-    struct link link = {0};
-    const bool continues = link_read(body, &link) && (*hash == 0 || link.previous_hash == *hash);
-    *hash = link.kind != LINK_NONE ? link_hash(body) : 0;
+    struct segment_header link = {0};
+    const bool continues =
+        segment_header_read(body, &link) && (*hash == 0 || link.previous_hash == *hash);
+    *hash = link.kind != SEGMENT_HEADER_NONE ? segment_header_hash(body) : 0;
     const bool is_head = catalog->head_hash != 0 && number + 1 == catalog->end.segment;
     if (continues && (!is_head || *hash == catalog->head_hash)) {
         return Q_OK;

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 
-uint64_t link_hash(struct bytes body)
+uint64_t segment_header_hash(struct bytes body)
 {
     const uint64_t hash = hash_bytes(body);
     return hash != 0 ? hash : 1;
@@ -15,7 +15,7 @@ static void set_end(struct catalog *catalog, struct catalog_position end)
     catalog_last_span(catalog)->end_segment = end.segment;
 }
 
-uint64_t link_fingerprint(const struct catalog *catalog)
+uint64_t segment_header_fingerprint(const struct catalog *catalog)
 {
     struct catalog rest;
     struct buf bytes = {0};
@@ -27,60 +27,65 @@ uint64_t link_fingerprint(const struct catalog *catalog)
     rest.full_link = 0;
     rest.item_end = 0;
     catalog_write(&bytes, &rest);
-    const uint64_t hash = link_hash(buf_bytes(&bytes));
+    const uint64_t hash = segment_header_hash(buf_bytes(&bytes));
     catalog_deinit(&rest);
     buf_deinit(&bytes);
     return hash;
 }
 
 /* A link holds the state before its own segment, whose hash and size it cannot know. */
-void link_write(struct buf *out, enum link_kind kind, const struct catalog *catalog)
+void segment_header_write(struct buf *out,
+                          enum segment_header_kind kind,
+                          const struct catalog *catalog)
 {
-    Q_CHECK(kind != LINK_NONE && catalog->format == 2);
+    Q_CHECK(kind != SEGMENT_HEADER_NONE && catalog->format == 2);
     struct buf fields = {0};
     buf_append_uint(&fields, kind, 1);
     buf_append_uint(&fields, catalog->head_hash, 8);
     buf_append_uint(&fields, catalog->item_end, 8);
-    if (kind == LINK_FULL) {
+    if (kind == SEGMENT_HEADER_FULL) {
         catalog_write(&fields, catalog);
-    } else if (kind == LINK_PROGRESS) {
+    } else if (kind == SEGMENT_HEADER_PROGRESS) {
         buf_append_uint(&fields, catalog->full_link, 8);
         catalog_position_write(&fields, &catalog->end);
         buf_append_uint(&fields, catalog_last_span(catalog)->complete_ms, 8);
         buf_append_sized(&fields, buf_bytes(&catalog->positions));
     }
-    buf_append_uint(out, LINK_TAG, 1);
+    buf_append_uint(out, SEGMENT_HEADER_TAG, 1);
     buf_append_sized(out, buf_bytes(&fields));
     buf_deinit(&fields);
 }
 
-void link_advance(struct catalog *catalog, enum link_kind kind, uint64_t hash, bool has_items)
+void segment_header_advance(struct catalog *catalog,
+                            enum segment_header_kind kind,
+                            uint64_t hash,
+                            bool has_items)
 {
-    catalog->full_link = kind == LINK_FULL ? catalog->end.segment : catalog->full_link;
+    catalog->full_link = kind == SEGMENT_HEADER_FULL ? catalog->end.segment : catalog->full_link;
     catalog->head_hash = hash;
     catalog_last_span(catalog)->end_segment = ++catalog->end.segment;
     catalog->item_end = has_items ? catalog->end.segment : catalog->item_end;
 }
 
-bool link_read(struct bytes body, struct link *out_link)
+bool segment_header_read(struct bytes body, struct segment_header *out_link)
 {
     struct reader item = reader_of(body);
-    if (read_u8(&item) != LINK_TAG) {
-        *out_link = (struct link){.kind = LINK_NONE};
+    if (read_u8(&item) != SEGMENT_HEADER_TAG) {
+        *out_link = (struct segment_header){.kind = SEGMENT_HEADER_NONE};
         return true;
     }
     struct reader r = reader_of(read_sized(&item));
     const unsigned kind = read_u8(&r);
-    if (item.failed || kind < LINK_PART || kind > LINK_FULL) {
+    if (item.failed || kind < SEGMENT_HEADER_PART || kind > SEGMENT_HEADER_FULL) {
         return false;
     }
-    struct link link = {.kind = (enum link_kind)kind,
-                        .previous_hash = read_u64(&r),
-                        .has_items = reader_left(&item) > 0};
+    struct segment_header link = {.kind = (enum segment_header_kind)kind,
+                                  .previous_hash = read_u64(&r),
+                                  .has_items = reader_left(&item) > 0};
     link.item_end = read_u64(&r);
-    if (kind == LINK_FULL) {
+    if (kind == SEGMENT_HEADER_FULL) {
         link.catalog = read_bytes(&r, reader_left(&r));
-    } else if (kind == LINK_PROGRESS) {
+    } else if (kind == SEGMENT_HEADER_PROGRESS) {
         link.full_link = read_u64(&r);
         catalog_position_read(&r, &link.end);
         link.complete_ms = read_u64(&r);
@@ -93,17 +98,17 @@ bool link_read(struct bytes body, struct link *out_link)
     return true;
 }
 
-struct bytes link_items(struct bytes body)
+struct bytes segment_header_items(struct bytes body)
 {
     struct reader r = reader_of(body);
-    if (read_u8(&r) != LINK_TAG) {
+    if (read_u8(&r) != SEGMENT_HEADER_TAG) {
         return body;
     }
     (void)read_sized(&r);
     return read_bytes(&r, reader_left(&r));
 }
 
-static bool apply_full(const struct link *link, uint64_t number, struct catalog *catalog)
+static bool apply_full(const struct segment_header *link, uint64_t number, struct catalog *catalog)
 {
     struct catalog read;
     if (!catalog_read(link->catalog, &read)) {
@@ -118,7 +123,9 @@ static bool apply_full(const struct link *link, uint64_t number, struct catalog 
     return true;
 }
 
-static bool apply_progress(const struct link *link, uint64_t number, struct catalog *catalog)
+static bool apply_progress(const struct segment_header *link,
+                           uint64_t number,
+                           struct catalog *catalog)
 {
     if (link->end.segment != number || !catalog_has_full_link(catalog, link->full_link) ||
         number < catalog->end.segment) {
@@ -132,14 +139,17 @@ static bool apply_progress(const struct link *link, uint64_t number, struct cata
     return true;
 }
 
-bool link_apply(const struct link *link, uint64_t number, uint64_t hash, struct catalog *catalog)
+bool segment_header_apply(const struct segment_header *link,
+                          uint64_t number,
+                          uint64_t hash,
+                          struct catalog *catalog)
 {
     const bool is_applied =
         number < UINT64_MAX &&
-        ((link->kind == LINK_FULL && apply_full(link, number, catalog)) ||
-         (link->kind == LINK_PROGRESS && apply_progress(link, number, catalog)));
+        ((link->kind == SEGMENT_HEADER_FULL && apply_full(link, number, catalog)) ||
+         (link->kind == SEGMENT_HEADER_PROGRESS && apply_progress(link, number, catalog)));
     if (is_applied) {
-        link_advance(catalog, link->kind, hash, link->has_items);
+        segment_header_advance(catalog, link->kind, hash, link->has_items);
     }
     return is_applied;
 }

@@ -17,7 +17,7 @@ struct statuses {
     json_t *of[NODES_MAX];
 };
 
-static void release(struct statuses *statuses)
+static void release_statuses(struct statuses *statuses)
 {
     for (size_t i = 0; i < NODES_MAX; i++) {
         json_decref(statuses->of[i]);
@@ -26,13 +26,13 @@ static void release(struct statuses *statuses)
 }
 
 /* False, with nothing fetched, when a required node does not serve. These are asked first. */
-static bool fetch(struct replicas *replicas, uint32_t required, struct statuses *out)
+static bool fetch_statuses(struct replicas *replicas, uint32_t required, struct statuses *out)
 {
     for (size_t i = 0; i < replicas->count; i++) {
         if ((required >> i & 1) != 0 && !replicas_is_failed(replicas, i)) {
             out->of[i] = replicas_status(replicas, i);
             if (out->of[i] == NULL) {
-                release(out);
+                release_statuses(out);
                 return false;
             }
         }
@@ -59,7 +59,7 @@ static int64_t time_of(const json_t *text)
                : 0;
 }
 
-static bool covers(const json_t *vector, const json_t *goal)
+static bool covers_vector(const json_t *vector, const json_t *goal)
 {
     const int64_t floor = time_of(json_object_get(vector, "floor"));
     const char *origin = NULL;
@@ -86,7 +86,7 @@ static bool has_reached(const json_t *status, const json_t *goal)
         has = !replicas_is_own_shard(shard) ||
               !replicas_json_has(json_object_get(shard, "replicas"),
                                  replicas_json_number(status, "self")) ||
-              covers(vector_of(status, id), vector_of(goal, id));
+              covers_vector(vector_of(status, id), vector_of(goal, id));
     }
     return has;
 }
@@ -110,21 +110,21 @@ bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t un
     bool is_done = false;
     for (;;) {
         struct statuses now = {0};
-        const bool is_fetched = fetch(replicas, required, &now);
+        const bool is_fetched = fetch_statuses(replicas, required, &now);
         is_done = is_fetched &&
                   (have_reached(&now, &now) || (renew_at_ms != 0 && have_reached(&now, &goal)));
         if (is_fetched && replicas_now_ms(replicas) >= renew_at_ms) {
-            release(&goal);
+            release_statuses(&goal);
             goal = now;
             renew_at_ms = replicas_now_ms(replicas) + SNAPSHOT_LIFE_MS;
         } else {
-            release(&now);
+            release_statuses(&now);
         }
         if (is_done || replicas->is_stopping || replicas_now_ms(replicas) >= until_ms) {
             break;
         }
         replicas_sleep(replicas, PAUSE_MS);
     }
-    release(&goal);
+    release_statuses(&goal);
     return is_done;
 }

@@ -79,7 +79,9 @@ static struct replicas_connection *take_kept(struct replicas *replicas, struct r
     return kept;
 }
 
-static void keep(struct replicas *replicas, size_t place, struct replicas_connection *connection)
+static void keep_connection(struct replicas *replicas,
+                            size_t place,
+                            struct replicas_connection *connection)
 {
     struct replicas_node *node = &replicas->nodes[place];
     replicas_lock(replicas, REPLICAS_LOCK_STATE);
@@ -160,7 +162,7 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
                 replicas_view_deinit(&view);
                 (void)read_holding(replicas, connection, out);
             }
-            keep(replicas, places[i], connection);
+            keep_connection(replicas, places[i], connection);
         }
     }
     if (out->count == replicas->count) {
@@ -183,7 +185,7 @@ static struct replicas_connection *read_at(struct replicas *replicas,
     return ask(replicas, place, words, 5);
 }
 
-static enum found judge(const struct replicas_connection *connection)
+static enum found classify_reply(const struct replicas_connection *connection)
 {
     const struct resp_reply_item *reply = &connection->items[0];
     if (is_error(connection, "CLUSTERDOWN split brain:")) {
@@ -240,9 +242,9 @@ static enum found write_at(struct replicas *replicas,
     if (connection == NULL) {
         return FOUND_NOBODY;
     }
-    enum found found = judge(connection);
+    enum found found = classify_reply(connection);
     if (found != FOUND_DONE && found != FOUND_NOTHING) {
-        keep(replicas, place, connection);
+        keep_connection(replicas, place, connection);
         return found;
     }
     if (found == FOUND_DONE && !state->is_in_doubt) {
@@ -261,8 +263,8 @@ static enum found write_at(struct replicas *replicas,
     }
     const bool is_unknown = is_error(connection, "OUTCOMEUNKNOWN");
     state->is_in_doubt |= is_unknown;
-    found = is_unknown && !has_stamp ? FOUND_UNCONFIRMED : judge(connection);
-    keep(replicas, place, connection);
+    found = is_unknown && !has_stamp ? FOUND_UNCONFIRMED : classify_reply(connection);
+    keep_connection(replicas, place, connection);
     return found;
 }
 
@@ -299,11 +301,11 @@ static struct holding order_for_read(struct replicas *replicas, const struct hol
 }
 
 /* The result is that of the first replica to answer; `out_agree`: the others have the same. */
-static enum found compare(struct replicas *replicas,
-                          const struct command *command,
-                          const struct holding *holding,
-                          struct replicas_answer *answer,
-                          bool *out_agree)
+static enum found compare_replicas(struct replicas *replicas,
+                                   const struct command *command,
+                                   const struct holding *holding,
+                                   struct replicas_answer *answer,
+                                   bool *out_agree)
 {
     const struct holding order = order_for_read(replicas, holding);
     enum found found = FOUND_NOBODY;
@@ -317,7 +319,7 @@ static enum found compare(struct replicas *replicas,
         if (connection == NULL) {
             continue;
         }
-        const enum found here = judge(connection);
+        const enum found here = classify_reply(connection);
         const struct bytes value =
             here == FOUND_DONE ? connection->items[0].bytes : bytes_of_text("");
         if (here != FOUND_NOBODY) {
@@ -329,7 +331,7 @@ static enum found compare(struct replicas *replicas,
             agreeing |= agrees ? 1U << place : 0;
             *out_agree = *out_agree && agrees;
         }
-        keep(replicas, place, connection);
+        keep_connection(replicas, place, connection);
     }
     for (size_t i = holding->count; i > 0; i--) {
         if ((agreeing >> holding->nodes[i - 1] & 1) != 0) {
@@ -352,9 +354,9 @@ static bool are_failed(struct replicas *replicas, const struct holding *holding)
 }
 
 /* Nodes that are meant to live and do not answer are starting, or about to: they are waited for. */
-static enum found run(struct replicas *replicas,
-                      const struct command *command,
-                      struct replicas_answer *answer)
+static enum found run_command(struct replicas *replicas,
+                              const struct command *command,
+                              struct replicas_answer *answer)
 {
     const uint64_t began_ms = replicas_now_ms(replicas);
     struct write_state write = {0};
@@ -364,7 +366,7 @@ static enum found run(struct replicas *replicas,
         bool agree = true;
         if (find_holding(replicas, command->key, &holding)) {
             found = command->writes ? write_to(replicas, command, &holding, &write)
-                                    : compare(replicas, command, &holding, answer, &agree);
+                                    : compare_replicas(replicas, command, &holding, answer, &agree);
         }
         const uint64_t waited_ms = replicas_now_ms(replicas) - began_ms;
         if ((found != FOUND_NOBODY && (agree || waited_ms >= REPLICAS_ASK_MS)) ||
@@ -401,7 +403,7 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
 static enum found look_up(struct replicas *replicas, struct bytes key, struct replicas_answer *out)
 {
     const struct command get = {.name = "GET", .key = key};
-    return run(replicas, &get, out);
+    return run_command(replicas, &get, out);
 }
 
 static size_t lock_key(struct replicas *replicas, struct bytes key)
@@ -423,11 +425,11 @@ void replicas_write(struct replicas *replicas,
     enum found found = look_up(replicas, set.key, answer);
     const bool exists = found == FOUND_DONE || found == FOUND_OTHER_TYPE;
     if (request->verb == REPLICAS_UPDATE) {
-        answer->outcome = outcome_of(exists ? run(replicas, &set, answer) : found, answer);
+        answer->outcome = outcome_of(exists ? run_command(replicas, &set, answer) : found, answer);
     } else if (exists) {
         answer->outcome = REPLICAS_EXISTS;
     } else {
-        found = found == FOUND_NOTHING ? run(replicas, &set, answer) : found;
+        found = found == FOUND_NOTHING ? run_command(replicas, &set, answer) : found;
         answer->outcome = outcome_of(found, answer);
     }
     replicas_unlock(replicas, lock);
@@ -449,7 +451,7 @@ void replicas_delete(struct replicas *replicas,
     const size_t lock = lock_key(replicas, del.key);
     enum found found = look_up(replicas, del.key, answer);
     if (found == FOUND_DONE || found == FOUND_OTHER_TYPE) {
-        found = run(replicas, &del, answer);
+        found = run_command(replicas, &del, answer);
     }
     answer->outcome = outcome_of(found, answer);
     replicas_unlock(replicas, lock);

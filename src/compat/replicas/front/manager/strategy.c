@@ -62,7 +62,7 @@ static enum placement_result await_placement(struct replicas *replicas, uint32_t
 }
 
 /* The same, and until all of them know it and have caught up. */
-static enum placement_result settle(struct replicas *replicas)
+static enum placement_result await_caught_up(struct replicas *replicas)
 {
     uint32_t live = 0;
     const enum placement_result result = await_placement(replicas, &live);
@@ -205,8 +205,9 @@ static const char *change_strategy(struct replicas *replicas, uint32_t factor)
         return "The nodes have not confirmed the strategy, which may still take effect; ask again";
     }
     forget_raised_factor(replicas);
-    return settle(replicas) == PLACED ? NULL
-                                      : "The strategy is set; replicas are still being moved";
+    return await_caught_up(replicas) == PLACED
+               ? NULL
+               : "The strategy is set; replicas are still being moved";
 }
 
 static void set_strategy(struct replicas *replicas,
@@ -254,7 +255,7 @@ static void kill_when_replicated(struct replicas *replicas, size_t place)
     replicas_kill(replicas, place);
 }
 
-static void fail(struct replicas *replicas, size_t place)
+static void fail_node(struct replicas *replicas, size_t place)
 {
     if (!replicas_is_member(replicas, place)) {
         replicas_kill(replicas, place);
@@ -269,7 +270,7 @@ static void fail(struct replicas *replicas, size_t place)
     (void)await_placement(replicas, &live); /* Copies for an earlier failure may still be due. */
     kill_when_replicated(replicas, place);
     (void)restore_factor(replicas);
-    if (!is_full && settle(replicas) == PLACEMENT_TOO_SLOW) {
+    if (!is_full && await_caught_up(replicas) == PLACEMENT_TOO_SLOW) {
         log_event(LOG_WARN, "repair_unfinished", "node=%zu", place);
     }
     replicas_unlock(replicas, REPLICAS_LOCK_CHANGE);
@@ -289,7 +290,7 @@ static const char *explain_late_recovery(struct replicas *replicas, size_t place
 
 /* NULL when the node serves and has what it missed, or else the reason. With consistent hashing,
  * the keys that were copied to others return to it afterwards. */
-static const char *recover(struct replicas *replicas, size_t place)
+static const char *recover_node(struct replicas *replicas, size_t place)
 {
     bool needs_replicas = !replicas_has_data(replicas, place);
     replicas_revive(replicas, place);
@@ -305,7 +306,8 @@ static const char *recover(struct replicas *replicas, size_t place)
         needs_replicas = restore_factor(replicas) || needs_replicas;
         replicas_unlock(replicas, REPLICAS_LOCK_CHANGE);
     }
-    if ((needs_replicas || replicas_is_full(replicas)) && settle(replicas) == PLACEMENT_TOO_SLOW) {
+    if ((needs_replicas || replicas_is_full(replicas)) &&
+        await_caught_up(replicas) == PLACEMENT_TOO_SLOW) {
         return "The node serves; replicas are still being moved";
     }
     while (!replicas_is_restored(replicas, place)) {
@@ -330,9 +332,9 @@ void replicas_carry_out(struct replicas *replicas,
     case REPLICAS_UPDATE: replicas_write(replicas, request, answer); break;
     case REPLICAS_READ: replicas_read(replicas, request, answer); break;
     case REPLICAS_DELETE: replicas_delete(replicas, request, answer); break;
-    case REPLICAS_FAIL: fail(replicas, request->node); break;
+    case REPLICAS_FAIL: fail_node(replicas, request->node); break;
     case REPLICAS_RECOVER:
-        answer->reason = recover(replicas, request->node);
+        answer->reason = recover_node(replicas, request->node);
         answer->outcome = answer->reason == NULL ? REPLICAS_DONE : REPLICAS_UNAVAILABLE;
         break;
     case REPLICAS_NODES:

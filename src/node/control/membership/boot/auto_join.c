@@ -34,7 +34,7 @@ static int read_shared_list(const struct node_options *options, struct cluster_l
 /* The notice carries the hash of the list, so a node that was started with another list ignores
  * it: the address of a removed founder can be reused for a different cluster. Returns the number of
  * notices. */
-static size_t announce(struct control *control, const struct cluster_list *list)
+static size_t announce_cluster(struct control *control, const struct cluster_list *list)
 {
     const struct node_context *ctx = control->ctx;
     struct cluster_notice notice = {.standing = NOTICE_RELAYED,
@@ -65,8 +65,8 @@ void auto_join_tick(struct control *control)
         return;
     }
     struct cluster_list list;
-    const bool has_announced =
-        read_shared_list(&control->ctx->options, &list) == Q_OK && announce(control, &list) > 0;
+    const bool has_announced = read_shared_list(&control->ctx->options, &list) == Q_OK &&
+                               announce_cluster(control, &list) > 0;
     control->membership->announce_at_ms =
         control->ctx->now_ms + (has_announced ? BOOT_HELLO_EVERY_MS : CHECK_EVERY_MS);
 }

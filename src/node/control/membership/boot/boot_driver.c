@@ -272,7 +272,7 @@ static void reply_hello(struct control *control, const struct cluster_address *a
     }
     struct buf body = {0};
     write_hello(control, false, &body);
-    nonmembers_tell(control->links, address, PEER_HELLO, buf_bytes(&body));
+    nonmembers_send(control->links, address, PEER_HELLO, buf_bytes(&body));
     buf_deinit(&body);
 }
 
@@ -386,7 +386,7 @@ static void do_effects(struct control *control, const struct boot_effects *effec
     }
 }
 
-static void tell_connections(struct control *control)
+static void report_connections(struct control *control)
 {
     for (size_t i = 0;
          i < links_peer_count(control->links) && control->membership->boot.state == BOOT_WAITING;
@@ -429,7 +429,7 @@ void boot_driver_send(struct control *control, const struct cluster_address *to,
         buf_append(out, body);
         links_send_end(control->links, peer);
     } else if (peer == NODE_NONE) {
-        nonmembers_tell(control->links, to, PEER_HELLO, body);
+        nonmembers_send(control->links, to, PEER_HELLO, body);
     }
 }
 
@@ -441,7 +441,7 @@ void boot_driver_tick(struct control *control)
         (boot->state == BOOT_DONE && control->ctx->now_ms < boot_next_deadline(boot))) {
         return;
     }
-    tell_connections(control);
+    report_connections(control);
     boot_tick(&control->membership->boot, control->ctx->now_ms, &effects);
     do_effects(control, &effects);
 }
@@ -458,7 +458,7 @@ void boot_driver_receive(struct control *control, struct bytes body)
         }
         return;
     }
-    tell_connections(control);
+    report_connections(control);
     if (boot_receive(&control->membership->boot, control->ctx->now_ms, body, &effects) == Q_OK) {
         do_effects(control, &effects);
     }

@@ -24,7 +24,7 @@
 #include <stdio.h>
 
 /* What a data directory wants. */
-struct wish {
+struct pending_join {
     struct control *control; /* Borrowed. */
     uint64_t nonce;          /* 0 = the place is free. */
     struct cluster_address address;
@@ -37,12 +37,12 @@ struct wish {
     struct join_answer answer;
 };
 
-struct hosting {
-    struct wish wishes[HOSTING_WISHES_MAX];
+struct join_handler {
+    struct pending_join wishes[JOIN_HANDLER_WISHES_MAX];
     struct list invitations;
 };
 
-void hosting_init(struct control *control)
+void join_handler_init(struct control *control)
 {
     control->membership->hosting = heap_alloc(sizeof *control->membership->hosting);
     list_init(&control->membership->hosting->invitations);
@@ -57,13 +57,16 @@ static void stop_asking(struct node_invitation *invitation)
     struct cluster_address address;
     if (invitation->control != NULL &&
         cluster_address_set(&address, bytes_of_text(invitation->address)) == Q_OK) {
-        nonmembers_unsay(invitation->control->links, &address, PEER_WHO);
+        nonmembers_cancel_send(invitation->control->links, &address, PEER_WHO);
     }
     invitation->control = NULL;
     list_remove(&invitation->link);
 }
 
-static void finish(struct node_invitation *invitation, int result, node_id id, const char *text)
+static void finish_invitation(struct node_invitation *invitation,
+                              int result,
+                              node_id id,
+                              const char *text)
 {
     stop_asking(invitation);
     invitation->result = result;
@@ -93,17 +96,18 @@ void node_invite(struct control *control, struct node_invitation *invitation, co
     invitation->control = NULL;
     struct cluster_address checked;
     if (cluster_address_set(&checked, bytes_of_text(address)) != Q_OK) {
-        finish(invitation, Q_EINVAL, NODE_NONE, "the address must be HOST:PORT");
+        finish_invitation(invitation, Q_EINVAL, NODE_NONE, "the address must be HOST:PORT");
         return;
     }
     if (!control->ctx->booted) {
-        finish(invitation, Q_EUNAVAILABLE, NODE_NONE,
-               "this node does not know its cluster yet, nothing was done; /status says what it "
-               "waits for");
+        finish_invitation(
+            invitation, Q_EUNAVAILABLE, NODE_NONE,
+            "this node does not know its cluster yet, nothing was done; /status says what it "
+            "waits for");
         return;
     }
     if (invitation_at(control, &checked) != NULL) {
-        finish(invitation, Q_EINVAL, NODE_NONE, "that node is being invited already");
+        finish_invitation(invitation, Q_EINVAL, NODE_NONE, "that node is being invited already");
         return;
     }
     (void)snprintf(invitation->address, sizeof invitation->address, "%s", checked.text);
@@ -134,15 +138,15 @@ static void ask_who(struct control *control, const struct node_invitation *invit
         join_who_write(&w, &to);
     }
     Q_CHECK(!w.failed);
-    nonmembers_tell(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
+    nonmembers_send(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 /* The invited node goes by another address than the operator has typed, a name for example. */
-static void follow_alias(struct control *control, const struct join_wish *asked)
+static void follow_alias(struct control *control, const struct join_request *asked)
 {
     struct node_invitation *invitation = invitation_at(control, &asked->alias);
     if (invitation != NULL) {
-        nonmembers_unsay(control->links, &asked->alias, PEER_WHO);
+        nonmembers_cancel_send(control->links, &asked->alias, PEER_WHO);
         memcpy(invitation->address, asked->node.peer.text, sizeof invitation->address);
     }
 }
@@ -169,17 +173,17 @@ static void await_answer(struct control *control, struct node_invitation *invita
     const uint64_t now_ms = control->ctx->now_ms;
     const uint64_t waited_ms = now_ms + NODE_INVITE_MS - invitation->until_ms;
     if (links_silent_ms(control->links, id) <= waited_ms) {
-        finish(invitation, Q_OK, id, "");
+        finish_invitation(invitation, Q_OK, id, "");
     } else if (waited_ms >= NODE_INVITE_MS / 2) {
         char text[sizeof invitation->text];
         (void)snprintf(text, sizeof text,
                        "nothing was added: node %u has that address, and does not answer. If its "
                        "data directory is lost, run quorate member replace %u %s",
                        id, id, invitation->address);
-        finish(invitation, Q_EINVAL, NODE_NONE, text);
+        finish_invitation(invitation, Q_EINVAL, NODE_NONE, text);
     } else if (now_ms >= invitation->ask_at_ms) {
         invitation->ask_at_ms = now_ms + INVITE_ASK_EVERY_MS;
-        liveness_ask(control->groups, id);
+        liveness_probe(control->groups, id);
         if (cluster_map_node(control->ctx->view.map, id)->state == CLUSTER_NODE_JOINING) {
             /* It may have restarted before it got the map, and then has nobody to ask for it. */
             ask_who(control, invitation);
@@ -193,7 +197,7 @@ static void tick_invitation(struct control *control, struct node_invitation *inv
     if (member != NULL && invitation->needs_answer && !invitation->has_asked_who) {
         await_answer(control, invitation, member->id);
     } else if (member != NULL) {
-        finish(invitation, Q_OK, member->id, "");
+        finish_invitation(invitation, Q_OK, member->id, "");
     } else if (control->ctx->now_ms >= invitation->until_ms) {
         char text[JOIN_TEXT_MAX];
         (void)snprintf(text, sizeof text,
@@ -201,7 +205,7 @@ static void tick_invitation(struct control *control, struct node_invitation *inv
                        "there, or --await-invite, on an empty data directory, and look whether the "
                        "two nodes can reach each other's peer addresses",
                        invitation->address, NODE_INVITE_MS / 1000, control->ctx->options.self);
-        finish(invitation, Q_EUNAVAILABLE, NODE_NONE, text);
+        finish_invitation(invitation, Q_EUNAVAILABLE, NODE_NONE, text);
     } else if (control->ctx->now_ms >= invitation->ask_at_ms) {
         invitation->ask_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
         invitation->has_asked_who = true;
@@ -211,33 +215,33 @@ static void tick_invitation(struct control *control, struct node_invitation *inv
 
 /* ---- wishes ---- */
 
-static void tell_answer(struct wish *wish)
+static void send_answer(struct pending_join *wish)
 {
     uint8_t body[JOIN_ANSWER_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_answer_write(&w, &wish->answer);
     Q_CHECK(!w.failed);
-    nonmembers_tell(wish->control->links, &wish->address, PEER_JOIN_ANSWER,
+    nonmembers_send(wish->control->links, &wish->address, PEER_JOIN_ANSWER,
                     bytes_of(body, writer_size(&w)));
 }
 
-static void refuse(struct wish *wish, int result, const char *text)
+static void refuse_join(struct pending_join *wish, int result, const char *text)
 {
     struct control *control = wish->control;
-    wish->until_ms = control->ctx->now_ms + HOSTING_REFUSAL_MS;
+    wish->until_ms = control->ctx->now_ms + JOIN_HANDLER_REFUSAL_MS;
     wish->answer.nonce = wish->nonce;
     (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", text);
     log_event(LOG_WARN, "join_refused", "address=\"%s\" reason=\"%s\"", wish->address.text, text);
-    tell_answer(wish);
+    send_answer(wish);
     struct node_invitation *invitation = invitation_at(control, &wish->address);
     if (invitation != NULL && result == Q_EINVAL) {
-        finish(invitation, result, NODE_NONE, text);
+        finish_invitation(invitation, result, NODE_NONE, text);
     }
 }
 
 static void changed(struct map_change *change)
 {
-    struct wish *wish = change->owner;
+    struct pending_join *wish = change->owner;
     wish->is_under_way = false;
     if (change->result == Q_OK || change->result == Q_ESTALE) {
         wish->nonce = 0; /* It asks again, and is then looked at by the newer map. */
@@ -250,15 +254,15 @@ static void changed(struct map_change *change)
         wish->probed_ms = 0;
         return;
     }
-    refuse(wish, change->result, change->text);
+    refuse_join(wish, change->result, change->text);
 }
 
 /* The place of that directory, or a free one; NULL when there is none. */
-static struct wish *get_wish(struct control *control, const struct cluster_node *asked)
+static struct pending_join *get_wish(struct control *control, const struct cluster_node *asked)
 {
-    struct wish *found = NULL;
-    for (size_t i = 0; i < HOSTING_WISHES_MAX; i++) {
-        struct wish *wish = &control->membership->hosting->wishes[i];
+    struct pending_join *found = NULL;
+    for (size_t i = 0; i < JOIN_HANDLER_WISHES_MAX; i++) {
+        struct pending_join *wish = &control->membership->hosting->wishes[i];
         if (wish->nonce == asked->nonce) {
             return wish;
         }
@@ -267,23 +271,23 @@ static struct wish *get_wish(struct control *control, const struct cluster_node 
         found = is_free && found == NULL ? wish : found;
     }
     if (found != NULL) {
-        *found = (struct wish){.control = control, .nonce = asked->nonce};
+        *found = (struct pending_join){.control = control, .nonce = asked->nonce};
     }
     return found;
 }
 
 /* True when that directory has a place now, and nothing is said of it already. */
-static bool open_wish(struct control *control,
+static bool open_join(struct control *control,
                       const struct cluster_node *asked,
-                      struct wish **out_wish)
+                      struct pending_join **out_wish)
 {
-    struct wish *wish = get_wish(control, asked);
+    struct pending_join *wish = get_wish(control, asked);
     if (wish == NULL || wish->is_under_way) {
         return false;
     }
     wish->address = asked->peer;
     if (control->ctx->now_ms < wish->until_ms) {
-        tell_answer(wish);
+        send_answer(wish);
         return false;
     }
     wish->replaces_leaver = false;
@@ -291,7 +295,7 @@ static bool open_wish(struct control *control,
     return true;
 }
 
-static void run(struct wish *wish, const struct cluster_command *command)
+static void propose_change(struct pending_join *wish, const struct cluster_command *command)
 {
     wish->is_under_way = true;
     wish->change.done = changed;
@@ -302,12 +306,12 @@ static void run(struct wish *wish, const struct cluster_command *command)
 /* Silence means more where everybody is asked for signs of life all the time. */
 static uint32_t alive_ms(const struct node_context *ctx)
 {
-    return ctx->options.watch_ms > 0 ? HOSTING_WATCHED_MS : HOSTING_ALIVE_MS;
+    return ctx->options.watch_ms > 0 ? JOIN_HANDLER_WATCHED_MS : HOSTING_ALIVE_MS;
 }
 
 /* Is the member whose address it has certainly not there? Not heard of is not enough: in a large
  * cluster two nodes may have nothing to say to each other for a while. */
-static bool is_vacant(struct control *control, struct wish *wish, node_id id)
+static bool is_vacant(struct control *control, struct pending_join *wish, node_id id)
 {
     const uint64_t silent_ms = links_silent_ms(control->links, id);
     const bool is_recent = silent_ms < alive_ms(control->ctx);
@@ -321,14 +325,15 @@ static bool is_vacant(struct control *control, struct wish *wish, node_id id)
                        "still runs elsewhere, give this node an address of its own, or stop the "
                        "other one",
                        wish->address.text, id, alive_ms(control->ctx) / 1000);
-        refuse(wish, Q_EINVAL, text);
+        refuse_join(wish, Q_EINVAL, text);
         return false;
     }
-    if (wish->probed_ms == 0 || control->ctx->now_ms - wish->probed_ms > 3 * HOSTING_PROBE_MS) {
-        about_ask(control, links_peer(control->links, id));
+    if (wish->probed_ms == 0 ||
+        control->ctx->now_ms - wish->probed_ms > 3 * JOIN_HANDLER_PROBE_MS) {
+        advertise_ask(control, links_peer(control->links, id));
         wish->probed_ms = control->ctx->now_ms;
     }
-    return !is_recent && control->ctx->now_ms - wish->probed_ms >= HOSTING_PROBE_MS;
+    return !is_recent && control->ctx->now_ms - wish->probed_ms >= JOIN_HANDLER_PROBE_MS;
 }
 
 /* The member with that address: of one that is being replaced there and the one that does it, the
@@ -348,16 +353,16 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
 /* The listed node at that address was absent at the founding, and this is its first directory. */
 static bool may_take_seat(const struct node_context *ctx,
                           const struct cluster_node *holder,
-                          const struct join_wish *asked)
+                          const struct join_request *asked)
 {
     return holder != NULL && holder->nonce == cluster_vacant_nonce(holder->id) &&
            holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0 &&
            node_has_version(ctx, CLUSTER_VERSION_2);
 }
 
-static void displaced(struct map_change *change)
+static void on_displaced(struct map_change *change)
 {
-    struct wish *wish = change->owner;
+    struct pending_join *wish = change->owner;
     if (change->result == Q_EINVAL) {
         changed(change);
         return;
@@ -368,9 +373,9 @@ static void displaced(struct map_change *change)
 
 /* An empty node at a member's address takes its place as soon as it has answered a probe there.
  * False: the member itself answers, or this cluster does not go by probes. */
-static bool displace(struct wish *wish,
-                     const struct cluster_node *holder,
-                     const struct join_wish *asked)
+static bool displace_member(struct pending_join *wish,
+                            const struct cluster_node *holder,
+                            const struct join_request *asked)
 {
     struct control *control = wish->control;
     const enum displacement verdict =
@@ -386,35 +391,35 @@ static bool displace(struct wish *wish,
         wish->answer.nonce = wish->nonce;
         (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s",
                        policy_waiting_text(control));
-        tell_answer(wish);
+        send_answer(wish);
     }
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_DISPLACE,
                                             .old = holder->id,
                                             .made_for = holder->changed,
                                             .node = asked->node};
     wish->is_under_way = true;
-    wish->change.done = displaced;
+    wish->change.done = on_displaced;
     wish->change.owner = wish;
-    router_change_map(control->router, &wish->change, &command, HOSTING_DISPLACE_MS);
+    router_change_map(control->router, &wish->change, &command, JOIN_HANDLER_DISPLACE_MS);
     return true;
 }
 
 /* The node answers an invitation that has failed or ended. That may have been for a replacement, so
  * the node must not join as one more member. A new invitation takes effect at once. */
-static void turn_away_late_guest(struct wish *wish)
+static void turn_away_late_guest(struct pending_join *wish)
 {
     wish->answer.nonce = wish->nonce;
     (void)snprintf(wish->answer.text, sizeof wish->answer.text,
                    "its invitation has ended; repeat quorate member add or quorate member replace");
-    tell_answer(wish);
+    send_answer(wish);
     wish->nonce = 0;
 }
 
 /* A node that is no member wants to be one. */
-static void let_in(struct control *control, const struct join_wish *asked)
+static void let_in(struct control *control, const struct join_request *asked)
 {
-    struct wish *wish = NULL;
-    if (!open_wish(control, &asked->node, &wish)) {
+    struct pending_join *wish = NULL;
+    if (!open_join(control, &asked->node, &wish)) {
         return;
     }
     const struct cluster_map *map = control->ctx->view.map;
@@ -430,10 +435,10 @@ static void let_in(struct control *control, const struct join_wish *asked)
         command.kind = CLUSTER_COMMAND_UPDATE;
         command.made_for = holder->changed;
         command.node.id = holder->id;
-        run(wish, &command);
+        propose_change(wish, &command);
         return;
     }
-    if (old != NULL && old == holder && displace(wish, holder, asked)) {
+    if (old != NULL && old == holder && displace_member(wish, holder, asked)) {
         return;
     }
     if (old != NULL) {
@@ -456,24 +461,24 @@ static void let_in(struct control *control, const struct join_wish *asked)
         return;
     }
     if (old == NULL || old != holder || is_vacant(control, wish, old->id)) {
-        run(wish, &command);
+        propose_change(wish, &command);
     }
 }
 
 /* A member has another address or zone. */
-static void move(struct control *control,
-                 const struct cluster_node *member,
-                 const struct join_wish *asked)
+static void move_member(struct control *control,
+                        const struct cluster_node *member,
+                        const struct join_request *asked)
 {
-    struct wish *wish = NULL;
-    if (!open_wish(control, &asked->node, &wish)) {
+    struct pending_join *wish = NULL;
+    if (!open_join(control, &asked->node, &wish)) {
         return;
     }
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_UPDATE, .made_for = member->changed, .node = *member};
     command.node.peer = asked->node.peer;
     command.node.zone = asked->node.zone;
-    run(wish, &command);
+    propose_change(wish, &command);
 }
 
 static bool is_at_its_place(const struct cluster_node *member, const struct cluster_node *asked)
@@ -483,7 +488,7 @@ static bool is_at_its_place(const struct cluster_node *member, const struct clus
 }
 
 /* It repeats its wish until it has got this. */
-static void invite(struct control *control, const struct cluster_node *member)
+static void send_invitation(struct control *control, const struct cluster_node *member)
 {
     struct buf *out = links_send_begin(control->links, member->id, PEER_INVITE);
     if (out == NULL) {
@@ -499,20 +504,20 @@ static void invite(struct control *control, const struct cluster_node *member)
 }
 
 /* One that has left the cluster, and was not there to hear it. */
-static void bid_farewell(struct control *control, const struct join_wish *asked)
+static void bid_farewell(struct control *control, const struct join_request *asked)
 {
     struct buf map = {0};
     map_append(&map, control->ctx->view.map, 0);
-    nonmembers_tell(control->links, &asked->node.peer, PEER_MAP, buf_bytes(&map));
+    nonmembers_send(control->links, &asked->node.peer, PEER_MAP, buf_bytes(&map));
     buf_deinit(&map);
 }
 
 static void refuse_version(struct control *control,
-                           const struct join_wish *asked,
+                           const struct join_request *asked,
                            uint16_t required)
 {
-    struct wish *wish = NULL;
-    if (!open_wish(control, &asked->node, &wish)) {
+    struct pending_join *wish = NULL;
+    if (!open_join(control, &asked->node, &wish)) {
         return;
     }
     char text[JOIN_TEXT_MAX];
@@ -520,7 +525,7 @@ static void refuse_version(struct control *control,
                    "the cluster is finalized at version %u, which the program at %s does not "
                    "support: start it with the release that the members run",
                    required, wish->address.text);
-    refuse(wish, Q_EINVAL, text);
+    refuse_join(wish, Q_EINVAL, text);
 }
 
 /* Of a sender whose directory the map does not have. In an earlier epoch it may have been given a
@@ -534,20 +539,20 @@ static bool has_left(const struct cluster_map *map, node_id from, const struct p
 
 /* The sender was admitted and removed before its invitation arrived. The map tells it so, and it
  * restarts with a new nonce. Nodes of other clusters get a refusal that an operator acts on. */
-static bool must_start_over(const struct node_context *ctx, const struct join_wish *asked)
+static bool must_rejoin(const struct node_context *ctx, const struct join_request *asked)
 {
     return ctx->options.starts_over && node_has_version(ctx, CLUSTER_VERSION_5) &&
            cluster_node_left_with(ctx->view.map, asked->node.nonce) != NODE_NONE;
 }
 
-void hosting_receive(struct control *control,
-                     node_id from,
-                     uint64_t cluster_id,
-                     const struct peer_header *header,
-                     struct reader *r)
+void join_handler_receive(struct control *control,
+                          node_id from,
+                          uint64_t cluster_id,
+                          const struct peer_header *header,
+                          struct reader *r)
 {
-    struct join_wish asked = {0};
-    join_wish_read(r, &asked);
+    struct join_request asked = {0};
+    join_request_read(r, &asked);
     if (!r->failed && !control->ctx->booted && asked.is_member &&
         header->cluster_version >= CLUSTER_VERSION_5) {
         joining_refer(control, cluster_id, &asked.node.peer);
@@ -571,10 +576,10 @@ void hosting_receive(struct control *control,
                        header->from_incarnation);
     }
     if (member != NULL && !is_at_its_place(member, &asked.node)) {
-        move(control, member, &asked);
+        move_member(control, member, &asked);
     } else if (member != NULL && !asked.is_member) {
-        invite(control, member);
-    } else if (member == NULL && !asked.is_member && must_start_over(control->ctx, &asked)) {
+        send_invitation(control, member);
+    } else if (member == NULL && !asked.is_member && must_rejoin(control->ctx, &asked)) {
         bid_farewell(control, &asked);
     } else if (member == NULL && !asked.is_member) {
         let_in(control, &asked);
@@ -585,7 +590,7 @@ void hosting_receive(struct control *control,
 
 /* ---- time ---- */
 
-void hosting_tick(struct control *control)
+void join_handler_tick(struct control *control)
 {
     struct list *all = &control->membership->hosting->invitations;
     struct list *link = all->next;
@@ -596,7 +601,7 @@ void hosting_tick(struct control *control)
     }
 }
 
-uint64_t hosting_deadline(const struct control *control)
+uint64_t join_handler_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
     const struct list *all = &control->membership->hosting->invitations;
@@ -608,15 +613,15 @@ uint64_t hosting_deadline(const struct control *control)
     return at;
 }
 
-void hosting_stop(struct control *control)
+void join_handler_stop(struct control *control)
 {
-    for (size_t i = 0; i < HOSTING_WISHES_MAX; i++) {
+    for (size_t i = 0; i < JOIN_HANDLER_WISHES_MAX; i++) {
         router_change_map_cancel(control->router, &control->membership->hosting->wishes[i].change);
     }
     struct list *link = list_first(&control->membership->hosting->invitations);
     while (link != NULL) {
-        finish(LIST_ITEM(link, struct node_invitation, link), Q_EUNAVAILABLE, NODE_NONE,
-               "this node is stopping");
+        finish_invitation(LIST_ITEM(link, struct node_invitation, link), Q_EUNAVAILABLE, NODE_NONE,
+                          "this node is stopping");
         link = list_first(&control->membership->hosting->invitations);
     }
     heap_free(control->membership->hosting);

@@ -15,28 +15,28 @@
 #include "node/parts.h"
 
 /* Wishes under way or refused a moment ago; others have to wait. */
-#define HOSTING_WISHES_MAX 8
+#define JOIN_HANDLER_WISHES_MAX 8
 /* A refusal is repeated so long. */
-#define HOSTING_REFUSAL_MS 3000
+#define JOIN_HANDLER_REFUSAL_MS 3000
 /* Likewise, where it would have been heard at least every node_options.watch_ms. */
-#define HOSTING_WATCHED_MS 1000
+#define JOIN_HANDLER_WATCHED_MS 1000
 /* So long is waited for a sign of life of one that was asked for it. */
-#define HOSTING_PROBE_MS UINT64_C(1000)
+#define JOIN_HANDLER_PROBE_MS UINT64_C(1000)
 /* A change that waits for a group 0 that is being rebuilt is given up, and asked for again. */
-#define HOSTING_DISPLACE_MS 1000
+#define JOIN_HANDLER_DISPLACE_MS 1000
 
-struct hosting;
+struct join_handler;
 
 /* PEER_JOIN, from whomever. */
-void hosting_receive(struct control *control,
-                     node_id from,
-                     uint64_t cluster_id,
-                     const struct peer_header *header,
-                     struct reader *r);
-void hosting_init(struct control *control);
-void hosting_tick(struct control *control);
-uint64_t hosting_deadline(const struct control *control);
+void join_handler_receive(struct control *control,
+                          node_id from,
+                          uint64_t cluster_id,
+                          const struct peer_header *header,
+                          struct reader *r);
+void join_handler_init(struct control *control);
+void join_handler_tick(struct control *control);
+uint64_t join_handler_deadline(const struct control *control);
 /* What is under way goes on without this node; invitations are answered. */
-void hosting_stop(struct control *control);
+void join_handler_stop(struct control *control);
 
 #endif

@@ -27,12 +27,12 @@
 
 /* ---- who asks ---- */
 
-static void own_wish(const struct node_context *ctx, struct join_wish *out_wish)
+static void own_join_request(const struct node_context *ctx, struct join_request *out_wish)
 {
     /* Who comes with an empty directory to an address that the map knows takes that member's place,
      * if nobody answers there any more: whether it was told to join or to form a cluster. */
-    *out_wish = (struct join_wish){.is_member = ctx->booted,
-                                   .lost_disk = ctx->options.rejoin && !ctx->booted};
+    *out_wish = (struct join_request){.is_member = ctx->booted,
+                                      .lost_disk = ctx->options.rejoin && !ctx->booted};
     out_wish->node.nonce = ctx->identity.nonce;
     out_wish->node.first_cell = ctx->options.first_cell;
     const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(ctx->options.self));
@@ -46,30 +46,30 @@ static void own_wish(const struct node_context *ctx, struct join_wish *out_wish)
 }
 
 /* The body of a JOIN; returns its size. */
-static size_t write_wish(const struct join_wish *wish, uint8_t body[JOIN_SIZE_MAX])
+static size_t write_join_request(const struct join_request *wish, uint8_t body[JOIN_SIZE_MAX])
 {
     struct writer w = writer_of(body, JOIN_SIZE_MAX);
-    join_wish_write(&w, wish);
+    join_request_write(&w, wish);
     Q_CHECK(!w.failed);
     return writer_size(&w);
 }
 
-static void tell_wish(struct control *control,
-                      const struct cluster_address *to,
-                      const struct cluster_address *alias)
+static void send_join_request(struct control *control,
+                              const struct cluster_address *to,
+                              const struct cluster_address *alias)
 {
-    struct join_wish wish;
-    own_wish(control->ctx, &wish);
+    struct join_request wish;
+    own_join_request(control->ctx, &wish);
     if (alias != NULL) {
         wish.alias = *alias;
     }
     uint8_t body[JOIN_SIZE_MAX];
-    nonmembers_tell(control->links, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
+    nonmembers_send(control->links, to, PEER_JOIN, bytes_of(body, write_join_request(&wish, body)));
 }
 
 /* ---- without a number ---- */
 
-static void want(struct control *control)
+static void begin_asking(struct control *control)
 {
     struct joining *joining = &control->membership->joining;
     joining->is_wanted = true;
@@ -98,7 +98,7 @@ int joining_start(struct control *control, char *error, size_t error_size)
         joining->contacts.count++;
         nonmembers_keep(control->links, contact);
     }
-    want(control);
+    begin_asking(control);
     return Q_OK;
 }
 
@@ -128,14 +128,14 @@ void joining_lost_disk(struct control *control, const struct cluster_address *me
         log_event(LOG_WARN, "rejoining", "address=\"%s\" member=\"%s\" reason=\"%s\"",
                   control->ctx->options.self, member->text, reason);
         joining->has_lost_disk = true;
-        want(control);
+        begin_asking(control);
     }
 }
 
 void joining_ask_member(struct control *control, const struct cluster_address *member)
 {
     if (control->membership->joining.is_wanted) {
-        tell_wish(control, member, NULL);
+        send_join_request(control, member, NULL);
     }
 }
 
@@ -146,7 +146,7 @@ void joining_cancel(struct control *control)
     nonmembers_forget(control->links);
 }
 
-static void ask(struct control *control)
+static void ask_contact(struct control *control)
 {
     struct joining *joining = &control->membership->joining;
     if (control->ctx->now_ms < joining->ask_at_ms) {
@@ -158,8 +158,8 @@ static void ask(struct control *control)
         control->ctx->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
     if (joining->contacts.count > 0) {
         const size_t place = joining->next++ % joining->contacts.count;
-        tell_wish(control, &joining->contacts.addresses[place],
-                  place == 0 ? &joining->alias : NULL);
+        send_join_request(control, &joining->contacts.addresses[place],
+                          place == 0 ? &joining->alias : NULL);
     }
 }
 
@@ -247,7 +247,7 @@ void joining_refer(struct control *control,
     struct writer w = writer_of(body, sizeof body);
     join_who_write(&w, &removal->members[joining->next_referral++ % removal->member_count]);
     Q_CHECK(!w.failed);
-    nonmembers_tell(control->links, asker, PEER_WHO, bytes_of(body, writer_size(&w)));
+    nonmembers_send(control->links, asker, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 bool joining_is_former_member(const struct control *control,
@@ -279,9 +279,10 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
     if (control->ctx->booted) {
         const bool is_peer = peers_id_at(control->links, &member) != NODE_NONE;
         if (is_peer && alias.text[0] != '\0') {
-            tell_wish(control, &member, &alias); /* It is a member already. */
+            send_join_request(control, &member, &alias); /* It is a member already. */
         } else if (!is_peer && (cluster_id == 0 || cluster_id == node_cluster_id(control->ctx))) {
-            tell_wish(control, &member, NULL); /* If this node was removed, that member says so. */
+            send_join_request(control, &member,
+                              NULL); /* If this node was removed, that member says so. */
         }
     }
     if (cluster_id == 0 || !joining->is_wanted ||
@@ -319,13 +320,13 @@ static struct cluster_map *read_map(const struct node_context *ctx,
 }
 
 /* The map first: an identity without a map would be of a cluster that nobody can find. */
-static int store(struct node_context *ctx)
+static int store_membership(struct node_context *ctx)
 {
     const int err = view_store(&ctx->view, ctx->files);
     return err == Q_OK ? identity_store(ctx->files, &ctx->identity) : err;
 }
 
-static void adopt(struct control *control, node_id id, const struct cluster_map *map)
+static void adopt_map(struct control *control, node_id id, const struct cluster_map *map)
 {
     /* What waits here waits with groups that were a guess. */
     groups_forget_guess(control);
@@ -334,7 +335,7 @@ static void adopt(struct control *control, node_id id, const struct cluster_map 
     control->ctx->identity.self = id;
     control->ctx->identity.cluster_id = map->cluster_id;
     control->membership->has_boot = false; /* It takes part by the map alone. */
-    const int err = store(control->ctx);
+    const int err = store_membership(control->ctx);
     if (err != Q_OK) {
         node_fail(control->ctx, err, "storing the invitation into the cluster failed");
         return;
@@ -361,7 +362,7 @@ void joining_invited(struct control *control, uint64_t cluster_id, struct reader
     }
     struct cluster_map *map = read_map(control->ctx, cluster_id, &invitation);
     if (map != NULL) {
-        adopt(control, invitation.id, map);
+        adopt_map(control, invitation.id, map);
         heap_free(map);
     }
 }
@@ -373,7 +374,7 @@ static const struct cluster_node *own_entry(const struct node_context *ctx)
     return cluster_map_node(ctx->view.map, ctx->self);
 }
 
-static void reported(struct map_change *change)
+static void on_report_done(struct map_change *change)
 {
     struct joining *joining = change->owner;
     joining->is_reporting = false;
@@ -385,7 +386,7 @@ static void report_ready(struct control *control)
     struct joining *joining = &control->membership->joining;
     const struct cluster_node *self = own_entry(control->ctx);
     if (self == NULL || self->state != CLUSTER_NODE_JOINING || joining->is_reporting ||
-        control->ctx->now_ms < joining->report_at_ms || !node_takes_part(control->groups)) {
+        control->ctx->now_ms < joining->report_at_ms || !node_is_active(control->groups)) {
         return;
     }
     joining->report_at_ms = control->ctx->now_ms + JOIN_ASK_EVERY_MS;
@@ -395,7 +396,7 @@ static void report_ready(struct control *control)
         .made_for = self->changed,
         .node = {.id = self->id, .state = CLUSTER_NODE_NORMAL},
     };
-    joining->ready.done = reported;
+    joining->ready.done = on_report_done;
     joining->ready.owner = joining;
     router_change_map(control->router, &joining->ready, &command, 0);
 }
@@ -418,7 +419,7 @@ static bool is_misplaced(const struct node_context *ctx)
 
 /* A member that is connected and says nothing may know that this node has left. Not only when all
  * are silent: several that left at once go on hearing each other. */
-static node_id next_to_knock(const struct control *control)
+static node_id next_to_contact(const struct control *control)
 {
     const bool tells_all = is_misplaced(control->ctx);
     node_id first = NODE_NONE;
@@ -437,7 +438,7 @@ static node_id next_to_knock(const struct control *control)
 }
 
 /* The others may have moved too. Then only --cluster or --join says where they are. */
-static void knock_at_listed(struct control *control)
+static void contact_listed(struct control *control)
 {
     const struct node_options *options = &control->ctx->options;
     const struct cluster_node *self = own_entry(control->ctx);
@@ -455,35 +456,35 @@ static void knock_at_listed(struct control *control)
         if (strcmp(text, options->self) != 0 &&
             cluster_address_set(&address, bytes_of_text(text)) == Q_OK &&
             peers_id_at(control->links, &address) == NODE_NONE) {
-            tell_wish(control, &address, NULL);
+            send_join_request(control, &address, NULL);
             knock_count++;
         }
     }
 }
 
-static void knock(struct control *control)
+static void contact_members(struct control *control)
 {
     struct joining *joining = &control->membership->joining;
     if (control->ctx->now_ms < joining->ask_at_ms) {
         return;
     }
     joining->ask_at_ms = control->ctx->now_ms + JOIN_ASK_EVERY_MS;
-    knock_at_listed(control);
-    const node_id to = next_to_knock(control);
+    contact_listed(control);
+    const node_id to = next_to_contact(control);
     struct buf *out = to != NODE_NONE ? links_send_begin(control->links, to, PEER_JOIN) : NULL;
     if (out == NULL) {
         return;
     }
     joining->knocked = to;
-    struct join_wish wish;
-    own_wish(control->ctx, &wish);
+    struct join_request wish;
+    own_join_request(control->ctx, &wish);
     uint8_t body[JOIN_SIZE_MAX];
-    buf_append(out, bytes_of(body, write_wish(&wish, body)));
+    buf_append(out, bytes_of(body, write_join_request(&wish, body)));
     links_send_end(control->links, to);
     const struct peer *peer = links_peer(control->links, to);
     if (control->ctx->options.starts_over && is_silent(control->ctx, peer)) {
         /* The peer may have rejoined under a new number, and then drops frames for its old one. */
-        tell_wish(control, &peer->address, NULL);
+        send_join_request(control, &peer->address, NULL);
     }
 }
 
@@ -493,9 +494,9 @@ void joining_tick(struct control *control)
 {
     if (control->ctx->booted) {
         report_ready(control);
-        knock(control);
+        contact_members(control);
     } else if (control->membership->joining.is_wanted) {
-        ask(control);
+        ask_contact(control);
         log_waiting(control);
     }
 }

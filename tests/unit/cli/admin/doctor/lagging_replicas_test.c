@@ -19,7 +19,7 @@ TEST(a_failed_snapshot_is_wrong_at_once_and_a_voter_that_stays_behind_later)
                    "{\"shard\":7,\"node\":4,\"failure\":\"x\",\"text\":\"d\",\"new\":true}]}",
                    0, NULL);
     struct buf found = {0};
-    doctor_refills_check(status, collect, &found);
+    doctor_check_lagging_replicas(status, collect, &found);
     EXPECT(bytes_equal(buf_bytes(&found),
                        bytes_of_text("2 wrong shard 7: b|3 note shard 7: c|4 wrong shard 7: d|")));
     buf_deinit(&found);

@@ -63,9 +63,9 @@ static void restore(void)
 
 static int finish(void)
 {
-    const struct rescue_disk disk = rescue_disk_of(place());
+    const struct recover_disk disk = rescue_disk_of(place());
     char error[512] = "";
-    const int err = rescue_alone_finish(&disk, error, sizeof error);
+    const int err = force_single_node_finish(&disk, error, sizeof error);
     REQUIRE((err == Q_OK) || error[0] != '\0');
     return err;
 }
@@ -73,10 +73,10 @@ static int finish(void)
 /* As the server does it. */
 static int go_on(void)
 {
-    struct rescue_disk disk = rescue_disk_of(place());
+    struct recover_disk disk = rescue_disk_of(place());
     char error[512] = "";
     disk.engine = memory_engine_branch(place()->engine);
-    const int err = rescue_alone_decide(&disk, error, sizeof error);
+    const int err = force_single_node_decide(&disk, error, sizeof error);
     disk.engine->ops->close(disk.engine);
     return err == Q_OK ? finish() : err;
 }
@@ -135,15 +135,15 @@ TEST(only_who_is_left_of_two_without_the_one_vote_may_do_it)
     open_world(2);
     const node_id voter = node_map(f.world.places[1].node->ctx)->root.replicas.nodes[0];
     const node_id other = voter == 1 ? 2 : 1;
-    EXPECT(node_can_go_on_alone(f.world.places[other].node->ctx, voter));
-    EXPECT(!node_can_go_on_alone(f.world.places[voter].node->ctx, other));
-    EXPECT(!node_can_go_on_alone(f.world.places[other].node->ctx, other));
+    EXPECT(node_can_force_single(f.world.places[other].node->ctx, voter));
+    EXPECT(!node_can_force_single(f.world.places[voter].node->ctx, other));
+    EXPECT(!node_can_force_single(f.world.places[other].node->ctx, other));
     f.world.places[other].node->ctx->options.goes_on_alone = false;
-    EXPECT(!node_can_go_on_alone(f.world.places[other].node->ctx, voter));
+    EXPECT(!node_can_force_single(f.world.places[other].node->ctx, voter));
     fault_world_close(&f);
     open_world(3);
     for (node_id id = 2; id <= 3; id++) {
-        EXPECT(!node_can_go_on_alone(f.world.places[1].node->ctx, id));
+        EXPECT(!node_can_force_single(f.world.places[1].node->ctx, id));
     }
     fault_world_close(&f);
 }

@@ -12,11 +12,11 @@
 static struct world world;
 
 struct wish {
-    struct seating seating;
+    struct manual_placement seating;
     bool is_over;
 };
 
-static void on_done(struct seating *seating)
+static void on_done(struct manual_placement *seating)
 {
     ((struct wish *)seating->owner)->is_over = true;
 }
@@ -66,7 +66,7 @@ static void wish_begin(struct wish *wish, node_id at, uint16_t shard_count, uint
     wish->seating.shard_count = shard_count;
     wish->seating.timeout_ms = timeout_ms;
     REQUIRE(cluster_name_set(&wish->seating.keyspace, bytes_of_text("own")) == Q_OK);
-    node_seat(world.places[at].node->control, &wish->seating);
+    node_place_replicas(world.places[at].node->control, &wish->seating);
     REQUIRE(!wish->is_over);
 }
 
@@ -201,9 +201,9 @@ static void expect_wait_for_last_replica(enum loss_rule rule, bool is_link_cut)
     wait_for(&wish);
     REQUIRE(wish.seating.result == Q_EUNAVAILABLE && !has_seats(1, pair(5, NODE_NONE)));
     const struct node *node = world.places[1].node;
-    REQUIRE(leaver_is_needed(node->control, 4, wish.seating.named_at_ms));
+    REQUIRE(eviction_is_needed(node->control, 4, wish.seating.named_at_ms));
     REQUIRE(rule == GIVES_UP_UNFINALIZED ||
-            leaver_awaited_at(node->ctx, cluster_map_node(root_map(&world), 4)->peer.text) == 4);
+            eviction_awaited_at(node->ctx, cluster_map_node(root_map(&world), 4)->peer.text) == 4);
 
     wish_begin(&wish, 1, 2, PATIENCE_MS);
     wait_for(&wish);
@@ -290,8 +290,8 @@ TEST(who_lost_interest_is_not_called)
     wish.seating.shards[1] = pair(2, 5);
     wish_begin(&wish, 2, 2, PATIENCE_MS);
     root_run_for(&world, 5);
-    node_seat_cancel(&wish.seating);
-    node_seat_cancel(&wish.seating);
+    node_place_cancel(&wish.seating);
+    node_place_cancel(&wish.seating);
     root_run_for(&world, 5000);
     EXPECT(!wish.is_over);
     world_close(&world);

@@ -8,12 +8,12 @@
 
 /* Where the replicas are, and the last wish to have them elsewhere. */
 static struct partitioning there;
-static struct seating *wish;
+static struct manual_placement *wish;
 
-bool node_seats_of(const struct node_context *ctx,
-                   struct bytes keyspace,
-                   uint16_t shard,
-                   struct cluster_members *out_members)
+bool node_placement_of(const struct node_context *ctx,
+                       struct bytes keyspace,
+                       uint16_t shard,
+                       struct cluster_members *out_members)
 {
     (void)ctx;
     if (!bytes_equal(keyspace, bytes_of_text("partitioned")) || shard >= there.count) {
@@ -23,14 +23,14 @@ bool node_seats_of(const struct node_context *ctx,
     return true;
 }
 
-void node_seat(struct control *control, struct seating *seating)
+void node_place_replicas(struct control *control, struct manual_placement *seating)
 {
     (void)control;
     REQUIRE(wish == NULL && seating->timeout_ms > 0);
     wish = seating;
 }
 
-void node_seat_cancel(struct seating *seating)
+void node_place_cancel(struct manual_placement *seating)
 {
     REQUIRE(wish == seating);
     wish = NULL;
@@ -40,7 +40,7 @@ void node_seat_cancel(struct seating *seating)
 static void end_wish(int result, const char *text)
 {
     REQUIRE(wish != NULL);
-    struct seating *ended = wish;
+    struct manual_placement *ended = wish;
     wish = NULL;
     if (result == Q_OK) {
         there.count = ended->shard_count;

@@ -6,7 +6,7 @@
 #include "harness/test.h"
 
 static struct world world;
-static struct seating seating;
+static struct manual_placement seating;
 
 /* Returns node 1, which has the keyspace. */
 static struct node *open_cluster(size_t node_count, size_t shard_count)
@@ -36,7 +36,7 @@ static node_id restart_empty(struct node *node, node_id old)
 /* Plans as if no other node answered. */
 static int plan_removal(const struct node *node, node_id leaving)
 {
-    seating = (struct seating){.leaving = leaving};
+    seating = (struct manual_placement){.leaving = leaving};
     return sharded_plan_removal(node, &seating);
 }
 

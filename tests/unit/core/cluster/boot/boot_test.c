@@ -306,7 +306,7 @@ TEST(different_lists_are_an_error_that_names_both)
     EXPECT(!hear(&c, &a, 200).log); /* The same again is not news. */
     EXPECT(hear(&a, &c, 100).log);
     EXPECT(complains(&a, 100, "a:1,b:1, but c:1 with a:1,c:1"));
-    EXPECT(!complains(&c, 200 + BOOT_COMPLAINT_KEEP_MS, "was started with"));
+    EXPECT(!complains(&c, 200 + BOOT_ERROR_KEEP_MS, "was started with"));
     (void)hear(&c, &other, 300); /* Its operator has corrected the list. */
     EXPECT(hear(&c, &other, 300).send_count == 0);
 }

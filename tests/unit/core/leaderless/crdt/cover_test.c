@@ -35,20 +35,20 @@ struct run {
     size_t count;
 };
 
-static struct cells cells_in(const struct value *value)
+static struct crdt cells_in(const struct value *value)
 {
-    struct cells cells;
-    REQUIRE(cells_read(bytes_of(value->memory, value->size), &cells));
-    return cells;
+    struct crdt crdt;
+    REQUIRE(crdt_read(bytes_of(value->memory, value->size), &crdt));
+    return crdt;
 }
 
 static void take(struct replica *replica, const struct value *news, hlc_time stable)
 {
     static struct value out;
-    const struct cells held = cells_in(&replica->value);
-    const struct cells added = cells_in(news);
+    const struct crdt held = cells_in(&replica->value);
+    const struct crdt added = cells_in(news);
     struct writer w = writer_of(out.memory, SIZE);
-    cells_merge(&held, &added, &replica->applied, stable, &w);
+    crdt_merge(&held, &added, &replica->applied, stable, &w);
     REQUIRE(!w.failed);
     out.size = writer_size(&w);
     replica->value = out;
@@ -74,7 +74,7 @@ static void make_deletion(struct run *run, size_t at, struct dot dot, struct wri
 {
     const struct replica *replica = &run->replicas[at];
     const struct vector *past = &run->replicas[prng_below(&run->prng, REPLICAS)].applied;
-    const struct cells held = cells_in(&replica->value);
+    const struct crdt held = cells_in(&replica->value);
     const struct version version = {.dot = dot, .is_tombstone = true};
     struct cover_gap gap = {.had = replica->applied};
     for (size_t i = 0; i < past->count; i++) {
@@ -82,7 +82,7 @@ static void make_deletion(struct run *run, size_t at, struct dot dot, struct wri
             REQUIRE(vector_raise(&gap.wanted, past->entries[i]));
         }
     }
-    cells_replace_siblings(&held, &version, bytes_of(NULL, 0), NULL, w);
+    crdt_replace_siblings(&held, &version, bytes_of(NULL, 0), NULL, w);
     cover_write(&gap, dot, false, w);
     for (size_t i = 0; i < run->count; i++) {
         struct write *write = &run->writes[i];
@@ -92,23 +92,23 @@ static void make_deletion(struct run *run, size_t at, struct dot dot, struct wri
 
 static void write_one(struct run *run, size_t at, enum deed deed)
 {
-    static const struct cells_context nothing;
+    static const struct crdt_context nothing;
     struct write *write = &run->writes[run->count];
-    const struct cells held = cells_in(&run->replicas[at].value);
+    const struct crdt held = cells_in(&run->replicas[at].value);
     const struct dot dot = {10 * (run->count + 1), (origin_id)(at + 1)};
-    const struct cells_element member = {.name = bytes_of(&dot.hlc, sizeof dot.hlc)};
-    const struct cells_change change = {.kind = CELL_MEMBER, .elements = &member, .count = 1};
+    const struct crdt_element member = {.name = bytes_of(&dot.hlc, sizeof dot.hlc)};
+    const struct crdt_change change = {.kind = CRDT_ENTRY_MEMBER, .elements = &member, .count = 1};
     const struct version version = {.dot = dot};
-    const struct cells none = {0};
+    const struct crdt none = {0};
     struct writer w = writer_of(write->delta.memory, SIZE);
     switch (deed) {
     case INCREMENT:
-        REQUIRE(cells_add(&held, dot, 1, false, &w));
+        REQUIRE(crdt_add(&held, dot, 1, false, &w));
         cover_write_history(&held, 0, run->checkpoints_max, &w);
         break;
-    case ADD_MEMBER: (void)cells_change(&held, dot, &change, &w); break;
+    case ADD_MEMBER: (void)crdt_change(&held, dot, &change, &w); break;
     case ADD_SIBLING:
-        cells_replace_siblings(&none, &version, bytes_of_text("1"), &nothing, &w);
+        crdt_replace_siblings(&none, &version, bytes_of_text("1"), &nothing, &w);
         break;
     case DELETE: make_deletion(run, at, dot, &w); break;
     }
@@ -158,11 +158,11 @@ static int64_t count_left(const struct run *run, enum deed deed)
     return count;
 }
 
-static struct cells_view view_at(const struct run *run, size_t at)
+static struct crdt_view view_at(const struct run *run, size_t at)
 {
-    const struct cells cells = cells_in(&run->replicas[at].value);
-    struct cells_view view;
-    cells_view(&cells, ALWAYS, &view);
+    const struct crdt crdt = cells_in(&run->replicas[at].value);
+    struct crdt_view view;
+    crdt_view(&crdt, ALWAYS, &view);
     view.number -= view.sibling_count > 0; /* Each of them is "1". */
     return view;
 }
@@ -173,7 +173,7 @@ TEST(exactly_the_writes_that_no_deletion_had_in_its_past_remain)
     for (uint64_t seed = 1; seed <= 150; seed++) {
         play(&run, seed, COVER_CHECKPOINTS_MAX);
         for (size_t at = 0; at < REPLICAS; at++) {
-            const struct cells_view view = view_at(&run, at);
+            const struct crdt_view view = view_at(&run, at);
             EXPECT(view.number == count_left(&run, INCREMENT));
             EXPECT((int64_t)view.member_count == count_left(&run, ADD_MEMBER));
             EXPECT((int64_t)view.sibling_count == count_left(&run, ADD_SIBLING));

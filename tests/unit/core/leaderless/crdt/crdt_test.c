@@ -19,11 +19,11 @@ struct value {
     size_t size;
 };
 
-static struct cells cells_in(const struct value *value)
+static struct crdt cells_in(const struct value *value)
 {
-    struct cells cells;
-    REQUIRE(cells_read(bytes_of(value->memory, value->size), &cells));
-    return cells;
+    struct crdt crdt;
+    REQUIRE(crdt_read(bytes_of(value->memory, value->size), &crdt));
+    return crdt;
 }
 
 static void take(struct value *held,
@@ -32,29 +32,29 @@ static void take(struct value *held,
                  hlc_time stable)
 {
     static struct value out;
-    const struct cells a = cells_in(held);
-    const struct cells b = cells_in(news);
+    const struct crdt a = cells_in(held);
+    const struct crdt b = cells_in(news);
     struct writer w = writer_of(out.memory, SIZE);
-    cells_merge(&a, &b, had, stable, &w);
+    crdt_merge(&a, &b, had, stable, &w);
     REQUIRE(!w.failed);
     out.size = writer_size(&w);
     *held = out;
 }
 
-static struct cells_view view_of(const struct value *value, hlc_time now)
+static struct crdt_view view_of(const struct value *value, hlc_time now)
 {
-    const struct cells cells = cells_in(value);
-    struct cells_view view;
-    cells_view(&cells, now, &view);
+    const struct crdt crdt = cells_in(value);
+    struct crdt_view view;
+    crdt_view(&crdt, now, &view);
     return view;
 }
 
 static struct value add(const struct value *held, struct dot dot, int64_t by)
 {
     static struct value delta;
-    const struct cells cells = cells_in(held);
+    const struct crdt crdt = cells_in(held);
     struct writer w = writer_of(delta.memory, SIZE);
-    REQUIRE(cells_add(&cells, dot, by, true, &w) && !w.failed);
+    REQUIRE(crdt_add(&crdt, dot, by, true, &w) && !w.failed);
     delta.size = writer_size(&w);
     return delta;
 }
@@ -65,10 +65,10 @@ static struct value set(const struct value *held,
                         hlc_time expires)
 {
     static struct value delta;
-    const struct cells cells = cells_in(held);
+    const struct crdt crdt = cells_in(held);
     const struct version version = {.dot = dot, .is_tombstone = text == NULL, .expires = expires};
     struct writer w = writer_of(delta.memory, SIZE);
-    cells_replace(&cells, &version, text == NULL ? bytes_of(NULL, 0) : bytes_of_text(text), &w);
+    crdt_replace(&crdt, &version, text == NULL ? bytes_of(NULL, 0) : bytes_of_text(text), &w);
     REQUIRE(!w.failed);
     delta.size = writer_size(&w);
     return delta;
@@ -80,11 +80,11 @@ static struct value change(const struct value *held,
                            bool removes)
 {
     static struct value delta;
-    const struct cells cells = cells_in(held);
-    const struct cells_element element = {.name = bytes_of_text(member)};
-    const struct cells_change asked = {CELL_MEMBER, removes, &element, 1};
+    const struct crdt crdt = cells_in(held);
+    const struct crdt_element element = {.name = bytes_of_text(member)};
+    const struct crdt_change asked = {CRDT_ENTRY_MEMBER, removes, &element, 1};
     struct writer w = writer_of(delta.memory, SIZE);
-    (void)cells_change(&cells, dot, &asked, &w);
+    (void)crdt_change(&crdt, dot, &asked, &w);
     REQUIRE(!w.failed);
     delta.size = writer_size(&w);
     return delta;
@@ -103,7 +103,7 @@ TEST(what_two_sides_count_is_added_up)
     take(&b, &minus, &nothing, 0);
     take(&a, &b, &nothing, 0);
     take(&a, &b, &nothing, 0); /* Once more changes nothing. */
-    EXPECT(view_of(&a, 20).kind == CELLS_STRING && view_of(&a, 20).number == 11);
+    EXPECT(view_of(&a, 20).kind == CRDT_STRING && view_of(&a, 20).number == 11);
 }
 
 TEST(a_set_replaces_what_its_replica_had_seen_and_no_more)
@@ -126,7 +126,7 @@ TEST(a_set_replaces_what_its_replica_had_seen_and_no_more)
     EXPECT(view_of(&a, 40).number == 104);
     const struct value gone = set(&a, (struct dot){41, 1}, NULL, 0);
     take(&a, &gone, &nothing, 0);
-    EXPECT(view_of(&a, 50).kind == CELLS_NOTHING);
+    EXPECT(view_of(&a, 50).kind == CRDT_NOTHING);
     const struct value anew = add(&a, (struct dot){51, 1}, 2);
     take(&a, &anew, &nothing, 0);
     EXPECT(view_of(&a, 60).number == 2);
@@ -141,10 +141,10 @@ TEST(what_was_added_to_a_text_that_expires_goes_with_it)
     delta = add(&a, (struct dot){20, 1}, 1);
     take(&a, &delta, &nothing, 0);
     EXPECT(view_of(&a, 99).number == 2 && view_of(&a, 99).expires == 100);
-    EXPECT(view_of(&a, 100).kind == CELLS_NOTHING);
+    EXPECT(view_of(&a, 100).kind == CRDT_NOTHING);
     struct version version = {0};
-    const struct cells cells = cells_in(&a);
-    cells_describe(&cells, &version);
+    const struct crdt crdt = cells_in(&a);
+    crdt_describe(&crdt, &version);
     EXPECT(!version.is_tombstone && version.expires == 100);
     delta = add(&a, (struct dot){120, 1}, 7);
     take(&a, &delta, &nothing, 0);
@@ -155,11 +155,11 @@ TEST(what_was_added_to_a_text_that_expires_goes_with_it)
 static void put_sibling(struct value *held, struct dot dot, const char *text, hlc_time expires)
 {
     static struct value delta;
-    static const struct cells_context empty = {0};
-    const struct cells cells = cells_in(held);
+    static const struct crdt_context empty = {0};
+    const struct crdt crdt = cells_in(held);
     const struct version version = {.dot = dot, .expires = expires};
     struct writer w = writer_of(delta.memory, SIZE);
-    cells_replace_siblings(&cells, &version, bytes_of_text(text), &empty, &w);
+    crdt_replace_siblings(&crdt, &version, bytes_of_text(text), &empty, &w);
     REQUIRE(!w.failed);
     delta.size = writer_size(&w);
     take(held, &delta, &nothing, 0);
@@ -174,8 +174,8 @@ static void count(struct value *held, struct dot dot, int64_t by)
 static hlc_time expiry_of(const struct value *value)
 {
     struct version version = {0};
-    const struct cells cells = cells_in(value);
-    cells_describe(&cells, &version);
+    const struct crdt crdt = cells_in(value);
+    crdt_describe(&crdt, &version);
     return version.expires;
 }
 
@@ -187,7 +187,7 @@ TEST(a_count_expires_with_its_sibling)
     count(&a, (struct dot){20, 1}, -1);
     count(&a, (struct dot){21, 2}, -1);
     EXPECT(view_of(&a, 99).number == 98 && view_of(&a, 99).expires == 100);
-    EXPECT(view_of(&a, 100).kind == CELLS_NOTHING && expiry_of(&a) == 100);
+    EXPECT(view_of(&a, 100).kind == CRDT_NOTHING && expiry_of(&a) == 100);
     count(&a, (struct dot){120, 1}, 7);
     EXPECT(view_of(&a, 121).number == 7 && expiry_of(&a) == 0);
 }
@@ -198,9 +198,9 @@ TEST(a_count_of_version_1_that_has_outlived_its_sibling_keeps_its_value)
     static struct value delta;
     a.size = 0;
     put_sibling(&a, (struct dot){10, 1}, "100", 100);
-    const struct cells cells = cells_in(&a);
+    const struct crdt crdt = cells_in(&a);
     struct writer w = writer_of(delta.memory, SIZE);
-    EXPECT(cells_add(&cells, (struct dot){20, 1}, 5, false, &w));
+    EXPECT(crdt_add(&crdt, (struct dot){20, 1}, 5, false, &w));
     delta.size = writer_size(&w);
     take(&a, &delta, &nothing, 0);
     EXPECT(view_of(&a, 100).number == 5 && expiry_of(&a) == 0);
@@ -219,7 +219,7 @@ TEST(a_count_does_not_pass_to_an_older_sibling)
     EXPECT(view_of(&a, 100).number == 10 && view_of(&a, 100).expires == 200);
     count(&a, (struct dot){120, 1}, 1);
     EXPECT(view_of(&a, 199).number == 11);
-    EXPECT(view_of(&a, 200).kind == CELLS_NOTHING);
+    EXPECT(view_of(&a, 200).kind == CRDT_NOTHING);
 }
 
 TEST(a_key_lasts_as_long_as_its_longest_lived_sibling)
@@ -240,8 +240,8 @@ TEST(a_text_that_is_no_number_hides_what_others_have_counted_meanwhile)
     const struct value five = add(&b, (struct dot){11, 2}, 5);
     take(&a, &text, &nothing, 0);
     take(&a, &five, &nothing, 0);
-    const struct cells_view view = view_of(&a, 20);
-    EXPECT(view.kind == CELLS_STRING && !view.is_number);
+    const struct crdt_view view = view_of(&a, 20);
+    EXPECT(view.kind == CRDT_STRING && !view.is_number);
     EXPECT(bytes_equal(view.text, bytes_of_text("hello")));
 }
 
@@ -252,11 +252,11 @@ TEST(an_origin_whose_sum_is_full_is_told_so)
     a.size = 0;
     const struct value most = add(&a, (struct dot){10, 1}, INT64_MAX);
     take(&a, &most, &nothing, 0);
-    const struct cells cells = cells_in(&a);
+    const struct crdt crdt = cells_in(&a);
     struct writer w = writer_of(out.memory, SIZE);
-    EXPECT(!cells_add(&cells, (struct dot){11, 1}, 1, true, &w));
-    EXPECT(cells_add(&cells, (struct dot){11, 2}, 1, true,
-                     &w)); /* Another one's: shown as the most. */
+    EXPECT(!crdt_add(&crdt, (struct dot){11, 1}, 1, true, &w));
+    EXPECT(
+        crdt_add(&crdt, (struct dot){11, 2}, 1, true, &w)); /* Another one's: shown as the most. */
 }
 
 TEST(malformed_cells_are_refused)
@@ -267,16 +267,16 @@ TEST(malformed_cells_are_refused)
     take(&a, &delta, &nothing, 0);
     delta = add(&a, (struct dot){11, 1}, 1);
     take(&a, &delta, &nothing, 0);
-    struct cells cells;
-    EXPECT(cells_read(bytes_of(a.memory, a.size), &cells));
-    EXPECT(cells_read(bytes_of(NULL, 0), &cells) && cells.bytes.size == 0);
+    struct crdt crdt;
+    EXPECT(crdt_read(bytes_of(a.memory, a.size), &crdt));
+    EXPECT(crdt_read(bytes_of(NULL, 0), &crdt) && crdt.bytes.size == 0);
     for (size_t size = 1; size < a.size; size++) {
         const bool is_head = size == a.size - cells_in(&a).bytes.size;
-        const bool ends_with_cell = cells_read(bytes_of(a.memory, size), &cells);
-        EXPECT(!ends_with_cell || is_head || cells.bytes.size == 45);
+        const bool ends_with_cell = crdt_read(bytes_of(a.memory, size), &crdt);
+        EXPECT(!ends_with_cell || is_head || crdt.bytes.size == 45);
     }
     a.memory[8] = 200; /* More dots than a vector has. */
-    EXPECT(!cells_read(bytes_of(a.memory, a.size), &cells));
+    EXPECT(!crdt_read(bytes_of(a.memory, a.size), &crdt));
 }
 
 /* ---- replicas ---- */
@@ -392,8 +392,8 @@ TEST(replicas_that_have_met_the_same_writes_show_the_same)
         }
         for (size_t i = 0; i < REPLICAS; i++) {
             deliver_all(&run, i);
-            const struct cells_view view = view_of(&run.replicas[i].value, ALWAYS);
-            const struct cells_view first = view_of(&run.replicas[0].value, ALWAYS);
+            const struct crdt_view view = view_of(&run.replicas[i].value, ALWAYS);
+            const struct crdt_view first = view_of(&run.replicas[0].value, ALWAYS);
             EXPECT(view.number == run.added);
             EXPECT(view.member_count == first.member_count);
         }
@@ -416,15 +416,15 @@ struct sibling_run {
 };
 
 /* Writes a text, or deletes, with a context that some replica gave out, maybe long ago. */
-static void write_sibling(struct sibling_run *run, size_t at, const struct cells_context *context)
+static void write_sibling(struct sibling_run *run, size_t at, const struct crdt_context *context)
 {
     struct replica *replica = &run->replicas[at];
     struct write *write = &run->writes[at][run->counts[at]++];
-    const struct cells held = cells_in(&replica->value);
+    const struct crdt held = cells_in(&replica->value);
     const struct version version = {.dot = {++run->time, (origin_id)(at + 1)},
                                     .is_tombstone = prng_chance(&run->prng, 1, 5)};
     struct writer w = writer_of(write->delta.memory, SIZE);
-    cells_replace_siblings(&held, &version, bytes_of_text("text"), context, &w);
+    crdt_replace_siblings(&held, &version, bytes_of_text("text"), context, &w);
     REQUIRE(!w.failed);
     write->dot = version.dot;
     write->delta.size = writer_size(&w);
@@ -454,7 +454,7 @@ static void pass_all_on(struct sibling_run *run, size_t to)
     }
 }
 
-static void write_read_or_pass_on(struct sibling_run *run, struct cells_context *context)
+static void write_read_or_pass_on(struct sibling_run *run, struct crdt_context *context)
 {
     const size_t a = prng_below(&run->prng, REPLICAS);
     const size_t b = prng_below(&run->prng, REPLICAS);
@@ -462,8 +462,8 @@ static void write_read_or_pass_on(struct sibling_run *run, struct cells_context 
     if (what == 0 && run->time < TEXTS_MAX) {
         write_sibling(run, a, context);
     } else if (what < 3) {
-        const struct cells cells = cells_in(&run->replicas[a].value);
-        cells_context_of(&cells, 0, context);
+        const struct crdt crdt = cells_in(&run->replicas[a].value);
+        crdt_context_of(&crdt, 0, context);
     } else if (run->replicas[a].next[b] < run->counts[b]) {
         pass_on(run, a, b);
     }
@@ -472,10 +472,10 @@ static void write_read_or_pass_on(struct sibling_run *run, struct cells_context 
 /* Returns false when a replica shows anything but the texts that nobody has replaced. */
 static bool shows_siblings(const struct sibling_run *run, const struct replica *replica)
 {
-    struct cells_context context;
-    const struct cells cells = cells_in(&replica->value);
+    struct crdt_context context;
+    const struct crdt crdt = cells_in(&replica->value);
     size_t at = 0;
-    cells_context_of(&cells, ALWAYS, &context);
+    crdt_context_of(&crdt, ALWAYS, &context);
     for (hlc_time time = 1; time <= run->time; time++) {
         if (run->is_text[time] && !run->is_replaced[time]) {
             if (at == context.count || context.dots[at++].hlc != time) {
@@ -492,7 +492,7 @@ TEST(siblings_are_exactly_the_texts_that_nobody_had_read_and_replaced)
     for (uint64_t seed = 1; seed <= 60; seed++) {
         memset(&run, 0, sizeof run);
         prng_init(&run.prng, seed);
-        struct cells_context contexts[4] = {{0}};
+        struct crdt_context contexts[4] = {{0}};
         make_writes(run.writes);
         for (size_t i = 0; i < 300; i++) {
             write_read_or_pass_on(&run, &contexts[prng_below(&run.prng, 4)]);
@@ -507,18 +507,18 @@ TEST(siblings_are_exactly_the_texts_that_nobody_had_read_and_replaced)
 
 TEST(a_context_is_a_text_that_cannot_be_mangled_unnoticed_into_none)
 {
-    const struct cells_context context = {.count = 3, .dots = {{5, 1}, {5, 2}, {UINT64_MAX, 3}}};
-    struct cells_context parsed;
-    char text[CELLS_CONTEXT_TEXT_MAX];
-    const size_t size = cells_context_print(&context, text);
-    EXPECT(cells_context_parse(bytes_of(text, size), &parsed) && parsed.count == 3);
+    const struct crdt_context context = {.count = 3, .dots = {{5, 1}, {5, 2}, {UINT64_MAX, 3}}};
+    struct crdt_context parsed;
+    char text[CRDT_CONTEXT_TEXT_MAX];
+    const size_t size = crdt_context_print(&context, text);
+    EXPECT(crdt_context_parse(bytes_of(text, size), &parsed) && parsed.count == 3);
     EXPECT(dot_compare(parsed.dots[2], context.dots[2]) == 0);
-    EXPECT(cells_context_parse(bytes_of(NULL, 0), &parsed) && parsed.count == 0);
+    EXPECT(crdt_context_parse(bytes_of(NULL, 0), &parsed) && parsed.count == 0);
     const char *wrong[] = {"1",           "1.",      ".1",      "1.0",  "1.5_",
                            "1.5_1.5",     "2.5_1.5", "g.5",     "1.5 ", "1.10000000000000000",
                            "100000000.1", "_",       "1.5__2.5"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        EXPECT(!cells_context_parse(bytes_of_text(wrong[i]), &parsed));
+        EXPECT(!crdt_context_parse(bytes_of_text(wrong[i]), &parsed));
     }
 }
 
@@ -536,12 +536,12 @@ TEST(texts_are_ordered_as_plain_versions_are)
             version.stamp = (struct dot){time - prng_between(&prng, 1, 5), 2};
         }
         struct writer w = writer_of(delta.memory, SIZE);
-        cells_of_version(&version, bytes_of(NULL, 0), &w);
+        crdt_of_version(&version, bytes_of(NULL, 0), &w);
         delta.size = writer_size(&w);
         take(&held, &delta, &nothing, 0);
         newest = version_replaces(&newest, &version, &nothing) ? version : newest;
-        const struct cells cells = cells_in(&held);
-        const struct version text = cells_text_version(&cells);
+        const struct crdt crdt = cells_in(&held);
+        const struct version text = crdt_text_version(&crdt);
         EXPECT(version_compare(&text, &newest) == 0);
     }
 }

@@ -104,7 +104,7 @@ TEST(a_rollback_is_found_even_after_new_heartbeats)
     life.rollback = rollback_baseline(&core);
     EXPECT(!report(1, 10, 10).is_rolled_back && report(1, 11, 10).is_rolled_back);
     view.first_stamp = 30;
-    leaderless_beat(&core, 30);
+    leaderless_heartbeat(&core, 30);
     EXPECT(!report(1, 30, 10).is_rolled_back && report(1, 29, 10).is_rolled_back);
 }
 
@@ -116,7 +116,7 @@ TEST(a_fetched_vector_with_an_own_heartbeat_leaves_no_write_pending)
     leaderless_write(&core, &(struct origin_operation){.hlc = 20});
     EXPECT(!leaderless_has_applied_own(&core));
     leaderless_applied(&core, (struct dot){20, 1});
-    leaderless_beat(&core, 30);
+    leaderless_heartbeat(&core, 30);
     leaderless_jump(&core, &(struct vector){.count = 1, .entries = {{30, 1}}});
     step((struct life_event){.kind = LIFE_VECTOR_ADOPTED});
     EXPECT(leaderless_own(&core)->logged == 30 && leaderless_has_applied_own(&core));

@@ -77,9 +77,9 @@ TEST(one_asks_the_nearest_and_returns_what_that_has)
     token_need(&token, 5, (struct dot){90, 2});
     struct read_round round = begun(LEADERLESS_ONE, &token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+");
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     answer(&round, 1, 40, 50);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
     EXPECT(round.chosen.dot.hlc == 40 && round.source == 1);
     EXPECT_ASKED(&round, &holders, 0, "");
 }
@@ -92,14 +92,14 @@ TEST(a_causal_read_asks_the_others_when_something_is_missing)
     struct read_round round = begun(LEADERLESS_CAUSAL, &token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+");
     answer(&round, 1, 40, 59);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT(round.missing.hlc == 60 && round.missing.origin == 2);
     EXPECT_ASKED(&round, &holders, 0, "2+3+");
     answer(&round, 3, 40, 59);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     answer(&round, 2, 60, 60);
     /* The value is not with it: ask for it at once. */
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, 0, "2+");
 }
 
@@ -111,8 +111,8 @@ TEST(a_causal_read_says_what_nobody_had)
     struct read_round round = begun(LEADERLESS_CAUSAL, &token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+");
     answer(&round, 1, 40, 50);
-    EXPECT(read_round_judge(&round, &holders, DEADLINE - 1) == READ_WAITS);
-    EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNSATISFIED);
+    EXPECT(read_round_decide(&round, &holders, DEADLINE - 1) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, DEADLINE) == READ_UNSATISFIED);
     EXPECT(round.missing.hlc == 60 && round.missing.origin == 3);
 }
 
@@ -122,18 +122,18 @@ TEST(a_quorum_read_writes_back_before_it_returns)
     struct read_round round = begun(LEADERLESS_QUORUM, &no_token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+2");
     answer(&round, 1, 40, 50);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     answer(&round, 2, 30, 35);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, 0, "2!");
     EXPECT_ASKED(&round, &holders, RETRY - 1, "");
     EXPECT_ASKED(&round, &holders, RETRY, "2!3!"); /* The third may be faster. */
     answer(&round, 3, 30, 35);                     /* It has not taken it. */
-    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, RETRY) == READ_WAITS);
     answer(&round, 3, 0, 35);
-    EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNAVAILABLE);
+    EXPECT(read_round_decide(&round, &holders, DEADLINE) == READ_UNAVAILABLE);
     answer(&round, 2, 40, 35);
-    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, RETRY) == READ_DONE);
     EXPECT(round.chosen.dot.hlc == 40 && round.source == 1);
 }
 
@@ -144,9 +144,9 @@ TEST(replicas_that_agree_need_no_write_back)
     EXPECT_ASKED(&round, &holders, 0, "1+23");
     answer(&round, 1, 40, 50);
     answer(&round, 2, 40, 50);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     answer(&round, 3, 40, 50);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
 }
 
 TEST(what_one_has_and_another_has_purged_is_dead)
@@ -156,14 +156,14 @@ TEST(what_one_has_and_another_has_purged_is_dead)
     EXPECT_ASKED(&round, &holders, 0, "1+2");
     answer(&round, 1, 40, 45); /* Before the deletion came. */
     answer(&round, 2, 0, 60);  /* After it was forgotten. */
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
     EXPECT(!version_exists(&round.chosen) && round.source == NODE_NONE);
     /* One who lacks it because it has not come yet says nothing. */
     round = begun(LEADERLESS_QUORUM, &no_token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+2");
     answer(&round, 1, 40, 45);
     answer(&round, 2, 0, 39);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT(round.chosen.dot.hlc == 40);
 }
 
@@ -176,10 +176,10 @@ TEST(a_quorum_read_covers_the_token_with_all_answers_together)
     EXPECT_ASKED(&round, &holders, 0, "1+2");
     answer(&round, 1, 40, 45);
     answer(&round, 2, 40, 45);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, 0, "3+");
     answer(&round, 3, 40, 60);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
 }
 
 TEST(who_does_not_answer_is_asked_again_with_the_others)
@@ -194,7 +194,7 @@ TEST(who_does_not_answer_is_asked_again_with_the_others)
     round = begun(LEADERLESS_CAUSAL, &no_token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+");
     EXPECT_ASKED(&round, &gone, 1, "2");
-    EXPECT(read_round_judge(&round, &gone, DEADLINE) == READ_UNAVAILABLE);
+    EXPECT(read_round_decide(&round, &gone, DEADLINE) == READ_UNAVAILABLE);
 }
 
 TEST(who_has_answered_is_not_asked_again_for_others)
@@ -219,7 +219,7 @@ TEST(a_slow_read_gets_the_value_although_one_of_its_holders_dies)
     answer(&round, 3, 50, 50);
     answer(&round, 2, 50, 50);
     holders.members[2].is_live = false;
-    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, RETRY) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, RETRY, "2+");
 }
 
@@ -231,10 +231,10 @@ static struct read_round lose_the_source(const struct token *token, struct holde
     REQUIRE(strcmp(asked(&round, holders, 0, said), "1+2") == 0);
     answer(&round, 1, 40, 40);
     answer(&round, 2, 50, 50);
-    REQUIRE(read_round_judge(&round, holders, 0) == READ_WAITS);
+    REQUIRE(read_round_decide(&round, holders, 0) == READ_WAITS);
     REQUIRE(strcmp(asked(&round, holders, 0, said), "2+") == 0);
     holders->members[1].is_live = false;
-    REQUIRE(read_round_judge(&round, holders, RETRY) == READ_WAITS);
+    REQUIRE(read_round_decide(&round, holders, RETRY) == READ_WAITS);
     return round;
 }
 
@@ -244,9 +244,9 @@ TEST(a_read_asks_another_majority_when_the_only_source_of_its_value_is_lost)
     struct read_round round = lose_the_source(&no_token, &holders);
     EXPECT_ASKED(&round, &holders, RETRY, "1+3");
     answer(&round, 1, 40, 40);
-    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, RETRY) == READ_WAITS);
     answer(&round, 3, 40, 40);
-    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_DONE && round.chosen.dot.hlc == 40);
+    EXPECT(read_round_decide(&round, &holders, RETRY) == READ_DONE && round.chosen.dot.hlc == 40);
 }
 
 TEST(the_answer_of_a_lost_source_no_longer_covers_the_token)
@@ -258,7 +258,7 @@ TEST(the_answer_of_a_lost_source_no_longer_covers_the_token)
     EXPECT_ASKED(&round, &holders, RETRY, "1+3");
     answer(&round, 1, 40, 40);
     answer(&round, 3, 40, 40);
-    EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNSATISFIED);
+    EXPECT(read_round_decide(&round, &holders, DEADLINE) == READ_UNSATISFIED);
 }
 
 TEST(a_read_finds_nothing_when_the_only_source_of_a_counter_is_lost)
@@ -275,11 +275,11 @@ TEST(a_read_finds_nothing_when_the_only_source_of_a_counter_is_lost)
                                                       .applied = &state,
                                                       .state = &state});
     holders.members[1].is_live = false;
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, 0, "1+3");
     answer(&round, 1, 0, 40);
     answer(&round, 3, 0, 40);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE && !version_exists(&round.chosen));
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE && !version_exists(&round.chosen));
 }
 
 TEST(a_read_asks_a_second_holder_of_the_value_when_the_first_is_lost)
@@ -294,10 +294,10 @@ TEST(a_read_asks_a_second_holder_of_the_value_when_the_first_is_lost)
     answer(&round, 1, 40, 40);
     answer(&round, 2, 50, 50);
     answer(&round, 3, 50, 50);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, 0, "3+");
     holders.members[2].is_live = false;
-    EXPECT(read_round_judge(&round, &holders, 1) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 1) == READ_WAITS);
     EXPECT_ASKED(&round, &holders, 1, "2+");
 }
 
@@ -314,7 +314,7 @@ TEST(a_read_asks_so_many_replicas_and_no_more)
         struct read_ask ask;
         EXPECT(read_round_next(&round, &holders, 0, &ask) == (node <= REPLICAS_MAX));
     }
-    EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNAVAILABLE);
+    EXPECT(read_round_decide(&round, &holders, DEADLINE) == READ_UNAVAILABLE);
 }
 
 /* Two questions had overtaken each other: the answer to the second one, given first, took the place
@@ -333,7 +333,7 @@ TEST(an_older_answer_does_not_undo_a_newer_one)
         .node = 1, .number = 1, .applied = &newer, .version = {.dot = {60, 3}}, .has_value = true};
     read_round_answered(&round, &first);
     answer(&round, 1, 40, 45); /* To the second question. */
-    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, RETRY) == READ_WAITS);
     EXPECT(round.chosen.dot.hlc == 60 && round.source == 1);
 }
 
@@ -349,10 +349,10 @@ TEST(answers_to_nothing_that_was_asked_do_not_count)
     read_round_answered(&round, &wrong);
     wrong.number = 2;
     read_round_answered(&round, &wrong);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_WAITS);
     wrong.number = 1;
     read_round_answered(&round, &wrong);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
 }
 
 TEST(a_token_or_an_answer_from_a_newer_map_needs_that_map)
@@ -368,14 +368,14 @@ TEST(a_token_or_an_answer_from_a_newer_map_needs_that_map)
     const struct read_answer newer = {
         .node = 1, .number = 1, .map_version = 2, .applied = &applied};
     read_round_answered(&round, &newer);
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_NEEDS_MAP);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_NEEDS_MAP);
     EXPECT_ASKED(&round, &holders, RETRY, "");
     round.places[0].asked++;
     answer(&round, 1, 0, 0); /* From an older map: the newest counts. */
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_NEEDS_MAP);
-    EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNAVAILABLE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_NEEDS_MAP);
+    EXPECT(read_round_decide(&round, &holders, DEADLINE) == READ_UNAVAILABLE);
     holders.map_version = 2;
-    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE);
+    EXPECT(read_round_decide(&round, &holders, 0) == READ_DONE);
 }
 
 TEST(too_few_live_replicas_refuse_a_read)

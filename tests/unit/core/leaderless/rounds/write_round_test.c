@@ -47,12 +47,12 @@ TEST(a_quorum_write_is_done_when_a_majority_has_it)
     struct write_round round = begun(&holders);
     confirm(&round, 1, 50);
     confirm(&round, 1, 50); /* Twice the same. */
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS);
     confirm(&round, 9, 50); /* No replica. */
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS);
     confirm(&round, 3, 50);
     EXPECT(write_round_has(&round, 3) && !write_round_has(&round, 2));
-    EXPECT(write_round_judge(&round, &holders, DEADLINE) == WRITE_DONE);
+    EXPECT(write_round_decide(&round, &holders, DEADLINE) == WRITE_DONE);
 }
 
 TEST(at_the_deadline_the_outcome_is_unknown)
@@ -60,8 +60,8 @@ TEST(at_the_deadline_the_outcome_is_unknown)
     const struct holders holders = live_holders(3);
     struct write_round round = begun(&holders);
     confirm(&round, 1, 50);
-    EXPECT(write_round_judge(&round, &holders, DEADLINE - 1) == WRITE_WAITS);
-    EXPECT(write_round_judge(&round, &holders, DEADLINE) == WRITE_UNKNOWN);
+    EXPECT(write_round_decide(&round, &holders, DEADLINE - 1) == WRITE_WAITS);
+    EXPECT(write_round_decide(&round, &holders, DEADLINE) == WRITE_UNKNOWN);
 }
 
 TEST(a_confirmation_of_another_write_does_not_count)
@@ -70,7 +70,7 @@ TEST(a_confirmation_of_another_write_does_not_count)
     struct write_round round = begun(&holders);
     confirm(&round, 1, 50);
     confirm(&round, 2, 49);
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS);
 }
 
 TEST(a_replica_that_holds_nothing_has_forgotten_a_newer_deletion)
@@ -88,14 +88,14 @@ TEST(a_quorum_is_counted_by_the_newest_map)
     confirm(&round, 1, 50);
     const struct write_confirm newer = {.node = 2, .map_version = 2, .dot = {50, 1}};
     write_round_confirmed(&round, &newer);
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_NEEDS_MAP);
-    EXPECT(write_round_judge(&round, &holders, DEADLINE) == WRITE_UNKNOWN);
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_NEEDS_MAP);
+    EXPECT(write_round_decide(&round, &holders, DEADLINE) == WRITE_UNKNOWN);
     struct holders next = live_holders(3); /* 4 has taken the place of 1. */
     next.map_version = 2;
     next.members[0].node = 4;
-    EXPECT(write_round_judge(&round, &next, 0) == WRITE_WAITS);
+    EXPECT(write_round_decide(&round, &next, 0) == WRITE_WAITS);
     confirm(&round, 4, 50);
-    EXPECT(write_round_judge(&round, &next, 0) == WRITE_DONE);
+    EXPECT(write_round_decide(&round, &next, 0) == WRITE_DONE);
 }
 
 TEST(replicas_are_asked_again_and_one_needs_nobody_else)
@@ -108,9 +108,9 @@ TEST(replicas_are_asked_again_and_one_needs_nobody_else)
     EXPECT(write_round_begin(&round, LEADERLESS_ONE, &holders, 0, DEADLINE) == Q_OK);
     write_round_stamped(&round, (struct dot){50, 1});
     EXPECT(!write_round_is_due(&round, 10));
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS); /* Not durable here. */
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS); /* Not durable here. */
     confirm(&round, 1, 50);
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_DONE);
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_DONE);
 }
 
 TEST(a_coordinator_that_has_left_asks_the_replicas)
@@ -123,10 +123,10 @@ TEST(a_coordinator_that_has_left_asks_the_replicas)
         write_round_stamped(&round, (struct dot){50, 1});
         holders.members[0].is_now = false;
         confirm(&round, 1, 50);
-        EXPECT(write_round_judge(&round, &holders, 10) == WRITE_WAITS);
+        EXPECT(write_round_decide(&round, &holders, 10) == WRITE_WAITS);
         EXPECT(write_round_is_due(&round, 10));
         confirm(&round, 2, 50);
-        EXPECT(write_round_judge(&round, &holders, 10) == WRITE_DONE);
+        EXPECT(write_round_decide(&round, &holders, 10) == WRITE_DONE);
     }
 }
 
@@ -138,7 +138,7 @@ TEST(more_replicas_than_there_can_be_confirm_nothing)
         confirm(&round, node, 50);
     }
     EXPECT(round.confirmed_count == REPLICAS_MAX && !write_round_has(&round, 11 + REPLICAS_MAX));
-    EXPECT(write_round_judge(&round, &holders, 0) == WRITE_WAITS);
+    EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS);
 }
 
 TEST_MAIN(CASE(too_few_live_replicas_refuse_a_write_before_it_is_made),

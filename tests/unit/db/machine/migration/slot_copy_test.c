@@ -42,7 +42,7 @@ static void move_open(struct move *move, uint32_t purge_max)
     move->target.machine.purge_max = purge_max;
     bench_use_trees(&move->target);
     hand_over(move, &move->source, 0);
-    const struct handover_tables *tables = move->source.machine.handover.tables;
+    const struct migration_tables *tables = move->source.machine.ownership.tables;
     for (unsigned found = 0, n = 0; found < KEY_COUNT; n++) {
         (void)snprintf(move->keys[found], sizeof move->keys[found], "{%u}%u", n / 2, n % 2);
         const struct bytes key = T(move->keys[found]);
@@ -72,19 +72,19 @@ static void begin_copy(struct move *move)
 static int64_t offer(struct move *move, uint32_t number)
 {
     const struct slot_copy_status *status = slot_copy_status(move->copy);
-    uint8_t heads[HANDOVER_HEAD_SIZE + COPY_HEAD_SIZE];
+    uint8_t heads[MIGRATION_HEAD_SIZE + COPY_HEAD_SIZE];
     struct writer w = writer_of(heads, sizeof heads);
-    handover_head_write(&w, &(struct handover_head){.index = TAKER,
-                                                    .giver = GIVER,
-                                                    .end = status->end,
-                                                    .is_last = status->is_complete});
+    migration_head_write(&w, &(struct migration_head){.index = TAKER,
+                                                      .giver = GIVER,
+                                                      .end = status->end,
+                                                      .is_last = status->is_complete});
     struct copy_head head = move->head;
     head.part = number;
     copy_head_write(&w, &head);
     const struct request request = {.op = OP_STAGE,
                                     ARGS(buf_bytes(&move->plan),
-                                         bytes_of(heads, HANDOVER_HEAD_SIZE),
-                                         bytes_of(heads + HANDOVER_HEAD_SIZE, COPY_HEAD_SIZE),
+                                         bytes_of(heads, MIGRATION_HEAD_SIZE),
+                                         bytes_of(heads + MIGRATION_HEAD_SIZE, COPY_HEAD_SIZE),
                                          buf_bytes(slot_copy_records(move->copy, TAKER)))};
     move->target.ms = move->source.ms;
     const struct reply_item reply = write_one(&move->target, request);
@@ -128,7 +128,7 @@ static uint64_t finish(struct move *move)
 {
     const uint64_t before = slot_copy_status(move->copy)->produced;
     hand_over(move, &move->source,
-              (int64_t)SLOT_COUNT << 16 | (move->is_version_4 ? 0 : HANDOVER_KEEPS_FROZEN));
+              (int64_t)SLOT_COUNT << 16 | (move->is_version_4 ? 0 : MIGRATION_KEEPS_FROZEN));
     while (!slot_copy_status(move->copy)->is_complete) {
         send_part(move, 300, true);
         move->source.ms += 1;
@@ -194,7 +194,7 @@ static void expect_no_rows(struct bench *bench)
 
 static void expect_same_keys_and_no_other_rows(struct move *move)
 {
-    move->source.machine.handover.frozen = 0; /* So that it can be read. */
+    move->source.machine.ownership.frozen = 0; /* So that it can be read. */
     move->target.ms = move->source.ms;
     (void)write_one(&move->target, (struct request){.op = OP_TICK});
     for (size_t i = 0; i + 1 < KEY_COUNT; i++) {
@@ -244,7 +244,7 @@ TEST(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_written_mea
             }
         }
         (void)finish(&move);
-        EXPECT(move.target.machine.handover.received[GIVER] == SLOT_COUNT);
+        EXPECT(move.target.machine.ownership.received[GIVER] == SLOT_COUNT);
         expect_same_keys_and_no_other_rows(&move);
         move_close(&move);
     }
@@ -279,8 +279,8 @@ TEST(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy)
     struct move move;
     stage_large_key(&move);
     EXPECT(rows_of_space(&move.target, SPACE_PAGE) > 200);
-    hand_over(&move, &move.target, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE);
-    EXPECT(handover_is_settled(&move.target.machine.handover));
+    hand_over(&move, &move.target, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | MIGRATION_SETTLE);
+    EXPECT(migration_is_settled(&move.target.machine.ownership));
     expect_no_rows(&move.target);
     move_close(&move);
 }
@@ -351,7 +351,7 @@ TEST(the_source_does_not_report_the_expiry_of_a_key_that_the_target_may_own)
         move.target.ms = move.source.ms += 5000;
         EXPECT(tick_often(&move.source) == (is_version_4 ? 2 : 1));
         EXPECT(tick_often(&move.target) == 1);
-        hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE);
+        hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | MIGRATION_SETTLE);
         expect_no_rows(&move.source);
         move_close(&move);
     }
@@ -390,7 +390,7 @@ TEST(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay)
             &move.source,
             (struct request){.op = OP_SET, ARGS(T(key), bytes_of(value, sizeof value))});
     }
-    hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_BOUNDED);
+    hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | MIGRATION_BOUNDED);
     EXPECT(rows_of_space(&move.source, SPACE_KEY) == 28);
     for (int64_t halvings = 1; halvings <= 3; halvings++) {
         (void)write_one(&move.source,
@@ -400,7 +400,7 @@ TEST(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay)
     for (int i = 0; i < 2; i++) {
         (void)write_one(&move.source, (struct request){.op = OP_CLEAN});
     }
-    EXPECT(handover_is_done(&move.source.machine.handover));
+    EXPECT(migration_is_done(&move.source.machine.ownership));
     EXPECT(rows_of_space(&move.source, SPACE_KEY) == 20);
     move_close(&move);
 }

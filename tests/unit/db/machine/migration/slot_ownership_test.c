@@ -26,14 +26,14 @@ TEST(a_part_that_comes_again_does_not_undo_what_was_written_since)
     const struct request freeze = {
         .op = OP_HAND_OVER, .a = GIVER, .b = (int64_t)SLOT_COUNT << 16, ARGS(buf_bytes(&plan))};
     EXPECT(write_one(&giver, freeze).kind == REPLY_STATUS);
-    struct handover_cursor cursor = {0};
-    REQUIRE(handover_copy_rows(&giver.machine, TAKER, 1 << 20, 1000, &cursor, &rows) == Q_OK);
+    struct migration_cursor cursor = {0};
+    REQUIRE(migration_copy_rows(&giver.machine, TAKER, 1 << 20, 1000, &cursor, &rows) == Q_OK);
 
-    uint8_t head[HANDOVER_HEAD_SIZE];
+    uint8_t head[MIGRATION_HEAD_SIZE];
     struct writer w = writer_of(head, sizeof head);
-    handover_head_write(&w,
-                        &(struct handover_head){
-                            .index = TAKER, .giver = GIVER, .end = SLOT_COUNT, .is_last = true});
+    migration_head_write(&w,
+                         &(struct migration_head){
+                             .index = TAKER, .giver = GIVER, .end = SLOT_COUNT, .is_last = true});
     const struct request take = {
         .op = OP_TAKE, ARGS(buf_bytes(&plan), bytes_of(head, sizeof head), buf_bytes(&rows))};
     EXPECT(write_one(&taker, take).kind == REPLY_STATUS);
@@ -57,18 +57,18 @@ static size_t give_in_parts(struct bench *giver,
     const struct request freeze = {
         .op = OP_HAND_OVER, .a = GIVER, .b = (int64_t)SLOT_COUNT << 16, ARGS(plan)};
     REQUIRE(write_one(giver, freeze).kind == REPLY_STATUS);
-    struct handover_cursor cursor = {0};
+    struct migration_cursor cursor = {0};
     size_t parts = 0;
     for (; !cursor.is_at_end; parts++) {
         struct buf rows = {0};
-        REQUIRE(handover_copy_rows(&giver->machine, TAKER, 2000, 1000, &cursor, &rows) == Q_OK);
+        REQUIRE(migration_copy_rows(&giver->machine, TAKER, 2000, 1000, &cursor, &rows) == Q_OK);
         REQUIRE(buf_size(&rows) < 4000);
-        uint8_t head[HANDOVER_HEAD_SIZE];
+        uint8_t head[MIGRATION_HEAD_SIZE];
         struct writer w = writer_of(head, sizeof head);
-        handover_head_write(&w, &(struct handover_head){.index = TAKER,
-                                                        .giver = GIVER,
-                                                        .end = SLOT_COUNT,
-                                                        .is_last = cursor.is_at_end});
+        migration_head_write(&w, &(struct migration_head){.index = TAKER,
+                                                          .giver = GIVER,
+                                                          .end = SLOT_COUNT,
+                                                          .is_last = cursor.is_at_end});
         const struct request take = {.op = OP_TAKE,
                                      ARGS(plan, bytes_of(head, sizeof head), buf_bytes(&rows))};
         REQUIRE(write_one(taker, take).kind == REPLY_STATUS);
@@ -166,7 +166,7 @@ TEST(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpack
     }
     const struct request freeze = {
         .op = OP_HAND_OVER, .a = GIVER, .b = (int64_t)SLOT_COUNT << 16, ARGS(buf_bytes(&plan))};
-    while (write_one(&giver, freeze).kind == REPLY_STATUS && giver.machine.handover.frozen == 0) {
+    while (write_one(&giver, freeze).kind == REPLY_STATUS && giver.machine.ownership.frozen == 0) {
         machine_deinit(&giver.machine);
         REQUIRE(machine_init(&giver.machine, giver.engine, 1) == Q_OK);
         REQUIRE(count_with_id(&giver, key, 7) == 8);

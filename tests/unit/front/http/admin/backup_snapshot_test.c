@@ -47,19 +47,19 @@ static bool is_refused(
 
 static void end_opening(struct bench *bench, int result, node_id leader)
 {
-    struct cut_opening *opening = bench->node.cut_opening;
+    struct backup_opening *opening = bench->node.cut_opening;
     REQUIRE(opening != NULL);
     bench->node.cut_opening = NULL;
     opening->result = result;
     opening->leader = leader;
-    opening->cut = (struct node_cut){
+    opening->cut = (struct node_backup){
         .id = 77, .group = opening->group, .index = 12, .term = 4, .time_ms = 1700000000000};
     opening->done(opening);
 }
 
 static void end_page(struct bench *bench, int result, const char *text)
 {
-    struct cut_page *page = bench->node.cut_page;
+    struct backup_page *page = bench->node.cut_page;
     REQUIRE(page != NULL);
     bench->node.cut_page = NULL;
     page->result = result;
@@ -101,17 +101,17 @@ TEST(pages_are_asked_for_by_slots_and_answered_as_bytes)
 {
     struct bench *bench = new_bench();
     ask(bench, "GET", "/cuts/5/records?page=2&from=100&to=200&alive=99");
-    const struct cut_page *page = bench->node.cut_page;
+    const struct backup_page *page = bench->node.cut_page;
     REQUIRE(page != NULL);
     EXPECT(page->cut == 5 && page->number == 2 && page->slot_from == 100 && page->slot_to == 200);
-    EXPECT(page->alive_ms == 99 && page->content == CUT_RECORDS);
+    EXPECT(page->alive_ms == 99 && page->content == BACKUP_RECORDS);
     end_page(bench, Q_OK, "some bytes");
     EXPECT(got(bench, 200, "Content-Type: application/octet-stream\r\nContent-Length: 10\r\n"));
     ask(bench, "GET", "/cuts/5/slots");
     page = bench->node.cut_page;
     REQUIRE(page != NULL);
-    EXPECT(page->number == 0 && page->slot_from == 0 && page->slot_to == CUT_SLOT_END);
-    EXPECT(page->content == CUT_SLOTS);
+    EXPECT(page->number == 0 && page->slot_from == 0 && page->slot_to == BACKUP_SLOT_END);
+    EXPECT(page->content == BACKUP_SLOTS);
     end_page(bench, Q_ENOTFOUND, "");
     EXPECT(got(bench, 404, "\"cut_gone\""));
     ask(bench, "GET", "/cuts/5/slots?page=7");

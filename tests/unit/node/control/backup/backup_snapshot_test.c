@@ -15,11 +15,11 @@
 /* ---- asking ---- */
 
 struct opened {
-    struct cut_opening opening;
+    struct backup_opening opening;
     int count;
 };
 
-static void on_opened(struct cut_opening *opening)
+static void on_opened(struct backup_opening *opening)
 {
     struct opened *opened = opening->owner;
     opened->count++;
@@ -29,7 +29,7 @@ static void ask_cut(struct world *world, node_id id, struct opened *opened)
 {
     *opened =
         (struct opened){.opening = {.group = GROUP_FIRST, .done = on_opened, .owner = opened}};
-    node_cut_open(world->places[id].node->control, &opened->opening);
+    node_backup_open(world->places[id].node->control, &opened->opening);
 }
 
 static int wait_cut(struct world *world, node_id id, struct opened *opened)
@@ -43,13 +43,13 @@ static int wait_cut(struct world *world, node_id id, struct opened *opened)
 }
 
 struct read {
-    struct cut_page page;
+    struct backup_page page;
     int count;
     struct buf bytes;
     size_t pages;
 };
 
-static void on_page(struct cut_page *page)
+static void on_page(struct backup_page *page)
 {
     struct read *read = page->owner;
     read->count++;
@@ -62,19 +62,19 @@ static void on_page(struct cut_page *page)
 static void ask_page(struct world *world,
                      node_id id,
                      struct read *read,
-                     const struct cut_page *wanted)
+                     const struct backup_page *wanted)
 {
     read->page = *wanted;
     read->page.done = on_page;
     read->page.owner = read;
     read->count = 0;
-    node_cut_read(world->places[id].node->control, &read->page);
+    node_backup_read(world->places[id].node->control, &read->page);
 }
 
 static int wait_page(struct world *world,
                      node_id id,
                      struct read *read,
-                     const struct cut_page *wanted)
+                     const struct backup_page *wanted)
 {
     ask_page(world, id, read, wanted);
     for (int i = 0; i < 10000 && read->count == 0; i++) {
@@ -96,7 +96,7 @@ struct seen {
 static struct seen finish_run(struct world *world,
                               node_id id,
                               struct read *read,
-                              struct cut_page run)
+                              struct backup_page run)
 {
     struct seen seen = {0};
     for (;;) {
@@ -120,17 +120,20 @@ static struct seen finish_run(struct world *world,
     }
 }
 
-static struct seen read_run(struct world *world, node_id id, struct read *read, struct cut_page run)
+static struct seen read_run(struct world *world,
+                            node_id id,
+                            struct read *read,
+                            struct backup_page run)
 {
     buf_clear(&read->bytes);
     read->pages = 0;
     return finish_run(world, id, read, run);
 }
 
-static struct cut_page run_of(const struct opened *opened, enum cut_content content)
+static struct backup_page run_of(const struct opened *opened, enum backup_content content)
 {
-    return (struct cut_page){
-        .cut = opened->opening.cut.id, .content = content, .slot_to = CUT_SLOT_END};
+    return (struct backup_page){
+        .cut = opened->opening.cut.id, .content = content, .slot_to = BACKUP_SLOT_END};
 }
 
 /* ---- writing ---- */
@@ -193,23 +196,23 @@ TEST(a_cut_stays_what_it_was_and_its_slots_add_up)
     push(&world, leader, "list", bytes_of_text("two"));
     add_fields(&world, leader, 0);
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
-    const struct node_cut cut = opened.opening.cut;
+    const struct node_backup cut = opened.opening.cut;
     EXPECT(cut.id > 0 && cut.id < UINT64_C(1) << 53 && cut.group == GROUP_FIRST);
     EXPECT(cut.index == node_raft(world.places[leader].node->groups, GROUP_FIRST)->applied_index);
-    const struct seen before = read_run(&world, leader, &read, run_of(&opened, CUT_RECORDS));
+    const struct seen before = read_run(&world, leader, &read, run_of(&opened, BACKUP_RECORDS));
     for (int i = 100; i < 400; i++) {
         set(&world, leader, i, bytes_of_text("after"), 0);
     }
     push(&world, leader, "list", bytes_of_text("three"));
     add_fields(&world, leader, 50);
-    const struct seen after = read_run(&world, leader, &read, run_of(&opened, CUT_RECORDS));
-    const struct seen sums = read_run(&world, leader, &read, run_of(&opened, CUT_SLOTS));
+    const struct seen after = read_run(&world, leader, &read, run_of(&opened, BACKUP_RECORDS));
+    const struct seen sums = read_run(&world, leader, &read, run_of(&opened, BACKUP_SLOTS));
     EXPECT(before.reader.keys == 303 && before.end.keys == 303 && after.end.keys == 303);
     EXPECT(before.reader.digest == before.end.digest && after.reader.digest == before.end.digest);
     EXPECT(sums.end.keys == 303 && sums.end.digest == before.end.digest && sums.slots > 200);
     /* Two halves are the whole. */
-    struct cut_page low = run_of(&opened, CUT_RECORDS);
-    struct cut_page high = low;
+    struct backup_page low = run_of(&opened, BACKUP_RECORDS);
+    struct backup_page high = low;
     low.slot_to = 8000;
     high.slot_from = 8000;
     const struct seen a = read_run(&world, leader, &read, low);
@@ -218,7 +221,7 @@ TEST(a_cut_stays_what_it_was_and_its_slots_add_up)
     EXPECT(a.end.digest + b.end.digest == before.end.digest);
     /* Another cut shows what has happened since. */
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK && opened.opening.cut.id != cut.id);
-    const struct seen newer = read_run(&world, leader, &read, run_of(&opened, CUT_RECORDS));
+    const struct seen newer = read_run(&world, leader, &read, run_of(&opened, BACKUP_RECORDS));
     EXPECT(newer.end.keys == 403 && newer.end.digest != before.end.digest);
     buf_deinit(&read.bytes);
     world_close(&world);
@@ -231,20 +234,20 @@ TEST(values_and_lists_larger_than_a_page_go_on_in_the_next)
     struct read read = {0};
     world_open(&world, 1);
     const node_id leader = world_settle(&world);
-    const size_t size = 3 * CUT_PAGE_SIZE + 17;
+    const size_t size = 3 * BACKUP_PAGE_SIZE + 17;
     uint8_t *large = heap_alloc_raw(size);
     memset(large, 'x', size);
     set(&world, leader, 1, bytes_of(large, size), 0);
     set(&world, leader, 2, bytes_of_text("small"), 0);
     for (int i = 0; i < 5; i++) {
-        push(&world, leader, "list", bytes_of(large, CUT_PAGE_SIZE / 2 + (size_t)i));
+        push(&world, leader, "list", bytes_of(large, BACKUP_PAGE_SIZE / 2 + (size_t)i));
     }
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
-    const struct seen seen = read_run(&world, leader, &read, run_of(&opened, CUT_RECORDS));
+    const struct seen seen = read_run(&world, leader, &read, run_of(&opened, BACKUP_RECORDS));
     EXPECT(seen.reader.keys == 3 && seen.reader.digest == seen.end.digest);
     EXPECT(read.pages >= 6 && read.pages <= 7);
-    const struct seen sums = read_run(&world, leader, &read, run_of(&opened, CUT_SLOTS));
-    EXPECT(sums.end.digest == seen.end.digest && sums.size > 5 * CUT_PAGE_SIZE);
+    const struct seen sums = read_run(&world, leader, &read, run_of(&opened, BACKUP_SLOTS));
+    EXPECT(sums.end.digest == seen.end.digest && sums.size > 5 * BACKUP_PAGE_SIZE);
     heap_free(large);
     buf_deinit(&read.bytes);
     world_close(&world);
@@ -262,7 +265,7 @@ TEST(keys_whose_time_has_come_are_in_no_cut)
     set(&world, leader, 2, bytes_of_text("soon"), now_ms + 60000);
     set(&world, leader, 3, bytes_of_text("later"), now_ms + 120000);
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
-    struct cut_page run = run_of(&opened, CUT_RECORDS);
+    struct backup_page run = run_of(&opened, BACKUP_RECORDS);
     EXPECT(read_run(&world, leader, &read, run).end.keys == 3);
     run.alive_ms = now_ms + 60000;
     EXPECT(read_run(&world, leader, &read, run).end.keys == 2);
@@ -283,10 +286,10 @@ TEST(only_a_leader_that_a_majority_confirms_gives_a_cut)
     EXPECT(wait_cut(&world, follower, &opened) == Q_ENOTLEADER);
     EXPECT(opened.opening.leader == leader);
     opened = (struct opened){.opening = {.group = 77, .done = on_opened, .owner = &opened}};
-    node_cut_open(world.places[leader].node->control, &opened.opening);
+    node_backup_open(world.places[leader].node->control, &opened.opening);
     EXPECT(opened.count == 1 && opened.opening.result == Q_ENOTFOUND);
     opened = (struct opened){.opening = {.group = 0, .done = on_opened, .owner = &opened}};
-    node_cut_open(world.places[leader].node->control, &opened.opening);
+    node_backup_open(world.places[leader].node->control, &opened.opening);
     EXPECT(opened.count == 1 && opened.opening.result == Q_ENOTFOUND);
     /* It believes that it leads, and the others know better. */
     world_cut(&world, leader, follower, true);
@@ -294,15 +297,15 @@ TEST(only_a_leader_that_a_majority_confirms_gives_a_cut)
     EXPECT(node_raft(world.places[leader].node->groups, GROUP_FIRST)->role == RAFT_LEADER);
     const int result = wait_cut(&world, leader, &opened);
     EXPECT(result == Q_EUNAVAILABLE || result == Q_ENOTLEADER);
-    EXPECT(node_cut_count(world.places[leader].node->control) == 0);
+    EXPECT(node_backup_count(world.places[leader].node->control) == 0);
     /* Who loses interest hears nothing. */
     world_cut(&world, leader, follower, false);
     world_cut(&world, leader, third, false);
     const node_id next = world_settle(&world);
     ask_cut(&world, next, &opened);
-    node_cut_open_cancel(&opened.opening);
+    node_backup_open_cancel(&opened.opening);
     world_run_for(&world, 3000);
-    EXPECT(opened.count == 0 && node_cut_count(world.places[next].node->control) == 0);
+    EXPECT(opened.count == 0 && node_backup_count(world.places[next].node->control) == 0);
     world_close(&world);
 }
 
@@ -315,11 +318,11 @@ TEST(pages_are_read_in_order_and_a_cut_that_nobody_reads_is_dropped)
     world_open(&world, 1);
     const node_id leader = world_settle(&world);
     struct node *node = world.places[leader].node;
-    uint8_t *large = heap_alloc(CUT_PAGE_SIZE * 2);
-    set(&world, leader, 1, bytes_of(large, CUT_PAGE_SIZE * 2), 0);
+    uint8_t *large = heap_alloc(BACKUP_PAGE_SIZE * 2);
+    set(&world, leader, 1, bytes_of(large, BACKUP_PAGE_SIZE * 2), 0);
     heap_free(large);
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
-    struct cut_page run = run_of(&opened, CUT_RECORDS);
+    struct backup_page run = run_of(&opened, BACKUP_RECORDS);
     run.number = 1;
     EXPECT(wait_page(&world, leader, &read, &run) == Q_ESTALE); /* There is no run yet. */
     run.number = 0;
@@ -335,27 +338,28 @@ TEST(pages_are_read_in_order_and_a_cut_that_nobody_reads_is_dropped)
     EXPECT(wait_page(&world, leader, &read, &run) == Q_ESTALE);
     run.number = 1;
     ask_page(&world, leader, &read, &run);
-    node_cut_read_cancel(&read.page);
+    node_backup_read_cancel(&read.page);
     world_run_for(&world, 100);
     EXPECT(read.count == 0);
     /* It is held as long as somebody asks for it. */
-    struct node_cut about;
-    world_run_for(&world, CUT_LEASE_MS - 1000);
-    EXPECT(node_cut_renew(node->control, run.cut, &about) &&
+    struct node_backup about;
+    world_run_for(&world, BACKUP_LEASE_MS - 1000);
+    EXPECT(node_backup_renew(node->control, run.cut, &about) &&
            about.index == opened.opening.cut.index);
-    world_run_for(&world, CUT_LEASE_MS - 1000);
-    EXPECT(node_cut_count(node->control) == 1);
+    world_run_for(&world, BACKUP_LEASE_MS - 1000);
+    EXPECT(node_backup_count(node->control) == 1);
     world_run_for(&world, 2000);
-    EXPECT(node_cut_count(node->control) == 0 && !node_cut_renew(node->control, run.cut, &about));
+    EXPECT(node_backup_count(node->control) == 0 &&
+           !node_backup_renew(node->control, run.cut, &about));
     EXPECT(wait_page(&world, leader, &read, &run) == Q_ENOTFOUND);
     /* Whoever waits for a page of one that is closed, or whose node stops, is told so. */
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
-    run = run_of(&opened, CUT_SLOTS);
+    run = run_of(&opened, BACKUP_SLOTS);
     ask_page(&world, leader, &read, &run);
-    EXPECT(node_cut_close(node->control, run.cut) && !node_cut_close(node->control, run.cut));
+    EXPECT(node_backup_close(node->control, run.cut) && !node_backup_close(node->control, run.cut));
     EXPECT(read.count == 1 && read.page.result == Q_ENOTFOUND);
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
-    run = run_of(&opened, CUT_SLOTS);
+    run = run_of(&opened, BACKUP_SLOTS);
     ask_page(&world, leader, &read, &run);
     world_close(&world);
     EXPECT(read.count == 1 && read.page.result == Q_ENOTFOUND);
@@ -370,11 +374,11 @@ TEST(a_node_holds_a_bounded_number_of_cuts)
     world_open(&world, 1);
     const node_id leader = world_settle(&world);
     struct node *node = world.places[leader].node;
-    for (size_t i = 0; i < CUTS_MAX; i++) {
+    for (size_t i = 0; i < BACKUP_SNAPSHOTS_MAX; i++) {
         EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
     }
     EXPECT(wait_cut(&world, leader, &opened) == Q_EBUSY &&
-           node_cut_count(node->control) == CUTS_MAX);
+           node_backup_count(node->control) == BACKUP_SNAPSHOTS_MAX);
     world_close(&world);
 }
 
@@ -452,7 +456,7 @@ TEST(a_large_command_waits_until_an_idle_cut_has_freed_the_memory_of_its_sort)
     world_run_for(&world, 2000);
     fill_scattered_hash(&world);
     REQUIRE(wait_cut(&world, 1, &opened) == Q_OK);
-    struct cut_page run = run_of(&opened, CUT_RECORDS);
+    struct backup_page run = run_of(&opened, BACKUP_RECORDS);
     const struct seen undisturbed = read_run(&world, 1, &read, run);
     for (; run.number < 3; run.number++) {
         REQUIRE(wait_page(&world, 1, &read, &run) == Q_OK);

@@ -122,8 +122,8 @@ TEST(the_last_of_three_nodes_serves_all_that_was_written)
     crash_all();
     const node_id left[] = {2};
     survive(left, 1);
-    const struct rescue_group *group = rescue_case_group(&rescue, GROUP_FIRST);
-    EXPECT(group->fate == RESCUE_FORCED && group->source == 2);
+    const struct recover_group *group = rescue_case_group(&rescue, GROUP_FIRST);
+    EXPECT(group->fate == RECOVER_FORCED && group->source == 2);
     /* Nothing of the state was persistent, but the log knows. */
     EXPECT(group->certain_index >= committed && committed > KEYS);
     char key[16];
@@ -199,8 +199,8 @@ TEST(a_survivor_that_is_behind_is_not_chosen_and_follows_the_one_that_is)
     memset(world.cut, 0, sizeof world.cut);
     const node_id left[] = {behind, ahead};
     survive(left, 2);
-    const struct rescue_group *group = rescue_case_group(&rescue, GROUP_FIRST);
-    EXPECT(group->fate == RESCUE_FORCED && group->source == ahead);
+    const struct recover_group *group = rescue_case_group(&rescue, GROUP_FIRST);
+    EXPECT(group->fate == RECOVER_FORCED && group->source == ahead);
     expect_stored(behind, "key", "new");
     expect_equal_states(left, 2);
     EXPECT(node_raft(node_at(behind)->groups, GROUP_FIRST)->log.last_index > 0);
@@ -225,7 +225,7 @@ TEST(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew)
     for (node_id id = 1; id <= 5; id++) {
         world_cut(&world, wrong, id, id != wrong);
     }
-    fence_raise(groups_replica(node_at(wrong)->groups, GROUP_FIRST));
+    quarantine_raise(groups_replica(node_at(wrong)->groups, GROUP_FIRST));
     world_run_for(&world, 50);
     crash_all();
     memset(world.cut, 0, sizeof world.cut);
@@ -236,7 +236,7 @@ TEST(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew)
     set(wrong, "key", "newer");
     expect_equal_states(left, 2);
     const struct raft *raft = node_raft(node_at(wrong)->groups, GROUP_FIRST);
-    EXPECT(!node_is_fenced(node_at(wrong)->groups, GROUP_FIRST));
+    EXPECT(!node_is_quarantined(node_at(wrong)->groups, GROUP_FIRST));
     EXPECT(raft->applied_index == node_raft(node_at(behind)->groups, GROUP_FIRST)->applied_index);
     rescue_case_close(&rescue);
     world_close(&world);
@@ -244,13 +244,13 @@ TEST(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew)
 
 TEST(a_later_term_counts_for_more_than_a_longer_log)
 {
-    struct rescue_row longer = {.last_term = 3, .last_index = 90};
-    const struct rescue_row later = {.last_term = 4, .last_index = 20};
-    EXPECT(rescue_compare_logs(&longer, &later) < 0);
-    EXPECT(rescue_compare_logs(&later, &longer) > 0);
+    struct recover_row longer = {.last_term = 3, .last_index = 90};
+    const struct recover_row later = {.last_term = 4, .last_index = 20};
+    EXPECT(recover_compare_logs(&longer, &later) < 0);
+    EXPECT(recover_compare_logs(&later, &longer) > 0);
     longer.last_term = 4;
-    EXPECT(rescue_compare_logs(&longer, &later) > 0);
-    EXPECT(rescue_compare_logs(&later, &later) == 0);
+    EXPECT(recover_compare_logs(&longer, &later) > 0);
+    EXPECT(recover_compare_logs(&later, &later) == 0);
 }
 
 /* Of five nodes three are lost; each group is on three in a row. */
@@ -271,13 +271,13 @@ TEST(groups_that_keep_a_majority_lose_nothing_and_the_others_what_the_plan_says)
     for (size_t i = 0; i < rescue.plan.group_count; i++) {
         fates[rescue.plan.groups[i].fate]++;
     }
-    print_message("# whole %zu, forced %zu, empty %zu\n", fates[RESCUE_WHOLE], fates[RESCUE_FORCED],
-                  fates[RESCUE_EMPTY]);
-    EXPECT(fates[RESCUE_WHOLE] > 0 && fates[RESCUE_FORCED] > 0 && fates[RESCUE_EMPTY] > 0);
+    print_message("# whole %zu, forced %zu, empty %zu\n", fates[RECOVER_WHOLE],
+                  fates[RECOVER_FORCED], fates[RECOVER_EMPTY]);
+    EXPECT(fates[RECOVER_WHOLE] > 0 && fates[RECOVER_FORCED] > 0 && fates[RECOVER_EMPTY] > 0);
     for (unsigned i = 0; i < KEYS; i++) {
-        const struct rescue_group *group = rescue_case_group(&rescue, groups[i]);
+        const struct recover_group *group = rescue_case_group(&rescue, groups[i]);
         key_of(i, key);
-        expect_stored(2, key, group->fate == RESCUE_EMPTY ? NULL : key);
+        expect_stored(2, key, group->fate == RECOVER_EMPTY ? NULL : key);
         set(1, key, "again");
         expect_stored(2, key, "again");
     }
@@ -330,16 +330,16 @@ TEST(a_directory_that_ran_again_or_is_not_in_the_plan_is_refused)
     const node_id left[] = {1};
     rescue_case_open(&rescue, &world, left, 1);
     char error[512];
-    const struct rescue_disk other = rescue_disk_of(&world.places[2]);
-    EXPECT(rescue_apply(&other, &rescue.plan, error, sizeof error) == Q_EINVAL);
+    const struct recover_disk other = rescue_disk_of(&world.places[2]);
+    EXPECT(recover_apply(&other, &rescue.plan, error, sizeof error) == Q_EINVAL);
     EXPECT(strstr(error, "made without this directory") != NULL);
 
     world_start(&world, 1);
     world_start(&world, 2);
     set(1, "key", "newer");
     crash_all();
-    const struct rescue_disk disk = rescue_disk_of(&world.places[1]);
-    EXPECT(rescue_apply(&disk, &rescue.plan, error, sizeof error) == Q_ESTALE);
+    const struct recover_disk disk = rescue_disk_of(&world.places[1]);
+    EXPECT(recover_apply(&disk, &rescue.plan, error, sizeof error) == Q_ESTALE);
     EXPECT(strstr(error, "make a new plan") != NULL);
     world_start(&world, 1); /* It is as it was. */
     world_start(&world, 2);
@@ -375,18 +375,18 @@ TEST(surveys_are_read_back_from_their_bytes_and_damaged_ones_are_refused)
     struct rescue_case again = {.count = 2};
     for (size_t i = 0; i < 2; i++) {
         buf_clear(&bytes);
-        rescue_survey_write(&rescue.surveys[1 - i], &bytes);
-        EXPECT(rescue_survey_read(buf_bytes(&bytes), &again.surveys[i]) == Q_OK);
+        recover_survey_write(&rescue.surveys[1 - i], &bytes);
+        EXPECT(recover_survey_read(buf_bytes(&bytes), &again.surveys[i]) == Q_OK);
     }
     char error[512];
-    EXPECT(rescue_plan_make(again.surveys, 2, &again.plan, error, sizeof error) == Q_OK);
+    EXPECT(recover_plan_make(again.surveys, 2, &again.plan, error, sizeof error) == Q_OK);
     EXPECT(again.plan.hash == rescue.plan.hash);
     EXPECT(again.plan.map->cluster_id == rescue.plan.map->cluster_id);
 
-    struct rescue_survey none;
+    struct recover_survey none;
     const struct bytes all = buf_bytes(&bytes);
     for (size_t size = 0; size < all.size; size += 7) {
-        EXPECT(rescue_survey_read(bytes_of(all.data, size), &none) == Q_ECORRUPT);
+        EXPECT(recover_survey_read(bytes_of(all.data, size), &none) == Q_ECORRUPT);
     }
     buf_deinit(&bytes);
     rescue_case_close(&again);
@@ -398,20 +398,20 @@ TEST(directories_that_do_not_belong_together_are_refused)
 {
     open_nodes(3, 1, 3);
     crash_all();
-    struct rescue_survey surveys[2];
-    struct rescue_plan plan;
+    struct recover_survey surveys[2];
+    struct recover_plan plan;
     char error[512];
     rescue_look(&world, 1, &surveys[0]);
     rescue_look(&world, 1, &surveys[1]);
-    EXPECT(rescue_plan_make(surveys, 2, &plan, error, sizeof error) == Q_EINVAL);
+    EXPECT(recover_plan_make(surveys, 2, &plan, error, sizeof error) == Q_EINVAL);
     EXPECT(strstr(error, "two directories are node 1") != NULL);
     surveys[1].self = 2;
-    EXPECT(rescue_plan_make(surveys, 2, &plan, error, sizeof error) == Q_EINVAL);
+    EXPECT(recover_plan_make(surveys, 2, &plan, error, sizeof error) == Q_EINVAL);
     surveys[1].cluster_id++;
-    EXPECT(rescue_plan_make(surveys, 2, &plan, error, sizeof error) == Q_EINVAL);
+    EXPECT(recover_plan_make(surveys, 2, &plan, error, sizeof error) == Q_EINVAL);
     EXPECT(strstr(error, "of two clusters") != NULL);
-    rescue_survey_deinit(&surveys[0]);
-    rescue_survey_deinit(&surveys[1]);
+    recover_survey_deinit(&surveys[0]);
+    recover_survey_deinit(&surveys[1]);
     world_close(&world);
 }
 

@@ -256,7 +256,7 @@ TEST(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk)
     watch_disk(&world, leader, (struct disk_usage){.free = 1 << 20, .reserve = 1 << 20});
     world_run_for(&world, 2000);
     const struct wal *wal = world.places[leader].node->ctx->wal;
-    const wal_ticket appended = wal_appended(wal);
+    const wal_lsn appended = wal_appended(wal);
     world_run_for(&world, 2000);
     EXPECT(wal_appended(wal) - appended < sizeof value);
     world_close(&world);

@@ -28,13 +28,13 @@ TEST(a_start_tells_the_newer_map_before_it_takes_part)
     root_start(&world, 1);
     root_start(&world, 2);
     REQUIRE(node_map(world.places[2].node->ctx)->version < version);
-    for (int i = 0; i < 10000 && !(node_takes_part(world.places[1].node->groups) &&
-                                   node_takes_part(world.places[2].node->groups));
+    for (int i = 0; i < 10000 && !(node_is_active(world.places[1].node->groups) &&
+                                   node_is_active(world.places[2].node->groups));
          i++) {
         root_step(&world);
     }
-    EXPECT(node_takes_part(world.places[1].node->groups) &&
-           node_takes_part(world.places[2].node->groups));
+    EXPECT(node_is_active(world.places[1].node->groups) &&
+           node_is_active(world.places[2].node->groups));
     EXPECT(node_map(world.places[2].node->ctx)->version >= version);
     world_close(&world);
 }

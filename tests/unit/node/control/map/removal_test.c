@@ -307,7 +307,7 @@ TEST(a_map_that_drops_only_its_replica_deletes_nothing)
     drop_while_cut_off();
     REQUIRE(cluster_map_node(root_map(&world), leaver) != NULL);
     view_take(&loose_node(leaver)->ctx->view, root_map(&world));
-    root_map_is_newer(loose_node(leaver)->control);
+    map_group_has_newer_map(loose_node(leaver)->control);
     wait_for_removal();
     loose_cut_off(leaver, false);
     EXPECT(removal.keeps_data);
@@ -369,7 +369,7 @@ static void stop_for_copy(void)
     struct view *view = &loose_node(leaver)->ctx->view;
     view_take(view, root_map(&world));
     view->map->nodes[leaver - 1].state = CLUSTER_NODE_NORMAL;
-    root_map_is_newer(loose_node(leaver)->control);
+    map_group_has_newer_map(loose_node(leaver)->control);
     REQUIRE(loose_node(leaver)->ctx->failure == Q_EAGAIN);
     world_crash(&world, leaver, 0);
     REQUIRE(removal_find_next_map(world.places[leaver].files) == Q_OK);

@@ -75,12 +75,12 @@ TEST(all_learn_the_addresses_of_all_and_then_are_silent)
     }
     connect_all(&world);
     (void)world_settle(&world);
-    world_run_for(&world, (uint64_t)2 * ABOUT_AGAIN_MS);
+    world_run_for(&world, (uint64_t)2 * ADVERTISE_AGAIN_MS);
     EXPECT(all_know(&world));
     world.judge = count_about;
     world.judge_context = &lose;
     about_seen = 0;
-    world_run_for(&world, (uint64_t)5 * ABOUT_AGAIN_MS);
+    world_run_for(&world, (uint64_t)5 * ADVERTISE_AGAIN_MS);
     EXPECT(about_seen == 0);
     advertise(&world, 2, 8002);
     world_run_for(&world, 20);
@@ -102,10 +102,10 @@ TEST(what_got_lost_is_said_again)
     for (node_id id = 1; id <= 3; id++) {
         advertise(&world, id, (uint16_t)(7000 + id));
     }
-    world_run_for(&world, (uint64_t)3 * ABOUT_AGAIN_MS + 100);
+    world_run_for(&world, (uint64_t)3 * ADVERTISE_AGAIN_MS + 100);
     EXPECT(about_seen == (size_t)4 * 6 && !all_know(&world));
     lose = false;
-    world_run_for(&world, ABOUT_AGAIN_MS + 100);
+    world_run_for(&world, ADVERTISE_AGAIN_MS + 100);
     EXPECT(all_know(&world));
     world_close(&world);
 }
@@ -119,7 +119,7 @@ TEST(a_restarted_node_is_told_again)
     }
     connect_all(&world);
     (void)world_settle(&world);
-    world_run_for(&world, (uint64_t)2 * ABOUT_AGAIN_MS);
+    world_run_for(&world, (uint64_t)2 * ADVERTISE_AGAIN_MS);
     world_crash(&world, 3, 0);
     world_run_for(&world, 100);
     EXPECT(known_port(&world, 1, 3) == 7003); /* Kept while it is away. */
@@ -127,23 +127,23 @@ TEST(a_restarted_node_is_told_again)
     advertise(&world, 3, 7003);
     connect_all(&world);
     (void)world_settle(&world);
-    world_run_for(&world, (uint64_t)3 * ABOUT_AGAIN_MS);
+    world_run_for(&world, (uint64_t)3 * ADVERTISE_AGAIN_MS);
     EXPECT(all_know(&world));
     world_close(&world);
 }
 
 /* ---- the list ---- */
 
-static bool reads(const uint8_t *data, size_t size, struct about_list *out_list)
+static bool reads(const uint8_t *data, size_t size, struct advertise_list *out_list)
 {
     struct reader r = reader_of(bytes_of(data, size));
-    about_list_read(&r, out_list);
+    advertise_list_read(&r, out_list);
     return !r.failed;
 }
 
 TEST(a_list_comes_back_as_it_was_and_no_piece_of_it_does)
 {
-    struct about_list list = {.count = LISTENERS_MAX};
+    struct advertise_list list = {.count = LISTENERS_MAX};
     for (size_t i = 0; i < LISTENERS_MAX; i++) {
         char name[LISTENER_NAME_SIZE];
         (void)snprintf(name, sizeof name, "listener-%zu", i);
@@ -152,12 +152,12 @@ TEST(a_list_comes_back_as_it_was_and_no_piece_of_it_does)
     memset(list.addresses[0].name, 'n', LISTENER_NAME_SIZE - 1);
     memset(list.addresses[0].host, 'h', CLIENT_HOST_SIZE - 1);
     list.addresses[1].protocol = CLIENT_HTTP;
-    uint8_t data[ABOUT_SIZE_MAX];
+    uint8_t data[ADVERTISE_SIZE_MAX];
     struct writer w = writer_of(data, sizeof data);
-    about_list_write(&w, &list);
+    advertise_list_write(&w, &list);
     EXPECT(!w.failed);
     const size_t size = writer_size(&w);
-    struct about_list back;
+    struct advertise_list back;
     EXPECT(reads(data, size, &back) && back.count == list.count);
     for (size_t i = 0; i < list.count; i++) {
         EXPECT(strcmp(back.addresses[i].name, list.addresses[i].name) == 0);
@@ -174,7 +174,7 @@ TEST(a_list_comes_back_as_it_was_and_no_piece_of_it_does)
 
 TEST(addresses_that_no_client_could_use_are_refused)
 {
-    struct about_list back;
+    struct advertise_list back;
     const uint8_t sound[] = {1, CLIENT_RESP, 1, 0, 1, 'n', 1, 'h'};
     EXPECT(reads(sound, sizeof sound, &back) && back.count == 1 && back.addresses[0].port == 1);
     const uint8_t none[] = {0};
@@ -201,7 +201,7 @@ TEST(a_malformed_message_changes_nothing)
     world_open(&world, 3);
     advertise(&world, 1, 7001);
     (void)world_settle(&world);
-    world_run_for(&world, (uint64_t)2 * ABOUT_AGAIN_MS);
+    world_run_for(&world, (uint64_t)2 * ADVERTISE_AGAIN_MS);
     struct node *node = world.places[2].node;
     EXPECT(known_port(&world, 2, 1) == 7001);
     const struct peer_header header = {

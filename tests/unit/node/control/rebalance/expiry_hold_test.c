@@ -169,7 +169,7 @@ TEST(a_resume_fails_at_a_node_whose_map_lacks_the_reshard)
     world.judge = hide_map;
     const struct replica *source = shard_at(&world, world_leader(&world));
     begin_reshard(2);
-    for (int i = 0; source->machine.handover.passed < SLOT_COUNT; i++) {
+    for (int i = 0; source->machine.ownership.passed < SLOT_COUNT; i++) {
         REQUIRE(i < PATIENCE_MS);
         world_step(&world);
     }
@@ -215,7 +215,7 @@ TEST(a_copy_defers_expiry_if_the_upgrade_is_finalized_while_it_runs)
     struct buf why = {0};
     REQUIRE(node_finalize_command(world.places[1].node->links, &finalize, &why));
     REQUIRE(root_change(&world, root_leader(&world), &finalize) == Q_OK);
-    for (int i = 0; source->handover.frozen == 0; i++) {
+    for (int i = 0; source->ownership.frozen == 0; i++) {
         REQUIRE(i < PATIENCE_MS);
         world_step(&world);
     }

@@ -281,8 +281,8 @@ static const struct replica *giver(keyspace_id id)
         if (shard->keyspace == id && shard->index == 0) {
             const struct node *node = world.places[shard->replicas.nodes[0]].node;
             const struct replica *replica = groups_replica(node->groups, shard->group);
-            const struct handover *handover = &replica->machine.handover;
-            return handover->frozen > handover->passed ? replica : NULL;
+            const struct slot_ownership *ownership = &replica->machine.ownership;
+            return ownership->frozen > ownership->passed ? replica : NULL;
         }
     }
     return NULL;
@@ -336,20 +336,20 @@ TEST(a_reshard_is_not_over_before_all_that_has_gone_is_deleted)
     const group_id group = node_group_of_key(world.places[1].node->ctx, id, bytes_of_text("k1"));
     fill(id);
     ask_for(id, 3, (struct bytes){0});
-    const struct handover *handover = NULL;
+    const struct slot_ownership *ownership = NULL;
     node_id leader = NODE_NONE;
-    for (int i = 0; i < PATIENCE_MS && (handover == NULL || handover->passed < SLOT_COUNT); i++) {
+    for (int i = 0; i < PATIENCE_MS && (ownership == NULL || ownership->passed < SLOT_COUNT); i++) {
         world_step(&world);
         for (node_id at = 1; at <= 3; at++) {
             const struct replica *replica = groups_replica(world.places[at].node->groups, group);
             leader = replica->raft.role == RAFT_LEADER ? at : leader;
         }
-        handover = &groups_replica(world.places[leader].node->groups, group)->machine.handover;
+        ownership = &groups_replica(world.places[leader].node->groups, group)->machine.ownership;
     }
-    REQUIRE(!handover_is_done(handover));
+    REQUIRE(!migration_is_done(ownership));
     node_transfer(world.places[leader].node->groups, group, 1 + leader % 3);
     wait_until_over(id);
-    EXPECT(handover_is_done(handover));
+    EXPECT(migration_is_done(ownership));
     ask_for(id, 2, (struct bytes){0});
     wait_until_over(id);
     look_at_all(id);

@@ -187,7 +187,7 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
         .target_count = 1, .targets = {9}, .record = bytes_of(memory, writer_size(&w))};
     for (int i = 0; i < 80; i++) {
         (void)hint_store_add(store, wal, &filler);
-        hints_met(loose_node(coordinator)->leaderless, 9);
+        hints_on_peer_connected(loose_node(coordinator)->leaderless, 9);
         root_run_for(&world, 120);
     }
     EXPECT(wal_stats(wal).segments < 12 && summary().hints == 2);

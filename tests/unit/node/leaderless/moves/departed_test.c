@@ -29,7 +29,7 @@ static bool is_stable_time_held;
 
 static struct leaderless_replica *replica_at(node_id place)
 {
-    const struct node *node = ward_node(&fleet->ward, place);
+    const struct node *node = testnet_node(&fleet->testnet, place);
     return node != NULL ? groups_leaderless(node->groups, group) : NULL;
 }
 
@@ -42,7 +42,7 @@ static const struct cluster_shard *shard_now(void)
 static void hold_stable_time(void)
 {
     for (node_id place = 1; place <= MACHINES; place++) {
-        struct node *node = ward_node(&fleet->ward, place);
+        struct node *node = testnet_node(&fleet->testnet, place);
         if (node != NULL) {
             node->leaderless->stable.since = UINT64_MAX;
         }
@@ -54,7 +54,7 @@ static void release_stable_time(void)
     is_stable_time_held = false;
     for (node_id place = 1; place <= MACHINES; place++) {
         leaderless_shards_follow_map(replica_at(place)->shards);
-        ward_touch(&fleet->ward, place);
+        testnet_touch(&fleet->testnet, place);
     }
 }
 
@@ -105,7 +105,7 @@ static void open_cluster(uint16_t version_max)
     is_stable_time_held = false;
     fleet_prepare(fleet, 1, is_traced, &violation);
     fleet->founder_count = MACHINES;
-    fleet->options = ward_default_options();
+    fleet->options = testnet_default_options();
     fleet->options.rejoin = true;
     fleet->options.replication = MACHINES;
     fleet->options.shard_count = 1;
@@ -121,7 +121,7 @@ static void open_cluster(uint16_t version_max)
     command.keyspace.replication = MACHINES;
     REQUIRE(command_send(session, 1, &command));
     run_for(3000);
-    group = node_group_of_key(ward_node(&fleet->ward, 1)->ctx, keyspace, bytes_of_text("k"));
+    group = node_group_of_key(testnet_node(&fleet->testnet, 1)->ctx, keyspace, bytes_of_text("k"));
     is_stable_time_held = true;
 }
 
@@ -170,8 +170,8 @@ static void ask(node_id place, enum op op, enum level level, const char *prefix,
                                                 .arg_count = op == OP_SET ? 2 : 1},
                                     .done = answered};
     reply.has_come = false;
-    router_submit(ward_node(&fleet->ward, place)->router, &request);
-    ward_touch(&fleet->ward, place);
+    router_submit(testnet_node(&fleet->testnet, place)->router, &request);
+    testnet_touch(&fleet->testnet, place);
     wait_until(has_reply);
     if (reply.kind == REPLY_ERROR) {
         test_failed(reply.text, __FILE__, __LINE__);
@@ -329,7 +329,7 @@ static void repair(node_id place, struct version version, size_t round)
     leaderless_record_encode(&record, &w);
     REQUIRE(!w.failed &&
             leaderless_replica_repair(replica_at(place), bytes_of(bytes, writer_size(&w)), NULL));
-    ward_touch(&fleet->ward, place);
+    testnet_touch(&fleet->testnet, place);
 }
 
 static void repair_write_of_newcomer(node_id place, size_t round)

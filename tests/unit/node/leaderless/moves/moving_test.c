@@ -236,7 +236,7 @@ TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
          i++) {
         root_step(&world);
     }
-    root_run_for(&world, LEADERLESS_ANEW_MS / 2);
+    root_run_for(&world, LEADERLESS_RESET_MS / 2);
     EXPECT(vector_time(vector_at(restarts), writer) >= vector_time(&before, writer));
     loose_close();
 }

@@ -54,9 +54,9 @@ static void strand(enum op op, const char *key, const char *value)
 {
     REQUIRE(loose_run(1, op, LEVEL_ONE, key, value)->kind != REPLY_ERROR);
     struct stored_version stored;
-    struct page page = {0};
+    struct state_page page = {0};
     REQUIRE(stored_read(&replica_at(1)->machine, bytes_of_text(key), &stored) == Q_OK);
-    (void)page_add(&page, &stored.record);
+    (void)state_page_add(&page, &stored.record);
     stored_release(&replica_at(1)->machine, &stored);
     struct reader r = reader_of(buf_bytes(&page.records));
     REQUIRE(leaderless_replica_repair(replica_at(2), read_sized(&r), NULL));
@@ -74,7 +74,7 @@ static void empty_log(node_id at)
 {
     struct engine *engine = world.places[at].engine;
     REQUIRE(engine->ops->flush(engine, true) == Q_OK);
-    leaderless_log_let_go(replica_at(at), replica_at(at)->last);
+    leaderless_log_release(replica_at(at), replica_at(at)->last);
     REQUIRE(replica_at(at)->first > replica_at(at)->last);
     root_run_for(&world, 20);
 }

@@ -52,8 +52,8 @@ static enum world_verdict count_traffic(struct world *of, const struct world_mes
         struct leaderless_message message;
         REQUIRE(leaderless_message_decode(read_bytes(&r, size), &message, operations,
                                           OPERATIONS_MAX) == Q_OK);
-        traffic.stretches[sent->to] += message.stretch.count > 0;
-        traffic.asking_stretches += message.kind == LEADERLESS_MSG_STRETCH && message.asks;
+        traffic.stretches[sent->to] += message.range.count > 0;
+        traffic.asking_stretches += message.kind == LEADERLESS_MSG_RANGE && message.asks;
         traffic.repairs += message.kind == LEADERLESS_MSG_ASK && message.record.size > 0;
         traffic.confirms += message.kind == LEADERLESS_MSG_CONFIRM;
         traffic.receipts += message.kind == LEADERLESS_MSG_APPLIED;
@@ -317,12 +317,12 @@ TEST(a_node_that_answers_quorum_writes_gathers_while_further_ones_arrive)
     ask_set(&answers[0], "a");
     ask_set(&answers[1], "b");
     answer_wait(&world, &answers[1]);
-    EXPECT(answers[0].count == 1 && gathering_holds_log(origin->groups));
+    EXPECT(answers[0].count == 1 && group_commit_holds_log(origin->groups));
     ask_set(&answers[2], "c");
     node_turn(origin);
-    EXPECT(gathering_holds_log(origin->groups));
+    EXPECT(group_commit_holds_log(origin->groups));
     node_turn(origin);
-    EXPECT(!gathering_holds_log(origin->groups));
+    EXPECT(!group_commit_holds_log(origin->groups));
     for (size_t i = 0; i < 3; i++) {
         answer_wait(&world, &answers[i]);
         EXPECT(answer_starts(&answers[i], "OK"));

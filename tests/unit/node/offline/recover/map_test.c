@@ -21,30 +21,30 @@ static struct cluster_shard recover(enum cluster_engine engine)
     (void)maps_add_node(&map, 0);
     map.nodes[3].first_cell = map.nodes[0].nonce;
     map.shards[1].target = (struct cluster_members){3, {2, 3, 4}};
-    struct rescue_row row = {
+    struct recover_row row = {
         .group = 2,
         .term = 1,
         .last_term = 1,
         .last_index = 9,
         .members = {
             .voter_count = 3, .voters = {2, 3, 4}, .old_voter_count = 3, .old_voters = {1, 2, 3}}};
-    struct rescue_leaderless copy = {.group = 2, .is_whole = true};
-    struct rescue_survey surveys[2];
+    struct recover_leaderless copy = {.group = 2, .is_whole = true};
+    struct recover_survey surveys[2];
     for (size_t i = 0; i < 2; i++) {
-        surveys[i] = (struct rescue_survey){.self = map.nodes[3 * i].id,
-                                            .nonce = map.nodes[3 * i].nonce,
-                                            .cluster_id = map.cluster_id,
-                                            .map = &map,
-                                            .rows = &row,
-                                            .row_count = is_raft,
-                                            .leaderless = &copy,
-                                            .leaderless_count = !is_raft};
+        surveys[i] = (struct recover_survey){.self = map.nodes[3 * i].id,
+                                             .nonce = map.nodes[3 * i].nonce,
+                                             .cluster_id = map.cluster_id,
+                                             .map = &map,
+                                             .rows = &row,
+                                             .row_count = is_raft,
+                                             .leaderless = &copy,
+                                             .leaderless_count = !is_raft};
     }
-    struct rescue_plan plan;
+    struct recover_plan plan;
     char error[400];
-    REQUIRE(rescue_plan_make(surveys, 2, &plan, error, sizeof error) == Q_OK);
+    REQUIRE(recover_plan_make(surveys, 2, &plan, error, sizeof error) == Q_OK);
     const struct cluster_shard shard = plan.map->shards[1];
-    rescue_plan_deinit(&plan);
+    recover_plan_deinit(&plan);
     return shard;
 }
 

@@ -48,12 +48,12 @@ static struct logs *logs_new(struct buf *plan, uint16_t next_count)
     map_append(&encoded, map, 0);
     append(logs, 0, 1, (struct request){.op = OP_MAP_FOUND, ARGS(buf_bytes(&encoded))});
     if (plan != NULL) {
-        handover_plan(plan, map,
-                      &(struct cluster_keyspace){.placement = CLUSTER_PLACEMENT_SLOTS,
-                                                 .first_count = 1,
-                                                 .shard_count = 1,
-                                                 .next_count = next_count,
-                                                 .reshard = map->version});
+        migration_plan(plan, map,
+                       &(struct cluster_keyspace){.placement = CLUSTER_PLACEMENT_SLOTS,
+                                                  .first_count = 1,
+                                                  .shard_count = 1,
+                                                  .next_count = next_count,
+                                                  .reshard = map->version});
     }
     buf_deinit(&encoded);
     heap_free(map);
@@ -192,10 +192,10 @@ TEST(a_moving_key_is_in_one_shard_wherever_the_logs_end)
     append(logs, 1, 12, (struct request){.op = OP_HAND_OVER, .b = frozen, ARGS(buf_bytes(&plan))});
     append(logs, 1, 14,
            (struct request){.op = OP_HAND_OVER, .b = frozen | SLOT_COUNT, ARGS(buf_bytes(&plan))});
-    uint8_t head[HANDOVER_HEAD_SIZE];
+    uint8_t head[MIGRATION_HEAD_SIZE];
     struct writer w = writer_of(head, sizeof head);
-    handover_head_write(&w,
-                        &(struct handover_head){.index = 1, .end = SLOT_COUNT, .is_last = true});
+    migration_head_write(&w,
+                         &(struct migration_head){.index = 1, .end = SLOT_COUNT, .is_last = true});
     struct storage_key key;
     storage_key_of(&key, 1, T("foo"));
     buf_append_sized(&rows, bytes_of(key.data + 4, key.size - 4));

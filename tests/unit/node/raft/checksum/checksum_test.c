@@ -236,7 +236,7 @@ TEST(a_new_leader_goes_on_where_the_last_one_was)
     write_keys(&world, leader);
     world_run_for(&world, 3 * EVERY_MS);
     const node_id next = world_other(&world, leader, leader);
-    const struct checks *checks = &replica_at(&world, next)->checks;
+    const struct replica_checksums *checks = &replica_at(&world, next)->checks;
     EXPECT(buf_size(&checks->cursor) > 0);
     EXPECT(bytes_equal(buf_bytes(&checks->cursor),
                        buf_bytes(&replica_at(&world, leader)->checks.cursor)));
@@ -287,7 +287,7 @@ static node_id back_off(struct world *world, node_id leader)
     const node_id away = world_other(world, leader, leader);
     world_crash(world, away, 0);
     write_keys(world, leader);
-    const struct checks *checks = &replica_at(world, leader)->checks;
+    const struct replica_checksums *checks = &replica_at(world, leader)->checks;
     for (int i = 0; i < 1000 && checks->repeats < 7; i++) {
         world_run_for(world, EVERY_MS);
     }
@@ -355,7 +355,7 @@ TEST(reports_of_other_entries_change_nothing)
     write_keys(&world, leader);
     world_run_for(&world, 50 * EVERY_MS);
     struct replica *replica = replica_at(&world, leader);
-    const struct comparison before = replica->checks.comparison;
+    const struct checksum_compare before = replica->checks.comparison;
     EXPECT(before.index > 0 && before.count == 3);
     const node_id follower = world_other(&world, leader, leader);
     struct checksum_report report = {.group = GROUP_FIRST, .term = before.term, .hash = 1};
@@ -368,7 +368,7 @@ TEST(reports_of_other_entries_change_nothing)
     checksum_report_receive(replica, follower, &report);
     report.term = before.term;
     checksum_report_receive(replica, follower, &report);
-    const struct comparison *after = &replica->checks.comparison;
+    const struct checksum_compare *after = &replica->checks.comparison;
     EXPECT(after->term == before.term && after->index == before.index);
     EXPECT(after->count == before.count && !after->is_split);
     for (size_t i = 0; i < before.count; i++) {

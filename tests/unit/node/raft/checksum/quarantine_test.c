@@ -99,7 +99,7 @@ static void spoil(struct scene *scene, node_id id)
 
 static bool is_fenced(struct scene *scene, node_id id)
 {
-    return node_is_fenced(scene->world.places[id].node->groups, GROUP_FIRST);
+    return node_is_quarantined(scene->world.places[id].node->groups, GROUP_FIRST);
 }
 
 /* Spoils the state of a node and steps until that has been noticed. */
@@ -141,7 +141,7 @@ static void expect_healed(struct scene *scene)
         raft_check(&replica_at(scene, id)->raft);
         REQUIRE(node_state_hash(world->places[id].node->groups, GROUP_FIRST) == hash && hash != 0);
     }
-    const struct checks *checks = &replica_at(scene, world_leader(world))->checks;
+    const struct replica_checksums *checks = &replica_at(scene, world_leader(world))->checks;
     REQUIRE(checks->whole_index > 0 && checks->whole_index == checks->round_index);
 }
 
@@ -269,7 +269,7 @@ TEST(reads_and_counts_that_wait_at_a_leader_go_to_the_next_one)
     slot_count.level = LEVEL_LOCAL;
     answer_ask(world, scene.leader, &local, slot_count, 0);
     EXPECT(local.count == 0);
-    fence_raise(replica);
+    quarantine_raise(replica);
     EXPECT(answer_starts(&local, "TRYAGAIN"));
     answer_wait(world, &read);
     EXPECT(answer_starts(&read, "vvvv"));
@@ -395,7 +395,7 @@ TEST(nothing_is_replaced_before_the_fence_is_durable)
     }
     EXPECT(is_fenced(&scene, scene.victim));
     if (world->places[scene.victim].disk_holds) {
-        EXPECT(!fence_is_durable(replica_at(&scene, scene.victim)));
+        EXPECT(!quarantine_is_durable(replica_at(&scene, scene.victim)));
         world_run_for(world, 1000);
         EXPECT(world->places[scene.victim].node->groups->snapshots->incoming.at.index == 0);
     }
@@ -415,7 +415,7 @@ TEST(entries_go_on_while_the_state_is_replaced)
         world_step(world);
     }
     struct replica *replica = replica_at(&scene, scene.victim);
-    EXPECT(snapshot_is_installing(replica) && !snapshot_is_deaf(replica));
+    EXPECT(snapshot_is_installing(replica) && !snapshot_freezes_log(replica));
     /* The third node is away: without the fenced one nothing could be committed. */
     world_crash(world, scene.other, SIZE_MAX);
     const raft_index last = replica->raft.log.last_index;
@@ -513,7 +513,7 @@ TEST(while_another_group_has_the_stream_a_fenced_replica_waits)
     scene.holds_chunks = true;
     snapshot_send_rebuild(second, scene.victim);
     EXPECT(!list_is_empty(&leader->groups->streams));
-    fence_raise(replica_at(&scene, scene.victim));
+    quarantine_raise(replica_at(&scene, scene.victim));
     world_run_for(world, 5000);
     EXPECT(is_fenced(&scene, scene.victim));
     EXPECT(snapshot_send_index(second) != UINT64_MAX);
@@ -531,15 +531,15 @@ TEST(requests_for_a_state_that_cannot_be_met_are_ignored)
     struct replica *replica = replica_at(&scene, scene.leader);
     struct rebuild_request request = {
         .group = GROUP_FIRST, .term = replica->raft.hard.term + 1, .applied = 1};
-    fence_request_receive(replica, scene.victim, &request); /* Of another term. */
+    quarantine_request_receive(replica, scene.victim, &request); /* Of another term. */
     EXPECT(list_is_empty(&leader->groups->streams));
     request.term--;
-    fence_request_receive(replica_at(&scene, scene.other), scene.victim, &request);
+    quarantine_request_receive(replica_at(&scene, scene.other), scene.victim, &request);
     EXPECT(list_is_empty(&scene.world.places[scene.other].node->groups->streams)); /* No leader. */
-    fence_request_receive(replica, 3 + 1, &request);                               /* No member. */
+    quarantine_request_receive(replica, 3 + 1, &request);                          /* No member. */
     EXPECT(list_is_empty(&leader->groups->streams));
     /* One that is not fenced gets a stream, and has no use for it. */
-    fence_request_receive(replica, scene.victim, &request);
+    quarantine_request_receive(replica, scene.victim, &request);
     EXPECT(!list_is_empty(&leader->groups->streams));
     world_run_for(&scene.world, 1000);
     EXPECT(list_is_empty(&leader->groups->streams));

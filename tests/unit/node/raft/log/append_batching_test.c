@@ -67,7 +67,7 @@ static void run(struct scene *scene, node_id id)
     struct world_place *place = &scene->world.places[id];
     do {
         node_turn(place->node);
-    } while (gathering_is_on(place->node->groups));
+    } while (group_commit_is_on(place->node->groups));
     world_do_job(place);
 }
 

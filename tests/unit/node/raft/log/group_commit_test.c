@@ -141,7 +141,7 @@ TEST(answers_to_forwarded_reads_hold_nothing)
     static struct scene scene;
     ask_follower(&scene, "GET n");
     node_turn(scene.node);
-    EXPECT(!gathering_is_on(scene.node->groups));
+    EXPECT(!group_commit_is_on(scene.node->groups));
     close_scene(&scene);
 }
 
@@ -155,7 +155,7 @@ TEST(a_leader_without_followers_holds_nothing)
     }
     world_turns(&world);
     node_turn(node);
-    EXPECT(caller.answers[FIRST - 1].count == 1 && !gathering_is_on(node->groups));
+    EXPECT(caller.answers[FIRST - 1].count == 1 && !group_commit_is_on(node->groups));
     caller_close(&caller);
     world_close(&world);
 }

@@ -46,19 +46,19 @@ TEST(a_list_of_pending_ids_reads_back_with_exactly_its_ids)
 
 TEST(an_answer_about_outcomes_reads_back_without_its_forgotten_rows)
 {
-    static struct outcome_lookup read_rows[OUTCOME_ROWS_MAX];
+    static struct reply_lookup read_rows[OUTCOME_ROWS_MAX];
     struct prng prng;
     prng_init(&prng, 92);
     for (int round = 0; round < ROUNDS; round++) {
-        struct outcome_lookup rows[8];
+        struct reply_lookup rows[8];
         struct outcome_message sent = {
             .is_answer = true, .group = 7, .rows = rows, .row_count = prng_below(&prng, 9)};
         for (size_t i = 0; i < sent.row_count; i++) {
-            rows[i] = (struct outcome_lookup){.sequence = i,
-                                              .resolved = prng_next(&prng),
-                                              .kind = (enum outcome_kind)prng_below(&prng, 3),
-                                              .version = prng_between(&prng, 1, 1000),
-                                              .reply = bytes_of("reply", i % 5 + 1)};
+            rows[i] = (struct reply_lookup){.sequence = i,
+                                            .resolved = prng_next(&prng),
+                                            .kind = (enum outcome_kind)prng_below(&prng, 3),
+                                            .version = prng_between(&prng, 1, 1000),
+                                            .reply = bytes_of("reply", i % 5 + 1)};
         }
         struct buf encoded = {0};
         outcome_message_write(&encoded, &sent);
@@ -66,7 +66,7 @@ TEST(an_answer_about_outcomes_reads_back_without_its_forgotten_rows)
         struct outcome_message read;
         REQUIRE(outcome_message_read(&r, read_rows, &read) && read.is_answer && read.group == 7);
         for (size_t i = 0; i < sent.row_count; i++) {
-            const struct outcome_lookup *row = outcome_lookup_of(i, read.rows, read.row_count);
+            const struct reply_lookup *row = reply_lookup_of(i, read.rows, read.row_count);
             REQUIRE((row == NULL) == (rows[i].kind == OUTCOME_FORGOTTEN));
             EXPECT(row == NULL || (row->kind == rows[i].kind && row->resolved == rows[i].resolved));
             EXPECT(rows[i].kind != OUTCOME_APPLIED ||

@@ -127,7 +127,7 @@ static void forget_replies_except_at(node_id spared)
 {
     for (node_id id = 1; id <= world.count; id++) {
         if (id != spared && world.places[id].node != NULL && shard_at(&world, id) != NULL) {
-            outcomes_clear(shard_at(&world, id));
+            reply_cache_clear(shard_at(&world, id));
         }
     }
 }
@@ -171,11 +171,11 @@ static enum world_verdict only_lag(struct world *unused, const struct world_mess
 static void remember_earlier_attempt(struct replica *replica, const struct node_request *write)
 {
     struct buf reply = {0};
-    reply_elsewhere(&reply, (struct reply_elsewhere){.job = 1});
+    reply_redirect(&reply, (struct reply_redirect){.job = 1});
     const struct raft_entry entry = {.kind = RAFT_ENTRY_COMMAND,
                                      .hlc = write->attempt.after + 1,
                                      .payload = payload_bytes(write->payload)};
-    outcomes_note(replica, replica->outcomes.last + 1, &entry, 0, buf_bytes(&reply));
+    reply_cache_note(replica, replica->outcomes.last + 1, &entry, 0, buf_bytes(&reply));
     replica->outcomes.last--;
     buf_deinit(&reply);
 }
@@ -344,13 +344,13 @@ TEST(remembered_replies_are_bounded_in_size_and_age)
     answer_ask(&world, leader, answer, (struct request){.op = OP_SET, .args = args, .arg_count = 2},
                0);
     answer_wait(&world, answer);
-    for (size_t i = 0; i < OUTCOMES_BYTES_MAX / size + 4; i++) {
+    for (size_t i = 0; i < REPLY_CACHE_BYTES_MAX / size + 4; i++) {
         answer_ask(&world, leader, answer,
                    (struct request){.op = OP_GETEX, .args = args, .arg_count = 1}, 0);
         answer_wait(&world, answer);
     }
-    EXPECT(replica->outcomes.bytes > OUTCOMES_BYTES_MAX / 2);
-    EXPECT(replica->outcomes.bytes <= OUTCOMES_BYTES_MAX);
+    EXPECT(replica->outcomes.bytes > REPLY_CACHE_BYTES_MAX / 2);
+    EXPECT(replica->outcomes.bytes <= REPLY_CACHE_BYTES_MAX);
     world_run_for(&world, (uint64_t)2 * world.options.request_timeout_ms + 1);
     EXPECT(node_says(&world, leader, "INCR n", "1"));
     EXPECT(replica->outcomes.bytes < size);

@@ -115,7 +115,7 @@ TEST(a_read_whose_place_is_lost_fails_instead_of_seeing_a_later_write)
     const node_id leader = open_one_shard(&world, 3);
     struct caller caller = {.world = &world, .node = node_beside(&world, leader, true)};
     send_all(&caller);
-    requests_fenced(world.places[caller.node].node->router, shard_at(&world, caller.node));
+    requests_on_quarantine(world.places[caller.node].node->router, shard_at(&world, caller.node));
     EXPECT(answer_says(&world, &caller.answers[1], "TRYAGAIN"));
     EXPECT(answer_says(&world, &caller.answers[2], "2"));
     EXPECT(answer_says(&world, &caller.answers[6], "nil"));

@@ -128,14 +128,15 @@ TEST(who_only_writes_to_raft_keyspaces_leaves_nothing_with_its_values)
     const group_id groups[] = {node_group_of_key(loose_node(1)->ctx, firm, bytes_of_text("a")),
                                node_group_of_key(loose_node(1)->ctx, firm, bytes_of_text("b"))};
     EXPECT(groups[0] != groups[1]);
-    EXPECT(groups_replica(loose_node(1)->groups, groups[0])->machine.past == NULL);
-    EXPECT(groups_replica(loose_node(1)->groups, groups[1])->machine.past == NULL);
+    EXPECT(groups_replica(loose_node(1)->groups, groups[0])->machine.dependencies == NULL);
+    EXPECT(groups_replica(loose_node(1)->groups, groups[1])->machine.dependencies == NULL);
     /* Who has read at level causal does. */
     EXPECT(firm_holds(1, LEVEL_CAUSAL, "a", "1"));
     EXPECT(run_firm(1, OP_SET, LEVEL_DEFAULT, "a", "2")->kind == REPLY_STATUS);
     root_run_for(&world, 500);
-    const struct token *past = groups_replica(loose_node(1)->groups, groups[0])->machine.past;
-    EXPECT(past != NULL && token_raft_time(past, groups[1]) > 0);
+    const struct token *dependencies =
+        groups_replica(loose_node(1)->groups, groups[0])->machine.dependencies;
+    EXPECT(dependencies != NULL && token_raft_time(dependencies, groups[1]) > 0);
     loose_close();
 }
 

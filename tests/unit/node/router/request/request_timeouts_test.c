@@ -101,7 +101,7 @@ TEST(a_busy_node_still_reports_a_shard_without_a_majority_as_down)
     const node_id leader = leader_of_a();
     isolate(&world, leader, true);
     world_run_for(&world, 2000);
-    busy_note_own(world.places[leader].node->ctx);
+    stall_note_own(world.places[leader].node->ctx);
     EXPECT(mset_says(leader, "b", "CLUSTERDOWN") && mset_says(leader, "a", "CLUSTERDOWN"));
     world_close(&world);
 }
@@ -119,7 +119,7 @@ static node_id open_with_sign(enum sign sign)
     outsider = node_beside(&world, leader, false);
     REQUIRE(node_says(&world, outsider, "GET ready", "1"));
     if (sign == SIGN_BUSY) {
-        busy_announce(world.places[leader].node->groups);
+        stall_announce(world.places[leader].node->groups);
     } else if (sign == SIGN_PIECE) {
         (void)large_replies_note_progress(world.places[outsider].node->router, leader, 0, 0);
     }

@@ -8,34 +8,34 @@
 /* Every key by the search alone. */
 static struct verdict search_alone(const struct history *history)
 {
-    struct docket docket;
-    docket_init(&docket, history);
+    struct timeline timeline;
+    timeline_init(&timeline, history);
     struct verdict verdict = verdict_ok();
-    struct suit suit;
+    struct key_history key_history;
     size_t at = 0;
-    while (verdict.ok && docket_next(&docket, &at, &suit)) {
-        struct zones none = {.block_of = heap_alloc(suit.count * sizeof *none.block_of)};
-        for (size_t i = 0; i < suit.count; i++) {
+    while (verdict.ok && timeline_next(&timeline, &at, &key_history)) {
+        struct zones none = {.block_of = heap_alloc(key_history.count * sizeof *none.block_of)};
+        for (size_t i = 0; i < key_history.count; i++) {
             none.block_of[i] = BLOCK_NONE;
         }
-        const struct verdict one = search_check(&suit, &none, PLAIN_STEPS);
+        const struct verdict one = search_check(&key_history, &none, PLAIN_STEPS);
         zones_deinit(&none);
         if (!one.ok || (one.undecided > 0 && verdict.undecided == 0)) {
             verdict = one;
         }
     }
-    docket_deinit(&docket);
+    timeline_deinit(&timeline);
     return verdict;
 }
 
-struct tally {
+struct key_audit {
     int good;
     int bad;
     int undecided; /* By the search alone. */
 };
 
 /* Judges one history in both ways. */
-static void compare(const struct plan *plan, uint64_t tampers, struct tally *tally)
+static void compare(const struct plan *plan, uint64_t tampers, struct key_audit *tally)
 {
     struct prng prng;
     prng_init(&prng, plan->seed);
@@ -66,7 +66,7 @@ static void compare(const struct plan *plan, uint64_t tampers, struct tally *tal
 
 TEST(registers_are_judged_as_by_the_search_alone)
 {
-    struct tally tally = {0};
+    struct key_audit tally = {0};
     for (uint64_t seed = 0; seed < 6000; seed++) {
         const struct plan plan = {.seed = seed,
                                   .operations = 10 + seed % 50,
@@ -87,7 +87,7 @@ TEST(registers_are_judged_as_by_the_search_alone)
 TEST(counters_and_appends_are_judged_as_by_the_search_alone)
 {
     static const enum family families[] = {COUNTERS, STEPS, APPENDS, LISTS};
-    struct tally tally = {0};
+    struct key_audit tally = {0};
     for (uint64_t seed = 0; seed < 4000; seed++) {
         const struct plan plan = {.seed = seed,
                                   .operations = 8 + seed % 10,

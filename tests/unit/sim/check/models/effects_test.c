@@ -31,7 +31,7 @@ static bool ends_with(uint32_t list, const char *digits, const char *problem)
         elements[count] = (uint32_t)(digits[count] - '0');
     }
     effects_read_final(&effects, list, elements, count);
-    effects_judge(&effects);
+    effects_check(&effects);
     return problem != NULL ? strstr(violation.reason, problem) != NULL : !violation.found;
 }
 

@@ -178,7 +178,7 @@ static bool can_be_added_again(uint64_t down_ms)
     count = 0;
     struct node_invitation second = {.done = count_done, .owner = &count};
     node_invite(node_of(&world, 2)->control, &second, "127.0.0.1:7004");
-    world_run_for(&world, 2 * HOSTING_PROBE_MS);
+    world_run_for(&world, 2 * JOIN_HANDLER_PROBE_MS);
     REQUIRE(knows(&world, 2, 4, CLUSTER_NODE_REMOVING));
     world_cut(&world, 2, 1, false);
     world_cut(&world, 2, 3, false);
@@ -219,7 +219,7 @@ TEST(a_refusal_by_the_map_is_the_answer_to_the_invitation)
     EXPECT(second.result == Q_EINVAL);
     EXPECT(strstr(second.text, "node 3 is being replaced by node 4 already") != NULL);
     /* The refused node does not join as one more member, until it is invited as that. */
-    world_run_for(&world, UINT64_C(3) * HOSTING_REFUSAL_MS);
+    world_run_for(&world, UINT64_C(3) * JOIN_HANDLER_REFUSAL_MS);
     EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
     struct node_invitation third = {.done = count_done, .owner = &count};
     count = 0;

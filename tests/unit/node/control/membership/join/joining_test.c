@@ -313,7 +313,7 @@ static void say_alive(struct world *world, node_id from, node_id to)
 {
     const char *error = NULL;
     if (node_health(node_of(world, from)->ctx, &error) == Q_OK) {
-        liveness_say(node_of(world, from)->groups, to);
+        liveness_send(node_of(world, from)->groups, to);
     }
 }
 
@@ -435,14 +435,14 @@ TEST(a_listed_node_with_an_empty_disk_comes_back_as_another_one_when_the_old_one
 /* What a node without a disk says to node 1 when it is at the address of node 3. */
 static void claim_the_place_of_three(struct world *world)
 {
-    struct join_wish wish = {.lost_disk = true};
+    struct join_request wish = {.lost_disk = true};
     wish.node.nonce = 4711;
     REQUIRE(cluster_address_set(&wish.node.peer, bytes_of_text("127.0.0.1:7003")) == Q_OK);
     uint8_t body[PEER_HEADER_SIZE + JOIN_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     const struct peer_header header = {.type = PEER_JOIN, .cluster_version = CLUSTER_VERSION_MAX};
     peer_header_write(&w, &header);
-    join_wish_write(&w, &wish);
+    join_request_write(&w, &wish);
     REQUIRE(!w.failed);
     node_receive(node_of(world, 1), NODE_NONE, 0, bytes_of(body, writer_size(&w)));
 }
