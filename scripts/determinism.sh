@@ -25,7 +25,7 @@ cd "$(dirname "$0")/.."
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
 outside+='|store/os_files|store/rocks/(rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
-outside+='|store/rocks/rocks_(layout|pace|properties|scratch)'
+outside+='|store/rocks/rocks_(cursor|layout|pace|properties|scratch|status_hook)'
 outside+='|store/rocks/(compaction_gate|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
