@@ -27,19 +27,6 @@ bool link_channels_are_separate(const struct node_context *ctx)
     return ctx->env->peer_begin_control != NULL && node_has_version(ctx, CLUSTER_VERSION_4);
 }
 
-enum channel channel_of_type(enum peer_message_type type)
-{
-    const bool is_liveness = type == PEER_ALIVE || type == PEER_LINKS || type == PEER_CLOCK ||
-                             type == PEER_RESUME || type == PEER_RESUME_ANSWER ||
-                             type == PEER_TERMS;
-    const bool is_metadata = type == PEER_MAP_ASK || type == PEER_MAP || type == PEER_LEADERS ||
-                             type == PEER_SPACE || type == PEER_HEALTH || type == PEER_DISK_TIME ||
-                             type == PEER_DROP;
-    const bool is_progress =
-        type == PEER_SNAPSHOT_REPLY || type == PEER_SNAPSHOT_NOTICE || type == PEER_SNAPSHOT_ACK;
-    return is_liveness || is_metadata || is_progress ? CHANNEL_CONTROL : CHANNEL_DATA;
-}
-
 void link_channels_note_data(struct links *links, node_id from, bool is_in_large_frame)
 {
     struct peer *peer = links_peer(links, from);

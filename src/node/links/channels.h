@@ -17,9 +17,6 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-enum channel { CHANNEL_DATA, CHANNEL_CONTROL };
-#define CHANNEL_COUNT 2
-
 /* Times are by the monotonic clock; 0 = never. */
 struct peer_channels {
     uint64_t data_heard_at_ms;  /* Bytes arrived on the peer's data channel. */
@@ -31,8 +28,6 @@ struct peer_channels {
 
 /* False while every message uses the data channel. */
 bool link_channels_are_separate(const struct node_context *ctx);
-/* Raft messages are classified by node/raft/raft_channel.h instead. */
-enum channel channel_of_type(enum peer_message_type type);
 /* The transport reports each read from a data connection, even one that completes no frame. */
 void link_channels_note_data(struct links *links, node_id from, bool is_in_large_frame);
 void link_channels_query(struct links *links, node_id to);

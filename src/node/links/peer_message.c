@@ -6,6 +6,40 @@
 #define MAP_VERSION_BITS 48
 #define MAP_VERSION_MASK ((UINT64_C(1) << MAP_VERSION_BITS) - 1)
 
+enum message_liveness { LIVENESS_NO_SIGN, LIVENESS_SIGN_OF_LIFE };
+enum message_path { PATH_DIRECT, PATH_RELAYED };
+
+struct message_traits {
+    bool is_known;
+    bool is_sign_of_life;
+    bool may_be_relayed;
+    uint8_t channel; /* enum channel. */
+};
+
+/* By type. A number that is repeated or too large does not compile. */
+static const struct message_traits TRAITS[TYPE_FINALIZED] = {
+#define PEER_MESSAGE(name, number, channel, liveness, path)                                        \
+    [name] = {true, LIVENESS_##liveness == LIVENESS_SIGN_OF_LIFE, PATH_##path == PATH_RELAYED,     \
+              CHANNEL_##channel},
+#include "node/links/peer_messages.def"
+#undef PEER_MESSAGE
+};
+
+enum channel peer_message_channel(enum peer_message_type type)
+{
+    return (enum channel)TRAITS[type].channel;
+}
+
+bool peer_message_is_sign_of_life(enum peer_message_type type)
+{
+    return TRAITS[type].is_sign_of_life;
+}
+
+bool peer_message_may_be_relayed(enum peer_message_type type)
+{
+    return TRAITS[type].may_be_relayed;
+}
+
 static uint8_t type_byte(const struct peer_header *header)
 {
     const bool is_finalized = header->cluster_version != 0 && header->type != PEER_JOIN;
@@ -21,31 +55,11 @@ void peer_header_write(struct writer *w, const struct peer_header *header)
                                                                 << MAP_VERSION_BITS);
 }
 
-static bool is_known(uint8_t type)
-{
-    if (type >= PEER_SNAPSHOT_DATA && type <= PEER_SNAPSHOT_NOTICE) {
-        return true;
-    }
-    if ((type >= PEER_FORWARD_CHECK && type <= PEER_OUTCOMES) || type == PEER_CHANNELS ||
-        type == PEER_HEALTH || type == PEER_TERMS || type == PEER_ARCHIVES || type == PEER_PIECE) {
-        return true;
-    }
-    return type == PEER_CLOCK || (type >= PEER_HELLO && type <= PEER_ALIVE) ||
-           type == PEER_VERSION || (type >= PEER_CHECKSUM && type <= PEER_LEADERLESS) ||
-           type == PEER_HINTS || type == PEER_HINTS_ACK || type == PEER_WAIT ||
-           type == PEER_WAIT_REPLY || type == PEER_LINKS || type == PEER_BROADCAST ||
-           type == PEER_BROADCAST_ACK || type == PEER_SPACE || type == PEER_BUSY ||
-           type == PEER_CLAIM || type == PEER_PROBE || type == PEER_PROBE_ANSWER ||
-           type == PEER_FORWARD_ORDERED || type == PEER_LEADERS || type == PEER_ECHO ||
-           type == PEER_DISK_TIME || type == PEER_MEMORY || type == PEER_SET_ASIDE ||
-           type == PEER_DROP;
-}
-
 void peer_header_read(struct reader *r, struct peer_header *out_header)
 {
     const uint8_t first = read_u8(r);
     const uint8_t type = (uint8_t)(first & ~TYPE_FINALIZED);
-    if (!is_known(type)) {
+    if (!TRAITS[type].is_known) {
         r->failed = true;
     }
     out_header->via = NODE_NONE;

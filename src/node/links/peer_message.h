@@ -38,60 +38,19 @@
 #include "core/cluster/boot/high_water_mark.h"
 
 enum peer_message_type {
-    PEER_HELLO = 1,
-    PEER_RAFT = 2,
-    PEER_FORWARD = 3,
-    PEER_FORWARD_REPLY = 4,
-    PEER_SNAPSHOT_CHUNK = 5,
-    PEER_SNAPSHOT_ACK = 6,
-    PEER_SNAPSHOT_DATA = 80, /* node/raft/snapshot/message.h */
-    PEER_SNAPSHOT_REPLY = 81,
-    PEER_SNAPSHOT_NOTICE = 82,
-    PEER_RESUME = 7,
-    PEER_RESUME_ANSWER = 8,
-    PEER_RAFT_BATCH = 9,
-    PEER_ABOUT = 10,
-    PEER_MAP_ASK = 11,
-    PEER_MAP = 12,
-    PEER_JOIN = 13,
-    PEER_INVITE = 14,
-    PEER_JOIN_ANSWER = 15,
-    PEER_WHO = 16,
-    PEER_ALIVE = 17,
-    PEER_CHECKSUM = 20,
-    PEER_CHECKSUM_VERDICT = 21,
-    PEER_REBUILD = 22,
-    PEER_LEADERLESS = 23,
-    PEER_FORWARD_ORDERED = 30,
-    PEER_FORWARD_CHECK = 70, /* node/router/forward/check_message.h */
-    PEER_RELAY = 71,         /* node/links/relay.h */
-    PEER_OUTCOMES = 72,      /* node/router/forward/outcome_message.h */
-    PEER_VERSION = 34,
-    PEER_CHANNELS = 85, /* node/links/channels.h */
-    PEER_HEALTH = 86,   /* node/control/health/health_report.h */
-    PEER_PIECE = 87,    /* node/links/pieces.h */
-    PEER_PROBE = 45,    /* compat/common/node/member_probe_message.h */
-    PEER_PROBE_ANSWER = 46,
-    PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
-    PEER_HINTS_ACK = 50,
-    PEER_WAIT = 58, /* node/router/blocking/wait_message.h */
-    PEER_WAIT_REPLY = 59,
-    PEER_LINKS = 51,     /* node/control/health/link_report.h */
-    PEER_BROADCAST = 63, /* node/links/broadcast.h */
-    PEER_BROADCAST_ACK = 64,
-    PEER_SPACE = 68,     /* node/groups/disk_space.h */
-    PEER_DROP = 104,     /* struct drop_message */
-    PEER_MEMORY = 96,    /* node/raft/apply/memory_limits.h */
-    PEER_BUSY = 69,      /* node/raft/stall_keepalive.h */
-    PEER_CLAIM = 75,     /* core/cluster/boot/claim.h */
-    PEER_LEADERS = 76,   /* node/raft/leader_notices.h */
-    PEER_ECHO = 77,      /* node/links/resend.h */
-    PEER_DISK_TIME = 92, /* node/control/rebalance/slow_disk.h */
-    PEER_SET_ASIDE = 97, /* node/control/membership/set_aside.h */
-    PEER_TERMS = 119,    /* node/control/backup/term_check.h */
-    PEER_ARCHIVES = 120, /* node/raft/log/archive_holds.h */
-    PEER_CLOCK = 39      /* node/links/cluster_clock.h */
+#define PEER_MESSAGE(name, number, channel, liveness, path) name = (number),
+#include "node/links/peer_messages.def"
+#undef PEER_MESSAGE
 };
+
+/* The two connections of a link (node/links/channels.h). */
+enum channel { CHANNEL_DATA, CHANNEL_CONTROL };
+#define CHANNEL_COUNT 2
+
+/* The columns of node/links/peer_messages.def, which explains them. */
+enum channel peer_message_channel(enum peer_message_type type);
+bool peer_message_is_sign_of_life(enum peer_message_type type);
+bool peer_message_may_be_relayed(enum peer_message_type type);
 
 #define PEER_HEADER_SIZE 25
 

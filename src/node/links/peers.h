@@ -93,6 +93,5 @@ void links_write_header(const struct links *links,
                         struct buf *out,
                         enum peer_message_type type,
                         uint64_t to_incarnation);
-bool peer_message_is_sign_of_life(enum peer_message_type type);
 
 #endif

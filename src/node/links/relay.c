@@ -39,13 +39,6 @@ void relay_send_end(struct links *links, node_id to, node_id via)
     links_send_end(links, via != NODE_NONE ? via : to);
 }
 
-static bool may_be_relayed(enum peer_message_type type)
-{
-    return type == PEER_FORWARD || type == PEER_FORWARD_ORDERED || type == PEER_FORWARD_REPLY ||
-           type == PEER_FORWARD_CHECK || type == PEER_WAIT || type == PEER_WAIT_REPLY ||
-           type == PEER_PIECE;
-}
-
 static void forward_envelope(struct links *links,
                              node_id sender,
                              node_id receiver,
@@ -81,5 +74,5 @@ bool relay_open(struct links *links,
     out_header->via = from;
     *out_sender = sender;
     return !r->failed && receiver == links->ctx->self && links_peer(links, sender) != NULL &&
-           may_be_relayed(out_header->type);
+           peer_message_may_be_relayed(out_header->type);
 }

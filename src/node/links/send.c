@@ -1,4 +1,4 @@
-/* Messages to peers: the header, and which of them count as a sign of life. */
+/* Begins and ends messages to peers: writes their header, and chooses their channel. */
 #include "base/check.h"
 #include "base/os/buf.h"
 #include "node/context/context.h"
@@ -6,21 +6,6 @@
 #include "node/links/peers.h"
 #include "node/links/private.h"
 #include "node/links/upgrade.h"
-
-/* Whoever only asks whether it may take part, or answers that, or asks for the map or tells it, has
- * not taken part by that: when it is stopped as an old copy, the right directory must not be
- * refused for that start. A HELLO or JOIN may come from a nonmember. */
-bool peer_message_is_sign_of_life(enum peer_message_type type)
-{
-    return type != PEER_CLOCK && type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
-           type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
-           type != PEER_CLAIM && type != PEER_PROBE && type != PEER_PROBE_ANSWER &&
-           type != PEER_LINKS && type != PEER_BROADCAST && type != PEER_BROADCAST_ACK &&
-           type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO &&
-           type != PEER_CHANNELS && type != PEER_HEALTH && type != PEER_MEMORY &&
-           type != PEER_DISK_TIME && type != PEER_TERMS && type != PEER_ARCHIVES &&
-           type != PEER_SET_ASIDE;
-}
 
 void links_write_header(const struct links *links,
                         struct buf *out,
@@ -42,7 +27,7 @@ void links_write_header(const struct links *links,
 
 struct buf *links_send_begin(struct links *links, node_id to, enum peer_message_type type)
 {
-    return links_send_begin_on(links, to, type, channel_of_type(type));
+    return links_send_begin_on(links, to, type, peer_message_channel(type));
 }
 
 struct buf *links_send_begin_on(struct links *links,
