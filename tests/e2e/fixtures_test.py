@@ -8,6 +8,7 @@ import released
 import released_0_2
 import released_0_3
 import released_0_4
+import released_0_5
 from archiver import Archiver, url_of
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
@@ -82,6 +83,8 @@ def check(server, release):
         released_0_3.check(server.resp(1))
     if release >= "0.4.0":
         released_0_4.check(server.resp(1))
+    if release >= "0.5.0":
+        released_0_5.check(server.resp(1))
 
 
 def add_cases(release, version):
@@ -116,15 +119,7 @@ def add_cases(release, version):
 add_cases("0.2.0", 2)
 add_cases("0.3.0", 3)
 add_cases("0.4.0", 4)
-
-
-@case("an encrypted, incremental backup of 0.4.0 restores with all its data")
-def encrypted_backup():
-    with Serve(1, ["--shards", "2"]) as server:
-        server.start_all()
-        directory = unpack("0.4.0", "encrypted-backup", server.directory)
-        quorate(server, "restore", directory, "--port", server.resp(1), *released_0_4.key_flags())
-        released_0_4.check(server.resp(1))
+add_cases("0.5.0", 5)
 
 
 def check_archive(release, name, key_flags):
@@ -138,15 +133,27 @@ def check_archive(release, name, key_flags):
         released.check_user(server.resp(1))
 
 
-@case("an archive of 0.4.0 verifies, and restores the time before its FLUSHDB")
-def plain_archive():
-    check_archive("0.4.0", "archive", [])
+def add_archive_cases(release):
+    @case(f"an encrypted, incremental backup of {release} restores with all its data")
+    def encrypted_backup():
+        with Serve(1, ["--shards", "2"]) as server:
+            server.start_all()
+            directory = unpack(release, "encrypted-backup", server.directory)
+            quorate(server, "restore", directory, "--port", server.resp(1),
+                    *released_0_4.key_flags())
+            released_0_4.check(server.resp(1))
+
+    @case(f"an archive of {release} verifies, and restores the time before its FLUSHDB")
+    def plain_archive():
+        check_archive(release, "archive", [])
+
+    @case(f"an encrypted archive of {release} verifies, and restores the time before its FLUSHDB")
+    def encrypted_archive():
+        check_archive(release, "encrypted-archive", released_0_4.key_flags())
 
 
-@case("an encrypted archive of 0.4.0 verifies, and restores the time before its FLUSHDB")
-def encrypted_archive():
-    check_archive("0.4.0", "encrypted-archive", released_0_4.key_flags())
-
+add_archive_cases("0.4.0")
+add_archive_cases("0.5.0")
 
 if __name__ == "__main__":
     main()

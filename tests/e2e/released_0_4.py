@@ -26,14 +26,16 @@ def _lists(generation):
     return [[f"{prefix}{generation}:{i}" for i in range(8)] for prefix in ("queue:", "")]
 
 
-def fill(port, generation):
+def fill(port, generation, release="0.4.0"):
     with Resp(port) as client:
         client.ok("SELECT", DATABASE)
         client.ok("EVAL", ADD_TO_PRICE, 1, f"{generation}:prices", "19.99", 5)
         for keys in _lists(generation):
             client.ok("EVAL", PUSH_AND_PUBLISH, len(keys), *keys)
         client.ok("SETBIT", f"{generation}:bits", HIGH_BIT, 1)
-        equal(str(client.command("SETBIT", f"{generation}:bits", TOO_HIGH_BIT, 1))[:6], "TOOBIG")
+        if release == "0.4.0":
+            refusal = client.command("SETBIT", f"{generation}:bits", TOO_HIGH_BIT, 1)
+            equal(str(refusal)[:6], "TOOBIG")
         stream = f"{generation}:stream"
         client.ok("XGROUP", "CREATE", stream, "group", "$", "MKSTREAM")
         client.ok("XREADGROUP", "GROUP", "group", "idle", "STREAMS", stream, ">")

@@ -3,9 +3,9 @@ import json
 import signal
 
 import released
-from harness import QUORATE, equal, free_base_port, http_get, resp, run, wait_until
+from harness import QUORATE, Resp, equal, free_base_port, http_get, resp, run, wait_until
 from released import NEWEST
-from upgrade_load import LEADERLESS
+from upgrade_load import LEADERLESS, TAGS
 
 NODES = (1, 2, 3, 4)
 SPARE = 5
@@ -76,3 +76,30 @@ def start_released_cluster():
     equal(code, 0, errors)
     for node in NODES:
         wait_until(lambda: resp(cluster.resp(node), "SELECT", LEADERLESS) == "OK", 30, "a keyspace")
+
+
+def restorable_point(archiver, load):
+    """A time that the archive has reached, and the rounds that were acknowledged before it."""
+    rounds = set(load.writers[0].acknowledged)
+    return archiver.catch_up(), rounds
+
+
+def expect_restored(archiver, name, at, rounds):
+    archiver.restore(at, "--keyspace", "default", "--as", name, "--shards", 1)
+    with Resp(cluster.resp(1)) as client:
+        client.ok("SELECT", name)
+        pushed, twins = ([int(item) for tag in range(TAGS)
+                          for item in client.ok("LRANGE", f"{{{tag}}}{key}", 0, -1)]
+                         for key in ("list", "twin"))
+        equal(rounds - set(pushed), set(), "lost transactions")
+        equal(pushed, twins, "parts of transactions")
+        equal(set(client.ok("MGET", *(f"once:{i}" for i in rounds))), {b"1"})
+
+
+def wait_for_shards(database):
+    """The keyspace has one replica of each shard, which may have restarted."""
+    def is_served(node):
+        with Resp(cluster.resp(node)) as client:
+            return (client.command("SELECT", database) == "OK"
+                    and isinstance(client.command("DBSIZE"), int))
+    wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspace")

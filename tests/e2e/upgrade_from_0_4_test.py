@@ -7,40 +7,14 @@ import signal
 import released
 import released_0_4
 from archiver import Archiver, url_of
-from harness import QUORATE, Resp, case, contains, equal, expect, main, resp, wait_until
+from harness import QUORATE, case, contains, equal, expect, main, resp, wait_until
 from released import NEWEST
-from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, quorate, replace,
-                             start_released_cluster, wait_announced, wait_finalized)
-from upgrade_load import TAGS, Load
+from upgrade_cluster import (NODES, cluster, expect_refusal, expect_restored, expect_same_replicas,
+                             quorate, replace, restorable_point, start_released_cluster,
+                             wait_announced, wait_finalized, wait_for_shards)
+from upgrade_load import Load
 
 cluster.release = "0.4.0"
-
-
-def restorable_point(archiver, load):
-    """A time that the archive has reached, and the rounds that were acknowledged before it."""
-    rounds = set(load.writers[0].acknowledged)
-    return archiver.catch_up(), rounds
-
-
-def expect_restored(archiver, name, at, rounds):
-    archiver.restore(at, "--keyspace", "default", "--as", name, "--shards", 1)
-    with Resp(cluster.resp(1)) as client:
-        client.ok("SELECT", name)
-        pushed, twins = ([int(item) for tag in range(TAGS)
-                          for item in client.ok("LRANGE", f"{{{tag}}}{key}", 0, -1)]
-                         for key in ("list", "twin"))
-        equal(rounds - set(pushed), set(), "lost transactions")
-        equal(pushed, twins, "parts of transactions")
-        equal(set(client.ok("MGET", *(f"once:{i}" for i in rounds))), {b"1"})
-
-
-def wait_for_shards():
-    """The keyspace of released_0_4.py has one replica of each shard, which may have restarted."""
-    def is_served(node):
-        with Resp(cluster.resp(node)) as client:
-            return (client.command("SELECT", released_0_4.DATABASE) == "OK"
-                    and isinstance(client.command("DBSIZE"), int))
-    wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspace")
 
 
 def expect_gated(node, is_refused):
@@ -63,7 +37,7 @@ def rolling_upgrade():
     archiver.program = released.program(cluster.release)
     for words in released_0_4.SETUP:
         archiver.quorate(*words)
-    wait_for_shards()
+    wait_for_shards(released_0_4.DATABASE)
     released_0_4.fill(cluster.resp(1), released.GENERATIONS[0])
     with archiver, Load(cluster) as load:
         load.wait_served()
@@ -71,13 +45,13 @@ def rolling_upgrade():
             replace(load, node, cluster.start)
         wait_announced(cluster, 1, [NEWEST, NEWEST, 4, 4])
         expect_refusal(1, [3, 4])
-        wait_for_shards()
+        wait_for_shards(released_0_4.DATABASE)
         released_0_4.fill(cluster.resp(1), released.GENERATIONS[1])
         # After a kill, the released program replays the log that the current one wrote.
         replace(load, 1, cluster.start_released, signal.SIGKILL)
         equal(cluster.data_version(1), "quorate-data 4")
         load.check(1)
-        wait_for_shards()
+        wait_for_shards(released_0_4.DATABASE)
         released_0_4.check(cluster.resp(1))
         for node in (1, 3, 4):
             replace(load, node, cluster.start)
