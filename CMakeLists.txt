@@ -1,5 +1,4 @@
-# Quorate's build: one static library per room (ARCHITECTURE.md), two programs, and one executable
-# per test file.
+# Quorate's build: one static library per room (ARCHITECTURE.md), two programs, and the tests.
 cmake_minimum_required(VERSION 3.25)
 project(quorate VERSION 0.5.0 LANGUAGES C)
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
@@ -24,6 +23,7 @@ option(QUORATE_PLANTS "compile the planted bugs in (never in a release binary)" 
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined or thread")
 option(QUORATE_COVERAGE "instrument for gcov" OFF)
+option(QUORATE_LINE_TABLES_ONLY "no debug information for variables and types" OFF)
 option(QUORATE_FAST_BUILD "line tables only, lld, and no optimisation outside hot code" OFF)
 
 # Each compiler release brings new warnings, which must not stop a user's build.
@@ -74,14 +74,14 @@ if(QUORATE_SANITIZE AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   target_compile_options(q_flags INTERFACE -Wno-maybe-uninitialized -Wno-format-truncation)
 endif()
 if(QUORATE_FAST_BUILD)
-  # Sanitizer reports need line tables only. Each unit test links the whole program.
+  # Sanitizer reports need line tables only.
   target_compile_options(q_flags INTERFACE -g1)
   find_program(LLD ld.lld)
   if(LLD)
     target_link_options(q_flags INTERFACE -fuse-ld=lld -no-pie
       LINKER:--threads=1,-O0,--build-id=none)
   endif()
-elseif("$ENV{QUORATE_LINE_TABLES_ONLY}")
+elseif(QUORATE_LINE_TABLES_ONLY)
   # The code is the same, and compiles a fifth faster.
   target_compile_options(q_flags INTERFACE -g1)
 endif()
@@ -257,53 +257,8 @@ endif()
 
 if(QUORATE_TESTS)
   enable_testing()
-  add_custom_target(unit_tests COMMENT "every executable of tests/{unit,wire,scenario}")
+  include(scripts/unit_tests.cmake)
   add_custom_target(tools COMMENT "the programs the end-to-end tests use")
-  # One executable per tests/{unit,wire,scenario}/**/*_test.c; scripts/run_tests.py runs them and
-  # counts cases.
-  file(GLOB_RECURSE test_sources CONFIGURE_DEPENDS
-    ${CMAKE_SOURCE_DIR}/tests/unit/*_test.c ${CMAKE_SOURCE_DIR}/tests/wire/*_test.c
-    ${CMAKE_SOURCE_DIR}/tests/scenario/*_test.c)
-  foreach(source IN LISTS test_sources)
-    file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR}/tests ${source})
-    string(REGEX REPLACE "[/.]" "_" name ${path})
-    string(REGEX REPLACE "_test_c$" "" name ${name})
-    add_executable(test_${name} ${source})
-    set_target_properties(test_${name} PROPERTIES
-      RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    target_compile_definitions(test_${name} PRIVATE
-      TEST_SOURCE_DIR="${CMAKE_SOURCE_DIR}/tests")
-    target_link_libraries(test_${name} PRIVATE q_harness q_simlib q_server q_net q_front q_cli
-      q_client)
-    # tests/harness/failing_heap.h: in these the test decides which allocation fails.
-    if(name MATCHES "out_of_memory$")
-      target_link_options(test_${name} PRIVATE
-        -Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc)
-    endif()
-    if(name MATCHES "lua_mismatch$")
-      target_link_options(test_${name} PRIVATE LINKER:--wrap=lua_getallocf,--wrap=lua_createtable)
-    endif()
-    # Randomised tests spend their time in their own generators.
-    if(NOT name MATCHES "random|linear")
-      cold(test_${name})
-    endif()
-    add_dependencies(unit_tests test_${name})
-    add_test(NAME ${name} COMMAND test_${name})
-  endforeach()
-  # The fuzz targets over the inputs that were kept: what was found once stays found, and a target
-  # that no longer builds is seen before the fuzzer needs it.
-  file(GLOB fuzz_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/fuzz/*_fuzz.c)
-  foreach(source IN LISTS fuzz_sources)
-    get_filename_component(name ${source} NAME_WE)
-    string(REGEX REPLACE "_fuzz$" "" corpus ${name})
-    add_executable(test_fuzz_${corpus} ${source} ${CMAKE_SOURCE_DIR}/tests/fuzz/kept_inputs.c)
-    set_target_properties(test_fuzz_${corpus} PROPERTIES
-      RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-    target_compile_definitions(test_fuzz_${corpus} PRIVATE
-      KEPT_INPUTS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus/${corpus}")
-    target_link_libraries(test_fuzz_${corpus} PRIVATE q_harness q_simlib q_front q_cli q_client)
-    add_dependencies(unit_tests test_fuzz_${corpus})
-  endforeach()
   # Programs the end-to-end tests use (load generators, checkers): tests/{chaos,e2e,bench}/*.c
   file(GLOB tool_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/chaos/*.c
     ${CMAKE_SOURCE_DIR}/tests/e2e/*.c ${CMAKE_SOURCE_DIR}/tests/bench/*.c)

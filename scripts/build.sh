@@ -10,6 +10,9 @@ shift
 targets=()
 [ $# -eq 0 ] || targets=(--target "$@")
 
+# A miss of the compiler cache then costs no extra run of the preprocessor.
+export CCACHE_DEPEND=1
+
 # Two builds in one folder would overwrite each other's files.
 mkdir -p build
 exec 9>"build/$preset.lock"

@@ -2,10 +2,14 @@
 # of include/quorate and no other, a file for pkg-config, and the headers.
 #
 # It is made of the room src/client and of the few files of others that it needs; nothing in it ends
-# a process. Its objects are compiled for themselves: position-independent, all symbols hidden.
-file(GLOB client_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/client/*.c
-  ${CMAKE_SOURCE_DIR}/src/tls/*.c)
-add_library(client_objects OBJECT ${client_sources}
+# a process. Its objects are position-independent, with all symbols hidden. Those of src/client and
+# src/tls are compiled once, and serve `quorate` too.
+set(shared_options -fPIC -fvisibility=hidden -ffunction-sections -fdata-sections)
+foreach(room q_client q_tls)
+  get_target_property(room_sources ${room} SOURCES)
+  set_property(SOURCE ${room_sources} APPEND PROPERTY COMPILE_OPTIONS ${shared_options})
+endforeach()
+add_library(client_objects OBJECT
   src/base/bytes.c src/base/text/glob.c src/base/os/clock.c src/base/os/heap_try.c
   src/core/cluster/slot.c src/db/command.c src/db/command_options.c src/db/keys/key_spec.c
   src/wire/resp_reply.c)
@@ -13,14 +17,16 @@ add_library(client_objects OBJECT ${client_sources}
 set_target_properties(client_objects PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
 get_target_property(client_options q_flags INTERFACE_COMPILE_OPTIONS)
 list(REMOVE_ITEM client_options -fPIE)
-target_compile_options(client_objects PRIVATE ${client_options}
-  -fPIC -fvisibility=hidden -ffunction-sections -fdata-sections)
+target_compile_options(client_objects PRIVATE ${client_options} ${shared_options})
 target_compile_definitions(client_objects PRIVATE _GNU_SOURCE)
 target_include_directories(client_objects PRIVATE
   ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/include)
 
+set(objects
+  "$<TARGET_OBJECTS:q_client>;$<TARGET_OBJECTS:q_tls>;$<TARGET_OBJECTS:client_objects>")
+
 # The SONAME stays that of the first release: programs linked to it run with every later one.
-add_library(libquorate_shared SHARED $<TARGET_OBJECTS:client_objects>)
+add_library(libquorate_shared SHARED ${objects})
 set_target_properties(libquorate_shared PROPERTIES OUTPUT_NAME quorate LINKER_LANGUAGE C
   VERSION ${PROJECT_VERSION} SOVERSION 0.1)
 target_link_libraries(libquorate_shared PRIVATE ${SSL_LIBRARIES})
@@ -29,7 +35,6 @@ target_link_options(libquorate_shared PRIVATE
 
 # Two objects, whose inner names are local: they cannot clash with those of a program. The one with
 # quorate_set_tls is linked only into programs that call it, so the others need no OpenSSL.
-set(objects $<TARGET_OBJECTS:client_objects>)
 set(of_tls "src/tls/[a-z_]+[.]c|_tls[.]c")
 set(client_archive ${CMAKE_BINARY_DIR}/libquorate.a)
 add_custom_command(OUTPUT ${client_archive}
@@ -41,7 +46,7 @@ add_custom_command(OUTPUT ${client_archive}
   COMMAND ${CMAKE_OBJCOPY} --localize-hidden libquorate_tls.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${client_archive}
   COMMAND ${CMAKE_AR} rcs ${client_archive} libquorate.o libquorate_tls.o
-  DEPENDS client_objects $<TARGET_OBJECTS:client_objects>
+  DEPENDS q_client q_tls client_objects ${objects}
   WORKING_DIRECTORY ${CMAKE_BINARY_DIR} COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(libquorate ALL DEPENDS libquorate_shared ${client_archive})
 

@@ -8,7 +8,8 @@ cd "$(dirname "$0")/.."
 scripts/build.sh coverage unit_tests
 find build/coverage -name '*.gcda' -delete
 failed=0
-for test in build/coverage/tests/test_*; do
+for test in build/coverage/tests/test*; do
+    [ -x "$test" ] || continue
     "$test" >"$test.log" 2>&1 || {
         echo "failed: ${test##*/}, see $test.log"
         failed=1

@@ -1,5 +1,5 @@
-/* Allocations that fail on demand, in executables named *_out_of_memory_test: CMakeLists.txt has
- * the linker lead every malloc, calloc and realloc of our own code here.
+/* Allocations that fail on demand, in executables named *_out_of_memory_test: the build has the
+ * linker lead every malloc, calloc and realloc of our own code here.
  *
  * Include it in exactly one file of an executable. There is no "from then on": base/os/heap stops
  * the process at the first failure.

@@ -450,7 +450,7 @@ static int is_scenario(const struct dirent *entry)
     return dot != NULL && strcmp(dot, ".txt") == 0;
 }
 
-int main(void)
+static int run_scenarios(void)
 {
     static char paths[FILES_MAX][512];
     static char names[FILES_MAX][64];
@@ -471,6 +471,7 @@ int main(void)
         free(entries[i]);
     }
     free(entries);
-    cmocka_set_message_output(CM_OUTPUT_TAP);
-    return _cmocka_run_group_tests("raft scenarios", tests, (size_t)count, NULL, NULL);
+    return test_run_cases(tests, (size_t)count);
 }
+
+TEST_MAIN_FUNCTION(run_scenarios)
