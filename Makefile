@@ -16,6 +16,7 @@ NAME      := report
 PROFILE   :=
 PORT      :=
 ARCH      :=
+RESULTS   :=
 
 .PHONY: help
 help: ## list the targets
@@ -23,14 +24,20 @@ help: ## list the targets
 
 .PHONY: run
 run: ## set up, build, and run a cluster until Ctrl-C (PROFILE=, NODES=, BASE_PORT=, PORT=, ARGS=)
+	@scripts/build_estimate.sh
 	@scripts/install_deps.sh run
 	@scripts/build.sh release quorate
 	@scripts/run.sh "$(NODES)" "$(BASE_PORT)" "$(PROFILE)" "$(PORT)" $(ARGS)
 
 .PHONY: test
-test: ## set up, then the tests of every feature; the last line is "N passed, N failed, N skipped"
+test: ## set up, then unit tests, some seeds and real clusters; ends with "N passed, N failed"
 	@scripts/install_deps.sh test
-	@$(PYTHON) scripts/run_tests.py --all
+	@$(PYTHON) scripts/run_tests.py --basic $(if $(RESULTS),--results "$(RESULTS)")
+
+.PHONY: test-all
+test-all: ## the same, plus the tests of every feature, sanitizers and linters
+	@scripts/install_deps.sh test-all
+	@$(PYTHON) scripts/run_tests.py --all $(if $(RESULTS),--results "$(RESULTS)")
 
 .PHONY: test-long
 test-long: ## at full length, plus planted bugs, fuzzing, TSan, the image; resumes (hours; PARTS=)
@@ -44,12 +51,12 @@ release: ## set up with the build packages only, then build the programs and lib
 
 .PHONY: check
 check: ## before each commit: tidy on what changed, unit tests, short simulation
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@$(PYTHON) scripts/run_tests.py --quick
 
 .PHONY: debug
 debug: ## everything with ASan and UBSan, into build/debug
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@scripts/build.sh debug
 
 .PHONY: sim
@@ -74,7 +81,7 @@ sim-partitions: ## every pattern of cut links from every first leader, 3 and 5 n
 
 .PHONY: storage-faults
 storage-faults: ## every failing disk call and allocation, every flipped byte (15 minutes)
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@QUORATE_FAULTS=full $(PYTHON) scripts/run_tests.py --suite unit \
 		--only 'nth_failure|_flip|out_of_memory'
 
@@ -86,22 +93,22 @@ crash: ## crash workloads and their recoveries at every point (some minutes; SEE
 
 .PHONY: sim-plants
 sim-plants: ## which planted bugs are caught, by what, after how many seeds (PLANT=B01)
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@$(PYTHON) scripts/sim_plants.py $(PLANT)
 
 .PHONY: e2e
 e2e: ## end-to-end tests with real processes on loopback
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@$(PYTHON) scripts/run_tests.py --suite e2e
 
 .PHONY: dialects
 dialects: ## test the older systems' dialects against their contracts
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@$(PYTHON) scripts/run_tests.py --suite dialects
 
 .PHONY: chaos
 chaos: ## real processes under kill -9, power cuts and disk errors, at full length
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@$(PYTHON) scripts/run_tests.py --suite chaos --long
 
 .PHONY: bench
@@ -114,22 +121,22 @@ bench-%:
 
 .PHONY: fuzz
 fuzz: ## one parser under libFuzzer: T=resp SECONDS=60
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@scripts/fuzz.sh $(T) $(SECONDS)
 
 .PHONY: tsan
 tsan: ## find data races with TSan, in threaded modules and a cluster under load
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@scripts/tsan.sh
 
 .PHONY: tidy
 tidy: ## house rules, formatting, clang-tidy on the whole tree, script linters, purity
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@$(PYTHON) scripts/run_tests.py --suite tidy --long
 
 .PHONY: lint-baseline
 lint-baseline: ## clang-tidy on what changed; if it is clean, later runs skip it
-	@scripts/install_deps.sh test
+	@scripts/install_deps.sh test-all
 	@scripts/build.sh release quorate
 	@$(PYTHON) scripts/lint.py tidy --record
 

@@ -11,61 +11,61 @@ benchmarks="\
 report        rates, latency, capacity and failover beside Valkey, Kvrocks and etcd
     tests/bench/bench.py bench quorate quorate-sim loadgen template_load floor delay_relay
 archive       CPU time, storage and memory of backup --follow (needs root) and restore --at
-    tests/bench/archive.py test quorate
+    tests/bench/archive.py test-all quorate
 away          catch-up of a leaderless replica after ten minutes of downtime
-    tests/bench/away.py test quorate
+    tests/bench/away.py test-all quorate
 catch-up      restarts, refills, reshards and restores on slow links (needs root)
-    tests/bench/catch_up.py test quorate
+    tests/bench/catch_up.py test-all quorate
 churn         CPU time of collections under churn, mass expiry and large deletes
-    tests/bench/churn.py test quorate
+    tests/bench/churn.py test-all quorate
 console       the web console with 1,000 shards and 1,000,000 keys
-    tests/bench/console.py test quorate
+    tests/bench/console.py test-all quorate
 contention    hot keys, job queues and imports on eight shards against one
-    tests/bench/contention.py test quorate
+    tests/bench/contention.py test-all quorate
 cost          instructions for the common commands of every type, beside Redis
     tests/bench/cost.py bench quorate
 cross-shard   rates and CPU time of transactions across shards
-    tests/bench/cross_shard.py test quorate
+    tests/bench/cross_shard.py test-all quorate
 failover      job queues while the leader is killed, beside Sentinel (needs root)
-    tests/bench/failover.py test quorate
+    tests/bench/failover.py test-all quorate
 families      each command family at 1,000 and 1,000,000 elements, beside Redis
-    tests/bench/families.py test quorate tools
+    tests/bench/families.py test-all quorate tools
 follow        rate of import redis --follow, beside a Redis replica
-    tests/bench/follow.py test quorate
+    tests/bench/follow.py test-all quorate
 grow          duration of a join and a reshard, and their effect on clients
-    tests/bench/grow.py test quorate tools
+    tests/bench/grow.py test-all quorate tools
 idle          CPU time, messages and memory of 1 and of 1,000 idle shards
-    tests/bench/idle.py test quorate
+    tests/bench/idle.py test-all quorate
 import        rate and memory of import rdb, beside redis-cli --pipe
-    tests/bench/import_rdb.py test quorate
+    tests/bench/import_rdb.py test-all quorate
 incremental   bytes that an incremental backup fetches and stores, and its memory
-    tests/bench/incremental.py test quorate
+    tests/bench/incremental.py test-all quorate
 keys          DBSIZE, INFO, KEYS and FLUSHDB in a large keyspace
-    tests/bench/keys.py test quorate
+    tests/bench/keys.py test-all quorate
 memory        write rates of a container with and without a 256 MB limit (needs root)
     tests/bench/memory.py test-long quorate tools
 overload      1 MiB writes, a million arguments and long pipelines
-    tests/bench/overload.py test quorate
+    tests/bench/overload.py test-all quorate
 refill        CPU time, memory and disk for sending and receiving one snapshot
-    tests/bench/refill.py test quorate
+    tests/bench/refill.py test-all quorate
 replicas      the replica manager with full replication and consistent hashing, with a chart
     tests/bench/replicas.py chart quorate
 restart       start-up time with 1,000,000 keys, and when lagging in 300 shards
-    tests/bench/restart.py test quorate tools
+    tests/bench/restart.py test-all quorate tools
 rolling       longest wait of the other nodes' clients in 20 restarts under expensive writes
-    tests/bench/rolling.py test quorate
+    tests/bench/rolling.py test-all quorate
 scale         traffic between 10, 30 and 100 nodes, in simulated time
-    build/release/tools/scale test tools
+    build/release/tools/scale test-all tools
 scaling       large scripts and commands at two sizes; fails unless the cost is linear
-    tests/bench/scaling.py test quorate tools
+    tests/bench/scaling.py test-all quorate tools
 slow-readers  memory and latency while 10,000 clients do not read their replies
-    tests/chaos/slow_readers_test.py test quorate tools
+    tests/chaos/slow_readers_test.py test-all quorate tools
 soak          two hours of libraries, an archiver and restarts; fails unless costs level off
-    tests/bench/soak.py test quorate
+    tests/bench/soak.py test-all quorate
 steady        mass expiry, latency during each background job, a slow disk, 5,000 TLS clients
-    tests/bench/steady.py test quorate loadgen
+    tests/bench/steady.py test-all quorate loadgen
 tokens        size of causal tokens, also in a partitioned cluster of 30 nodes
-    build/release/tools/tokens test tools"
+    build/release/tools/tokens test-all tools"
 
 list() {
     printf 'usage: make bench NAME=name [ARGS="..."]    (without NAME: report)\n\n'

@@ -2,7 +2,7 @@
 # Installs the packages that a set of targets needs with apt; does nothing if all are there.
 #
 # usage: scripts/install_deps.sh SET [--list]
-#        SET: run build runtime deb dist cross sysroot smoke test test-long bench chart cover
+#        SET: run build runtime deb dist cross sysroot test test-all test-long bench chart cover
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -33,17 +33,15 @@ case $(uname -m) in
     *) cross_packages=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross) ;;
 esac
 deb_packages=(build-essential debhelper)
-# For unit tests and the simplest process tests.
-smoke_packages=(
-    libcmocka-dev python3 python3-redis redis-server redis-tools curl openssl iproute2 procps
-)
 test_packages=(
-    libcmocka-dev clang libclang-rt-dev clang-format clang-tidy binutils lld chromium
+    libcmocka-dev python3 python3-redis python3-thrift thrift-compiler
+    redis-server redis-tools curl openssl iproute2 procps
+)
+test_all_packages=(
+    "${test_packages[@]}" clang libclang-rt-dev clang-format clang-tidy binutils lld chromium
     flake8 mypy shellcheck git patch
-    python3 python3-redis python3-thrift thrift-compiler
-    redis-server redis-tools libhiredis-dev nodejs npm curl openssl
-    ruby-redis libredis-perl php-cli php-redis
-    strace iproute2 e2fsprogs util-linux mount procps python3-yaml systemd valgrind
+    libhiredis-dev ruby-redis libredis-perl php-cli php-redis
+    strace e2fsprogs util-linux mount python3-yaml systemd valgrind
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
     libinih-dev # Release 0.1.0 needs it; the upgrade tests build that release.
 )
@@ -72,9 +70,9 @@ case ${1:-} in
     dist) packages=("${dist_packages[@]}") ;;
     cross) packages=("${dist_packages[@]}" "${cross_packages[@]}") ;;
     deb) packages+=("${deb_packages[@]}") ;;
-    smoke) packages+=("${smoke_packages[@]}") ;;
     test) packages+=("${test_packages[@]}") ;;
-    test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
+    test-all) packages+=("${test_all_packages[@]}") ;;
+    test-long) packages+=("${test_all_packages[@]}" "${test_long_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     chart) packages+=("${chart_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
@@ -145,13 +143,13 @@ install_peer() {
             printf 'quorate: %s could not be installed; tests that need it are skipped\n' "$2" >&2
     fi
 }
-if [[ $1 == test* || $1 == bench ]]; then
+if [[ $1 == test-* || $1 == bench ]]; then
     install_peer valkey valkey-server=9.1
 fi
 if [ "$1" = bench ]; then
     install_peer kvrocks kvrocks=2.14
 fi
-if [[ $1 == test* ]]; then
+if [[ $1 == test-* ]]; then
     install_peer redis74 redis-server=7.4.7
     install_peer minio minio-server=2025.01.20.14.49.07 minio
     install_peer helm kubernetes-helm=4.2 helm

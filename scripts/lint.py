@@ -28,7 +28,7 @@ import slices
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 STAMPS = ROOT / "build" / "lint"
 JOBS = 2
-# Bounds the time of `make test`; past it the baseline has to be advanced.
+# Bounds the time of `make test-all`; past it the baseline has to be advanced.
 CHANGED_MAX = 300
 # For a file that the compilation database does not know yet.
 DEFAULT_FLAGS = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Iinclude", "-I.", "-Itests"]

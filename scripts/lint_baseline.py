@@ -1,4 +1,4 @@
-"""Selects the C files that `make test` gives to clang-tidy.
+"""Selects the C files that `make test-all` gives to clang-tidy.
 
 scripts/lint-data/baseline.txt holds a content hash of each C file and header, and of .clang-tidy,
 from the last time all of them were clean. Files that differ from it are linted. The selection

@@ -1,24 +1,28 @@
 #!/usr/bin/python3
 """Builds and runs the tests, counts cases, and ends with one line: N passed, N failed[, N skipped].
 
-usage: scripts/run_tests.py --quick | --all | --suite NAME ... [--long] [--only REGEX] [--list]
+usage: scripts/run_tests.py --basic | --quick | --all | --suite NAME ... [--long] [--only REGEX]
+                            [--list] [--results FILE]
 
---quick   `make check`: lint of what changed, unit tests, a short simulation
---all     `make test`: also end-to-end tests, dialects, short chaos and a sample of planted bugs;
-          the same work for the same commit. A suite of the long run alone counts as one skip
+--basic   `make test`: unit tests, some seeds and BASIC_SCRIPTS, all on the release build
+--quick   `make check`: lint of what changed, unit tests under the sanitizers, a short simulation
+--all     `make test-all`: both, and all end-to-end tests, dialects, short chaos and a sample of
+          planted bugs; the same work for the same commit. A suite of the long run alone counts
+          as one skip
 --long    (or QUORATE_LONG=1) everything at full length, with a fresh seed; also all planted bugs,
           fuzzing, TSan and the container image. `make test-long` runs this in parts (long_run.py)
 --suite   one of: tidy unit sim e2e dialects chaos fuzz tsan
+--results counts the suites that FILE has results of instead of running them, and adds the others
 
 What is a test:
-- an executable of build/debug/tests (cmocka; one case per TEST, under ASan and UBSan; also each
-  fuzz target over its kept inputs),
+- a unit test file (cmocka; one case per TEST), or a fuzz target over its kept inputs,
 - a file *_test.{py,sh} below tests/e2e, tests/dialects or tests/chaos that prints TAP
   ("ok N - name", "not ok N - name", "ok N - name # SKIP why"); CONTRIBUTING.md lists the header
   lines that say how to run it,
 - the steps written down in this file: house rules, their self-tests, simulator, fuzzers.
 
 Suites that only compute run at the lowest priority, in the time that the others spend waiting.
+Three of the others run at a time, and up to five while a core is idle.
 
 A case that is missing after an abort, a time limit or an exit code without a reason has failed.
 Each test runs in its own session without stdin; whatever it leaves running is ended with it. Logs
@@ -31,6 +35,7 @@ import contextlib
 import dataclasses
 import enum
 import functools
+import json
 import os
 import pathlib
 import random
@@ -43,7 +48,10 @@ import sys
 import threading
 import time
 
+import idle_cpu
+import old_releases
 import slices
+import unit_programs
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build" / "test-logs"
@@ -51,6 +59,15 @@ PYTHON = "/usr/bin/python3"
 JOBS = 2
 # Suites of the foreground wait for about two thirds of their time.
 FOREGROUND_JOBS = 3
+# More start while a core is idle. Their bursts of work can coincide, so there is a limit.
+FOREGROUND_JOBS_MAX = 5
+POLL_S = 0.5
+# The scripts of `make test`. They need no old release, and no package of `make test-all`.
+BASIC_SCRIPTS = ("chaos: kill_all_test.py", "chaos: kill_leader_test.py", "e2e: front_door_test.py",
+                 "e2e: backup_test.py", "e2e: fixtures_test.py", "e2e: readme_test.py",
+                 "dialects: partitioned_test.py", "dialects: raft_keys_test.py",
+                 "dialects: replicas_test.py", "dialects: ring_test.py",
+                 "dialects: sharded_test.py")
 SCRIPT_LIMIT_S = 300
 # Against hangs, not slowness: background suites get only the CPU time that is left over.
 BACKGROUND_LIMIT_S = 1200
@@ -89,7 +106,6 @@ ENVIRONMENT = {
     "ASAN_OPTIONS": "handle_segv=2:handle_sigbus=2:handle_sigfpe=2:handle_sigill=2"
                     ":handle_sigtrap=2:detect_stack_use_after_return=1:strict_string_checks=1",
     "UBSAN_OPTIONS": "print_stacktrace=1",
-    "CCACHE_DEPEND": "1",  # A cache miss then costs no extra run of the preprocessor.
     "PYTHONUNBUFFERED": "1",
     "PYTHONDONTWRITEBYTECODE": "1",
 }
@@ -113,7 +129,7 @@ class Case:
     diagnostics: list[str] = dataclasses.field(default_factory=list)  # TAP's lines after a failure.
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class Suite:
     """A command and how to read its result."""
     group: str
@@ -123,9 +139,11 @@ class Suite:
     limit_s: float = BACKGROUND_LIMIT_S
     lane: Lane = Lane.BACKGROUND
     takes_s: float = 0  # A rough estimate: the longest suites of a lane start first.
-    needs: "Suite" = None  # A build that has to pass before; it is earlier in its lane.
+    needs: list = dataclasses.field(default_factory=list)  # Builds that have to pass before.
     environment: dict = dataclasses.field(default_factory=dict)  # Overrides ENVIRONMENT.
     is_long_only: bool = False  # A short run counts it as one skipped case.
+    is_basic: bool = False  # `make test` runs it.
+    uses_host_network: bool = False  # Two such suites could take the same ports.
     cases: list = dataclasses.field(default_factory=list)
     seconds: float = 0.0
     cpu_seconds: float = 0.0
@@ -136,9 +154,13 @@ class Suite:
         return any(case.status == "failed" for case in self.cases)
 
     @property
-    def log(self):
+    def title(self):
         name = self.name.split(" [")[0]  # A judge may append its summary in brackets.
-        return LOGS / (re.sub(r"[^\w.-]+", "-", f"{self.group}-{name}") + ".log")
+        return f"{self.group}: {name}"
+
+    @property
+    def log(self):
+        return LOGS / (re.sub(r"[^\w.-]+", "-", self.title) + ".log")
 
 
 def one_case(suite, good, why=""):
@@ -251,15 +273,14 @@ class Runner:
             suite.ended.set()
 
     def run_and_judge(self, suite):
-        if suite.needs is not None:
-            suite.needs.ended.wait()
+        failed_builds = [needed.name for needed in suite.needs if needed.has_failed]
         limit_s = suite.limit_s
         if self.deadline is not None:
             limit_s = min(limit_s, self.deadline - time.time())
         if limit_s <= 0 or self.stopped:
             suite.cases = one_case(suite, False, "not run: out of time")
-        elif suite.needs is not None and suite.needs.has_failed:
-            suite.cases = one_case(suite, False, f"not run: build {suite.needs.name} failed")
+        elif failed_builds:
+            suite.cases = one_case(suite, False, f"not run: build {failed_builds[0]} failed")
         else:
             began = time.monotonic()
             code = self.run_command(suite, limit_s)
@@ -334,22 +355,24 @@ class Runner:
         sys.stdout.flush()
 
 
-def build(preset, *targets, lane=Lane.BACKGROUND):
-    return Suite("build", preset, ["scripts/build.sh", preset, *targets], judge_exit(),
+def build(preset, *targets, lane=Lane.BACKGROUND, name=None):
+    return Suite("build", name or preset, ["scripts/build.sh", preset, *targets], judge_exit(),
                  LONG_LIMIT_S, lane, takes_s=1000)
 
 
+def old_release_build(release: str) -> Suite:
+    """If the release cannot be built, only the cases that use it fail, and they say why."""
+    return Suite("build", f"release {release}",
+                 ["bash", "-c", f"scripts/build_released.sh {release} || true"], judge_exit(),
+                 LONG_LIMIT_S, takes_s=900)
+
+
 def setup_suites(suites, is_long):
-    """What these suites need besides the release and debug builds, before any of them starts."""
+    """What these suites need besides the release build, before any of them starts."""
+    suites = [suite for suite in suites if not suite.is_basic]
     groups = {suite.group for suite in suites}
     if is_long and any(suite.name == "sim_replay_test.py" for suite in suites):
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
-    if any(suite.name.startswith("upgrade_") for suite in suites):
-        # If it cannot be built, the upgrade test alone fails, and says why.
-        for release in ("0.1.0", "0.2.0", "0.3.0", "0.4.0") if is_long else ("0.3.0", "0.4.0"):
-            yield Suite("build", f"release {release}",
-                        ["bash", "-c", f"scripts/build_released.sh {release} || true"],
-                        judge_exit(), lane=Lane.FIRST)
     if "e2e" in groups:
         # The tests themselves are in networks that lead nowhere.
         yield Suite("build", "Node.js clients", [PYTHON, "tests/e2e/node_packages.py"],
@@ -383,28 +406,40 @@ def tidy_suites(is_quick, is_long):
                     judge_tap)
 
 
-def unit_suites(debug, release):
-    """One for each executable that CMakeLists.txt makes of a test or a fuzz target."""
-    tests = ROOT / "tests"
-    sources = [path for place in ("unit", "wire", "scenario")
-               for path in (tests / place).rglob("*_test.c")] + [*tests.glob("fuzz/*_fuzz.c")]
+def unit_suites(debug, release, options):
+    """One for each test file and build. `add_unit_programs` completes their commands."""
     is_full = ENVIRONMENT.get("QUORATE_FAULTS", os.environ.get("QUORATE_FAULTS")) == "full"
-    for source in sorted(sources):
-        name = re.sub(r"[/.]", "_", re.sub(r"_(test|fuzz)\.c$", "", str(source.relative_to(tests))))
+    has_basic = options.basic or options.all and not options.long
+    for name, source in unit_programs.sources().items():
         is_real_time = name.startswith(REAL_TIME_UNITS) or bool(
             REAL_TIME_CALLS.search(source.read_text()))
         limit_s = SCRIPT_LIMIT_S if is_real_time else BACKGROUND_LIMIT_S
-        built = release if UNSANITIZED_UNITS.match(name) and not is_full else debug
+        is_sanitized = is_full or not UNSANITIZED_UNITS.match(name)
         asan_options = [ENVIRONMENT["ASAN_OPTIONS"]]
         if not is_full:
             asan_options.append(SHORT_ASAN_OPTIONS)
             if SWEEP_UNITS.search(name):
                 asan_options.append("detect_stack_use_after_return=0")
-        yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
-                    LONG_LIMIT_S if is_full or SWEEP_UNITS.search(name) else limit_s,
-                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND,
-                    takes_s=1 if SWEEP_UNITS.search(name) else 0, needs=built,
-                    environment={"ASAN_OPTIONS": ":".join(asan_options)})
+        how = {"limit_s": LONG_LIMIT_S if is_full or SWEEP_UNITS.search(name) else limit_s,
+               "lane": Lane.FOREGROUND if is_real_time else Lane.BACKGROUND,
+               "takes_s": 1 if SWEEP_UNITS.search(name) else 0}
+        if has_basic or not is_sanitized:
+            yield Suite("unit", f"{name} without sanitizers", [name], judge_tap, **how,
+                        needs=[release], is_basic=True)
+        if is_sanitized:
+            yield Suite("unit", name, [name], judge_tap, **how, needs=[debug],
+                        environment={"ASAN_OPTIONS": ":".join(asan_options)})
+
+
+def add_unit_programs(suites: list[Suite], built: Suite) -> None:
+    """Chooses the programs of the unit tests that need this build, and makes them its targets."""
+    preset = built.command[1]
+    own = [suite for suite in suites if suite.group == "unit" and built in suite.needs]
+    for suite in own:
+        program = unit_programs.program_of(suite.command[0], len(own))
+        suite.command.insert(0, f"build/{preset}/tests/{program}")
+        if program not in built.command:
+            built.command.append(program)
 
 
 def dialect_sim_suites(sim: str, first_new: int) -> list[Suite]:
@@ -413,7 +448,8 @@ def dialect_sim_suites(sim: str, first_new: int) -> list[Suite]:
         command = [sim, "--set", f"dialect={number}", "--jobs", JOBS]
         count = 3 if name == "replicas" else 10  # Its 28 shards make a seed expensive.
         suites += [
-            Suite("sim", f"{count} seeds of {name}", [*command, "--seeds", count], judge_sim(0)),
+            Suite("sim", f"{count} seeds of {name}", [*command, "--seeds", count], judge_sim(0),
+                  is_basic=True),
             Suite("sim", f"new dialect seeds: {name}",
                   [*command, "--start", first_new, "--seeds", NEW_DIALECT_SEEDS], judge_sim(0),
                   LONG_LIMIT_S, takes_s=200, is_long_only=True)]
@@ -444,7 +480,7 @@ def sim_suites(is_quick, is_long, debug):
         recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
                   f" && {sim} --seeds-file build/recent-seeds.txt")
         yield Suite("sim", f"the last {RECENT_SEEDS} seeds that failed",
-                    ["bash", "-c", recent], judge_sim(0), takes_s=20)
+                    ["bash", "-c", recent], judge_sim(0), takes_s=20, is_basic=True)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
                 [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
                 takes_s=30)
@@ -452,7 +488,7 @@ def sim_suites(is_quick, is_long, debug):
                 [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 700],
                 judge_crash_states, takes_s=30)
     yield Suite("sim", "a dropped acknowledged write is noticed", [sim, "--plant-selftest"],
-                judge_sim(1))
+                judge_sim(1), is_basic=True)
     yield Suite("sim", "what a run is made of cannot see the machine", ["scripts/determinism.sh"],
                 judge_exit())
     # How many workers there are must not matter either.
@@ -466,7 +502,7 @@ def sim_suites(is_quick, is_long, debug):
         count = 30 if is_long else 5
         yield Suite("sim", f"{count} seeds under ASan and UBSan",
                     ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
-                    judge_sim(0), needs=debug)
+                    judge_sim(0), needs=[debug])
     for name, command in (
             ("what must not matter leaves the hashes alone",
              ["scripts/sim_determinism.py", "--seeds", 10]),
@@ -491,29 +527,33 @@ def in_own_network(command):
     return ["unshare", "--net", "sh", "-c", up, "sh", *command]
 
 
-def script_suite(group, path, is_long):
+def script_suite(group, path, is_long, release_builds):
     name = path.relative_to(ROOT / "tests" / group).as_posix()
     head = "\n".join(path.read_text(errors="replace").split("\n")[:20])
     limit = re.search(r"time limit: (\d+) s", head)
     takes = re.search(r"# takes: (\d+) s", head)
     command = [PYTHON if path.suffix == ".py" else "bash", path]
     # At full length, chaos fills the machine.
-    alone = "# runs alone: " in head or group == "chaos" and is_long or not has_own_networks()
+    alone = "# runs alone: " in head or group == "chaos" and is_long
+    uses_host_network = alone or not has_own_networks()
     limit_s = int(limit.group(1)) if limit else SCRIPT_LIMIT_S
     return Suite(group, name,
-                 ["scripts/count_orphans.py", *(command if alone else in_own_network(command))],
+                 ["scripts/count_orphans.py",
+                  *(command if uses_host_network else in_own_network(command))],
                  judge_tap, 3 * limit_s if is_long else limit_s,
                  Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10,
-                 is_long_only="# long only: " in head)
+                 [release_builds[release] for release in old_releases.used_by(path, is_long)],
+                 is_long_only="# long only: " in head,
+                 is_basic=f"{group}: {name}" in BASIC_SCRIPTS, uses_host_network=uses_host_network)
 
 
-def script_suites(group, is_long):
+def script_suites(group, is_long, release_builds):
     paths = [path for path in sorted((ROOT / "tests" / group).rglob("*_test.*"))
              if path.suffix in (".py", ".sh")]
-    suites = [script_suite(group, path, is_long) for path in paths]
+    suites = [script_suite(group, path, is_long, release_builds) for path in paths]
     for path in paths:
         if is_long and path.name in SHARDED_SCRIPTS:
-            sharded = script_suite(group, path, is_long)
+            sharded = script_suite(group, path, is_long, release_builds)
             sharded.name += " on eight shards"
             sharded.environment["SHARDS"] = "8"
             suites.append(sharded)
@@ -526,17 +566,40 @@ def skipped(suite: Suite) -> Suite:
                  SCRIPT_LIMIT_S, Lane.FOREGROUND)
 
 
+def load_results(path: pathlib.Path | None) -> dict:
+    return json.loads(path.read_text()) if path is not None and path.exists() else {}
+
+
+def save_results(suites: list[Suite], path: pathlib.Path) -> None:
+    """Builds are left out: the next run may need other targets of them."""
+    path.write_text(json.dumps({**load_results(path), **{
+        suite.title: {"cases": [dataclasses.asdict(case) for case in suite.cases],
+                      "seconds": suite.seconds, "cpu_seconds": suite.cpu_seconds}
+        for suite in suites if suite.ended.is_set() and suite.group != "build"}}))
+
+
+def restore_results(suites: list[Suite], results: dict) -> None:
+    """The suites that have a result end with it, without running."""
+    for suite in suites:
+        if result := results.get(suite.title):
+            suite.cases = [Case(**case) for case in result["cases"]]
+            suite.seconds, suite.cpu_seconds = result["seconds"], result["cpu_seconds"]
+            suite.ended.set()
+
+
 def suites_of(groups, options):
     """The chosen suites, behind the builds that they need."""
     debug = build("debug")
     release = build("release", lane=Lane.FIRST)
+    release_units = build("release", name="release, unit tests")
+    old = {version: old_release_build(version) for version in old_releases.RELEASES}
     makers = {
         "tidy": lambda: tidy_suites(options.quick, options.long),
-        "unit": lambda: unit_suites(debug, release),
+        "unit": lambda: unit_suites(debug, release_units, options),
         "sim": lambda: sim_suites(options.quick, options.long, debug),
-        "e2e": lambda: script_suites("e2e", options.long),
-        "dialects": lambda: script_suites("dialects", options.long),
-        "chaos": lambda: script_suites("chaos", options.long),
+        "e2e": lambda: script_suites("e2e", options.long, old),
+        "dialects": lambda: script_suites("dialects", options.long, old),
+        "chaos": lambda: script_suites("chaos", options.long, old),
         "fuzz": lambda: [Suite("fuzz", "every target, 20 s each", ["scripts/fuzz.sh", "--all", 20],
                                judge_tap, LONG_LIMIT_S, Lane.ALONE, is_long_only=options.all)],
         "tsan": lambda: [Suite("tsan", "data races", ["scripts/tsan.sh"], judge_exit(),
@@ -544,39 +607,65 @@ def suites_of(groups, options):
     }
     suites = [skipped(suite) if suite.is_long_only and not options.long else suite
               for group, maker in makers.items() if group in groups for suite in maker()
-              if re.search(options.only, f"{suite.group}: {suite.name}")]
-    if {suite.group for suite in suites} - {"unit", "fuzz", "tsan"}:
+              if re.search(options.only, suite.title) and (suite.is_basic or not options.basic)]
+    restore_results(suites, load_results(options.results))
+    due = [suite for suite in suites if not suite.ended.is_set()]
+    if {suite.group for suite in due} - {"unit", "fuzz", "tsan"}:
         release.command += ["quorate", "quorate-sim", "libquorate", "tools"]
-    if any(suite.name == PLANT_SAMPLE for suite in suites):
+    if any(suite.name == PLANT_SAMPLE for suite in due):
         release.command.append("quorate-sim-sample")
-    for suite in suites:
-        if suite.needs is not None:
-            suite.needs.command.append(pathlib.Path(suite.command[0]).name)
+    if any(suite.group == "sim" and debug in suite.needs for suite in due):
+        debug.command.append("quorate-sim")
+    for built in release_units, debug:
+        add_unit_programs(due, built)
+    for suite in due:
         if options.long and suite.lane is Lane.BACKGROUND:
             suite.limit_s = max(suite.limit_s, LONG_LIMIT_S)  # Other parts run beside it.
-    builds = [one for one in (release, debug) if one.command[-1] != one.name]  # It has targets.
-    return [*builds, *setup_suites(suites, options.long), *suites]
+    first = [release] if release.command[-1] != release.name else []  # It has targets.
+    needed = [built for built in (release_units, debug, *old.values())
+              if any(built in suite.needs for suite in due)]
+    return [*first, *needed, *setup_suites(due, options.long), *suites]
 
 
-def run_lanes(runner, suites, jobs_by_lane):
-    """Runs the suites of these lanes side by side, so many of each lane at a time."""
-    with contextlib.ExitStack() as stack:
-        pools = {lane: stack.enter_context(concurrent.futures.ThreadPoolExecutor(jobs))
-                 for lane, jobs in jobs_by_lane.items()}
+def may_start(suite: Suite, running: list[Suite], jobs: int,
+              idle: idle_cpu.IdleCpu | None) -> bool:
+    """`jobs` suites of a lane run in any case. Without `idle`, no more than that do."""
+    if not all(needed.ended.is_set() for needed in suite.needs):
+        return False
+    if suite.uses_host_network and any(other.uses_host_network for other in running):
+        return False
+    count = sum(other.lane is suite.lane for other in running)
+    return count < jobs or (suite.lane is Lane.FOREGROUND and count < FOREGROUND_JOBS_MAX
+                            and idle is not None and idle.has_spare_core())
+
+
+def run_lanes(runner, suites, jobs_by_lane, idle=None):
+    """Runs the suites of these lanes side by side, the longest first."""
+    waiting = [suite for suite in sorted(suites, key=lambda suite: -suite.takes_s)
+               if suite.lane in jobs_by_lane and not suite.ended.is_set()]
+    running = {}
+    with concurrent.futures.ThreadPoolExecutor(JOBS + FOREGROUND_JOBS_MAX) as pool:
         try:
-            for job in [pools[suite.lane].submit(runner.run, suite)
-                        for suite in sorted(suites, key=lambda suite: -suite.takes_s)
-                        if suite.lane in pools]:
-                job.result()
+            while waiting or running:
+                for suite in list(waiting):
+                    if may_start(suite, list(running.values()), jobs_by_lane[suite.lane], idle):
+                        waiting.remove(suite)
+                        running[pool.submit(runner.run, suite)] = suite
+                        if idle is not None and suite.lane is Lane.FOREGROUND:
+                            idle.restart()
+                assert running, f"{waiting[0].title} needs a build that is not part of the run"
+                for job in concurrent.futures.wait(running, POLL_S, "FIRST_COMPLETED").done:
+                    del running[job]
+                    job.result()
         except KeyboardInterrupt:
-            runner.stop()  # Here, because leaving the pools waits for their suites.
+            runner.stop()  # Here, because leaving the pool waits for its suites.
             raise
 
 
-def run_all(runner, suites):
+def run_all(runner, suites, idle=None):
     run_lanes(runner, suites, {Lane.FIRST: JOBS})
-    if not any(suite.has_failed for suite in suites):
-        run_lanes(runner, suites, {Lane.BACKGROUND: JOBS, Lane.FOREGROUND: FOREGROUND_JOBS})
+    if not any(suite.has_failed for suite in suites if suite.lane is Lane.FIRST):
+        run_lanes(runner, suites, {Lane.BACKGROUND: JOBS, Lane.FOREGROUND: FOREGROUND_JOBS}, idle)
         run_lanes(runner, suites, {Lane.ALONE: 1})
 
 
@@ -635,6 +724,7 @@ def summary(suites, seconds):
 def parse(arguments):
     parser = argparse.ArgumentParser(add_help=True, usage=__doc__)
     parser.add_argument("--all", action="store_true")
+    parser.add_argument("--basic", action="store_true")
     parser.add_argument("--quick", action="store_true")
     parser.add_argument("--long", action="store_true",
                         default=os.environ.get("QUORATE_LONG") == "1")
@@ -642,15 +732,16 @@ def parse(arguments):
     parser.add_argument("--suite", action="append", default=[], choices=every_group)
     parser.add_argument("--only", default="")
     parser.add_argument("--list", action="store_true")
+    parser.add_argument("--results", type=pathlib.Path)
     options = parser.parse_args(arguments)
     if options.suite:
         groups = set(options.suite)
     elif options.quick:
         groups = {"tidy", "unit", "sim"}
-    elif options.long or options.all:
+    elif options.long or options.all or options.basic:
         groups = set(every_group)
     else:
-        parser.error("one of --quick, --all, --long, --suite")
+        parser.error("one of --basic, --quick, --all, --long, --suite")
     return options, groups
 
 
@@ -678,7 +769,10 @@ def main(arguments):
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     began = time.monotonic()
     try:
-        run_all(runner, suites)
+        # The parts of the long run share the machine, and each would take its idle time.
+        run_all(runner, suites, None if options.long else idle_cpu.IdleCpu())
+        if options.results is not None:
+            save_results(suites, options.results)
     except KeyboardInterrupt:
         runner.stop()
         print("interrupted")

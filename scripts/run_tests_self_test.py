@@ -4,11 +4,16 @@ import contextlib
 import io
 import os
 import pathlib
+import shutil
+import subprocess
 import sys
 import tempfile
 import time
 
+import idle_cpu
+import old_releases
 import run_tests
+import unit_programs
 from run_tests import (Lane, Runner, Suite, judge_exit, judge_same_hash, judge_sim, judge_tap,
                        judge_unreached)
 
@@ -52,11 +57,11 @@ def shell_suite(name, script, **how):
     return Suite("self", name, ["bash", "-c", script], judge_exit(), **how)
 
 
-def outcomes(*suites):
+def outcomes(*suites, idle=None):
     """Runs them as a whole run would: the status of each, "" for one that was left out."""
     runner = Runner(None)
     runner.show = lambda suite: None
-    run_tests.run_all(runner, suites)
+    run_tests.run_all(runner, suites, idle)
     return [suite.cases[0].status if suite.cases else "" for suite in suites]
 
 
@@ -64,7 +69,7 @@ def after_build(script):
     marker = run_tests.LOGS / "built"
     marker.unlink(missing_ok=True)
     build = shell_suite("build", f"sleep 0.2; touch {marker}; {script}")
-    return outcomes(build, shell_suite("user", f"test -e {marker}", needs=build,
+    return outcomes(build, shell_suite("user", f"test -e {marker}", needs=[build],
                                        lane=Lane.FOREGROUND))
 
 
@@ -84,6 +89,121 @@ def skipped_of(mode):
     run_tests.choose_environment(options.long)
     return [suite.name for suite in run_tests.suites_of(groups, options)
             if "SKIP" in str(suite.command)]
+
+
+def chosen(*arguments):
+    """The suites of a short run with these arguments, by title."""
+    options, groups = run_tests.parse(map(str, arguments))
+    options.long = False
+    for name in run_tests.LONG_ENVIRONMENT:  # The long run sets them for this script too.
+        run_tests.ENVIRONMENT[name] = ""
+    run_tests.choose_environment(False)
+    suites = run_tests.suites_of(groups, options)
+    by_title = {suite.title: suite for suite in suites}
+    assert len(by_title) == len(suites), "two suites have one title"
+    return by_title
+
+
+def basic_run_is_small():
+    """Its builds, whether it has all its scripts and unit tests, and what the full run lacks."""
+    basic = chosen("--basic")
+    units = {suite.command[1] for suite in basic.values() if suite.group == "unit"}
+    return ([title for title in basic if title.startswith("build: ")],
+            set(run_tests.BASIC_SCRIPTS) <= set(basic), units == set(unit_programs.sources()),
+            set(basic) - set(chosen("--all")))
+
+
+def programs_of(pattern):
+    suites = chosen("--suite", "unit", "--only", pattern)
+    return suites["build: debug"].command[2:]
+
+
+def second_run_of_ci():
+    """What `--all` runs after `--basic`: the suites that it repeats, and those that it loses."""
+    path = run_tests.LOGS / "ci.json"
+    basic = chosen("--basic")
+    for suite in basic.values():
+        suite.cases = run_tests.one_case(suite, True)
+        suite.ended.set()
+    run_tests.save_results(basic.values(), path)
+    due = {title for title, suite in chosen("--all", "--results", path).items() if not suite.cases}
+    return due & set(basic), set(chosen("--all")) - due - set(basic)
+
+
+def counts_of_two_runs():
+    """The last line of the second run, and how often a suite of both has run."""
+    path, marks = run_tests.LOGS / "two.json", run_tests.LOGS / "marks"
+
+    def suites():
+        return [shell_suite("a [its summary]", f"echo >>{marks}"), shell_suite("b", "false")]
+    first, second = suites(), [*suites(), shell_suite("c", "true")]
+    outcomes(*first)
+    run_tests.save_results(first, path)
+    run_tests.restore_results(second, run_tests.load_results(path))
+    outcomes(*second)
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        code = run_tests.summary(second, 0)
+    return output.getvalue().splitlines()[-1], code, marks.read_text().count("\n")
+
+
+def end_of_ci(test, test_all):
+    """The last line and the exit code of .ci/run, if these are the recipes of its targets."""
+    with tempfile.TemporaryDirectory() as directory:
+        root = pathlib.Path(directory)
+        shutil.copytree(run_tests.ROOT / ".ci", root / ".ci")
+        (root / "Makefile").write_text(f"test:\n\t@{test}\ntest-all:\n\t@{test_all}\n")
+        done = subprocess.run([root / ".ci" / "run"], capture_output=True, text=True, timeout=60,
+                              env={"PATH": os.environ["PATH"]}, check=False)
+    return done.stdout.splitlines()[-1], done.returncode
+
+
+class FixedIdle:
+    def __init__(self, is_idle):
+        self.has_spare_core = lambda: is_idle
+        self.restart = lambda: None
+
+
+def most_at_once(idle, **how):
+    """How many of eight suites the scheduler starts before any of them ends."""
+    running = []
+    for _ in range(8):
+        suite = shell_suite("a", "true", **{"lane": Lane.FOREGROUND, **how})
+        if run_tests.may_start(suite, running, run_tests.FOREGROUND_JOBS, idle):
+            running.append(suite)
+    return len(running)
+
+
+def spare_cores(*samples):
+    """The answers at these readings of the clock and of the idle time."""
+    now = [0, 0]
+    idle = idle_cpu.IdleCpu(lambda: now[1], lambda: now[0])
+    answers = []
+    for now[:] in samples:
+        answers.append(idle.has_spare_core())
+    return answers
+
+
+def passes_waiting_suites():
+    """The build ends only once a suite has run that is behind those which wait for it."""
+    marker = run_tests.LOGS / "passed"
+    build = shell_suite("build", f"until test -e {marker}; do sleep 0.05; done", limit_s=60)
+    waiting = [shell_suite(f"user {i}", "true", needs=[build], lane=Lane.FOREGROUND, takes_s=9)
+               for i in range(4)]
+    return outcomes(build, *waiting, shell_suite("other", f"touch {marker}", lane=Lane.FOREGROUND))
+
+
+def five_run_together():
+    """Each ends only once all have started."""
+    folder = run_tests.LOGS / "together"
+    folder.mkdir()
+    script = f"touch {folder}/$$; until [ $(ls {folder} | wc -l) = 5 ]; do sleep 0.05; done"
+    return outcomes(*(shell_suite(f"a{i}", script, lane=Lane.FOREGROUND, limit_s=60)
+                      for i in range(5)), idle=FixedIdle(True))
+
+
+def builds_needed_by(*titles):
+    suites = chosen("--all")
+    return [[build.name for build in suites[title].needs] for title in titles]
 
 
 def end_of_summary(script):
@@ -122,6 +242,47 @@ CASES = [
      ["skipped: 1 left to the long run, 1 could not run", "could not run: self: tap: a: no root"]),
     ("a suite waits for the build that it needs", lambda: after_build("true"), ["passed"] * 2),
     ("a suite whose build failed has failed", lambda: after_build("false"), ["failed"] * 2),
+    ("a suite that waits for a build keeps no other waiting", passes_waiting_suites,
+     ["passed"] * 6),
+    ("only scripts that run an old release wait for it",
+     lambda: builds_needed_by("e2e: upgrade_from_0_5_test.py", "e2e: upgrade_from_0_3_test.py",
+                              "e2e: fixtures_test.py", "e2e: shell_test.py"),
+     [["release 0.5.0"], ["release 0.3.0"], [], []]),
+    ("the long run also waits for the oldest releases",
+     lambda: old_releases.used_by(old_releases.E2E / "upgrade_from_0_2_test.py", True),
+     ["0.1.0", "0.2.0"]),
+    ("more scripts start only while a core is idle, and up to a limit",
+     lambda: [most_at_once(idle) for idle in (None, FixedIdle(False), FixedIdle(True))], [3, 3, 5]),
+    ("the additional scripts run beside the others", five_run_together, ["passed"] * 5),
+    ("idle time starts no more of other lanes",
+     lambda: most_at_once(FixedIdle(True), lane=Lane.ALONE), 3),
+    ("scripts on the machine's own network run one at a time",
+     lambda: most_at_once(FixedIdle(True), uses_host_network=True), 1),
+    ("a core is spare once for each whole window in which it was idle",
+     lambda: spare_cores((1, 2), (3, 3), (3.5, 4), (6, 5.9), (9, 9)),
+     [False, True, False, False, True]),
+    ("the machine's idle time can be read", lambda: idle_cpu.idle_seconds() >= 0, True),
+    ("the basic run has all unit tests, one kind of build, and is part of the full run",
+     basic_run_is_small, (["build: release", "build: release, unit tests"], True, True, set())),
+    ("one unit test is linked alone", lambda: programs_of("wire_http$"), ["test_wire_http"]),
+    ("many unit tests share the programs of their layers, unless they replace functions",
+     lambda: programs_of("unit_base_|fuzz_session$"), ["test_fuzz_session", "tests_base"]),
+    ("after the basic run, the full run repeats only the release build and loses nothing",
+     second_run_of_ci, ({"build: release"}, set())),
+    ("a second run counts the results of the first, failures too, without repeating them",
+     counts_of_two_runs, ("2 passed, 1 failed", 1, 1)),
+    ("CI passes the results of its first run to the second, and ends with that one's line",
+     lambda: end_of_ci("echo 7 >$(RESULTS); echo 7 passed, 0 failed",
+                       "echo $$(($$(cat $(RESULTS)) + 2)) passed, 0 failed, 1 skipped"),
+     ("9 passed, 0 failed, 1 skipped", 0)),
+    ("CI goes on after a failed case, and fails",
+     lambda: end_of_ci("echo 1 passed, 2 failed; false", "echo 5 passed, 2 failed; false"),
+     ("5 passed, 2 failed", 1)),
+    ("CI counts a failure if either run ends without its line, or both do",
+     lambda: [end_of_ci("false", "echo 5 passed, 0 failed"),
+              end_of_ci("echo 1 passed, 0 failed", "echo no packages"),
+              end_of_ci("false", "false")],
+     [("5 passed, 1 failed", 1), ("1 passed, 1 failed", 1), ("0 passed, 1 failed, 0 skipped", 1)]),
     ("nothing runs after a failed set-up",
      lambda: outcomes(shell_suite("a", "false", lane=Lane.FIRST), shell_suite("b", "true")),
      ["failed", ""]),

@@ -129,7 +129,7 @@ def _run_seed(scenario, seed, job, events_path):
 
 
 def run_seeds(scenario, short=2, jobs=2):
-    """Calls `scenario(run)` for each seed: `short` seeds in `make test`, `jobs` at a time. Raises
+    """Calls `scenario(run)` for each seed: `short` seeds in a short run, `jobs` at a time. Raises
     after the last one if any failed."""
     count = int(os.environ.get("QUORATE_TEST_SEEDS", LONG_SEEDS if harness.LONG else short))
     jobs = max(1, min(int(os.environ.get("QUORATE_TEST_JOBS", jobs)), JOBS_MAX))

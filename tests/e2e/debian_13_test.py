@@ -54,7 +54,7 @@ def expect_passes(program):
 def release():
     contains(sh("make release; ldd build/release/quorate"), "librocksdb.so.9")
     forbid_service_starts(system())
-    sh("scripts/install_deps.sh smoke")
+    sh("scripts/install_deps.sh test")
 
 
 @case("every package that another target needs can be installed")

@@ -2,7 +2,7 @@
 """Cursors and request ids of release 0.1.0 stay valid during and after a rolling upgrade."""
 # time limit: 1200 s
 # takes: 5 s
-# long only: `make test` builds only the last two releases
+# long only: `make test-all` builds no release before 0.3.0
 import json
 import time
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # takes: 25 s
 # time limit: 1200 s
-# long only: `make test` builds only the last two releases
+# long only: `make test-all` builds no release before 0.3.0
 """A rolling upgrade from release 0.1.0 under load, its rollback, and what finalizing changes.
 
 The first cases build on each other. The released program comes from scripts/build_released.sh.
