@@ -67,6 +67,13 @@ def libraries():
     files = ("usr/lib/liblua-5.1.so", "usr/lib/lua/5.1/bit.so", "usr/local/lib/lua/5.1/cjson.so")
     for name in files:
         write(root / name)
+    version = root / "usr/include/rocksdb/version.h"
+    write(version, "#define ROCKSDB_MAJOR 8\n#define ROCKSDB_MINOR 6\n")
+    code, _, err = configure()
+    equal(code, 1)
+    contains(" ".join(err.split()), "the compactions of 8.6 can lose data")
+
+    write(version, "#define ROCKSDB_MAJOR 8\n#define ROCKSDB_MINOR 10\n")
     code, out, err = configure()
     equal(code, 0, err)
     for name in files:
