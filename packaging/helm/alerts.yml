@@ -93,6 +93,10 @@ groups:
         expr: increase(quorate_fences_total[1h]) + increase(quorate_copy_repairs_total[1h]) > 0
         annotations:
           summary: "{{ $labels.instance }} held something wrong, and has mended it: test its memory and disk."
+      - alert: QuorateKeyCountWrong
+        expr: increase(quorate_key_count_mismatches_total[1h]) > increase(quorate_fences_total[1h])
+        annotations:
+          summary: "{{ $labels.instance }} has a shard with missing or surplus keys, which no peer has repaired: run quorate doctor."
       - alert: QuorateFilesRunOut
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) quorate_info
         annotations:

@@ -11,6 +11,7 @@
 #include "sim/scenario/large_reads.h"
 #include "sim/scenario/late_copies.h"
 #include "sim/scenario/leader_zones.h"
+#include "sim/scenario/missing_keys.h"
 #include "sim/scenario/new_addresses.h"
 #include "sim/scenario/small_disks.h"
 #include "sim/scenario/split_brain.h"
@@ -42,6 +43,7 @@ static const struct scenario SCENARIOS[] = {
     {12, UINT64_C(0x534D414C4C000001), .run_and_count = small_disks_run},
     {12, UINT64_C(0x5245414459000001), .run = apply_backlog_run},
     {6, UINT64_C(0x434F504945530001), .run_and_count = late_copies_run},
+    {8, UINT64_C(0x4D495353494E4701), .run_and_count = missing_keys_run},
 };
 
 static bool is_chosen(uint64_t seed, uint64_t one_seed_in, uint64_t salt)

@@ -121,6 +121,7 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->divergences = node->ctx->counters.divergences;
     out_status->splits = node->ctx->counters.splits;
     out_status->fences = node->ctx->counters.fences_total;
+    out_status->key_count_mismatches = node->ctx->counters.key_count_mismatches;
     out_status->expired_keys = changes_expired_count(node->groups);
     out_status->messages_dropped = broadcasts_dropped(node->links);
     for (size_t place = 0; place < node_group_count(node->groups); place++) {

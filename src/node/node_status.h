@@ -56,10 +56,11 @@ struct node_status {
     uint64_t read_index_reads;
     size_t checksums_pending; /* Checksum steps that are running or queued. */
     /* Since start, of all groups that it led (docs/internals/checksums.md): */
-    uint64_t checksums;   /* Checksum entries proposed. */
-    uint64_t divergences; /* Replicas found to differ from a majority. */
-    uint64_t splits;      /* Checksum mismatches without a majority. */
-    uint64_t fences;      /* How often a replica of this node was fenced since start. */
+    uint64_t checksums;            /* Checksum entries proposed. */
+    uint64_t divergences;          /* Replicas found to differ from a majority. */
+    uint64_t splits;               /* Checksum mismatches without a majority. */
+    uint64_t fences;               /* How often a replica of this node was fenced since start. */
+    uint64_t key_count_mismatches; /* Copies that failed for their number of keys. */
     struct node_clock_status clock;
     struct wal_stats wal;
     struct node_peer_status peers[CLUSTER_NODES_MAX]; /* In order of id, self included. */

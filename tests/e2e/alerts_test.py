@@ -154,6 +154,16 @@ def snapshots():
                                        ("done", "1+1x9 stale"))}, ("SnapshotFailing", "failing"))
 
 
+@case("a wrong count of keys raises its alert unless the replica is quarantined")
+def key_count():
+    rises, stays = "0x9 1x30", "0x40"
+    expect_firing({'quorate_key_count_mismatches_total{job="alone"}': rises,
+                   'quorate_fences_total{job="alone"}': stays,
+                   'quorate_key_count_mismatches_total{job="repaired"}': rises,
+                   'quorate_fences_total{job="repaired"}': rises},
+                  ("KeyCountWrong", "alone"))
+
+
 @case("the doctor's other findings raise their alerts")
 def findings():
     series, firing = {}, []

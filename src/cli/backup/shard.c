@@ -11,6 +11,8 @@
 
 /* Leaders that die one after the other are no bad luck any more. */
 #define TRIES_MAX 10
+/* A replica that cannot be read hands over to another, but there may be none that can. */
+#define READ_FAILURES_MAX 3
 /* Well within a cut's lease of 60 s (node/control/backup/backup_snapshot.h). */
 #define RENEW_MS 15000
 /* Slots that have not changed are fetched, too, when asking twice would cost more. */
@@ -355,9 +357,15 @@ int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
     const struct cluster_client *client = &backup->request->client;
     int result = Q_EGONE;
     for (int tries = 0; tries < TRIES_MAX && result == Q_EGONE; tries++) {
-        if (tries > 0) {
+        if (backup->snapshots.failed_shard == shard->id &&
+            backup->snapshots.failure_count >= READ_FAILURES_MAX) {
             cluster_error(client,
-                          "the cut of shard %" PRId64 " is lost with its node: it is copied anew",
+                          "no sound replica of shard %" PRId64 " was found: see `quorate doctor`",
+                          shard->id);
+            return Q_EUNAVAILABLE;
+        }
+        if (tries > 0) {
+            cluster_error(client, "the cut of shard %" PRId64 " is lost: it is copied anew",
                           shard->id);
             const int opened = backup_snapshot_again(backup, shard);
             if (opened != Q_OK) {

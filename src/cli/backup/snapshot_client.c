@@ -401,7 +401,21 @@ static void write_ranges(const struct remote_snapshot_run *run, struct buf *out)
     heap_free(w.start);
 }
 
-int remote_snapshot_read_page(const struct snapshot_client *snapshots,
+static void note_read_failure(struct snapshot_client *snapshots,
+                              const struct remote_snapshot *snapshot,
+                              const struct buf *body)
+{
+    char scratch[24];
+    json_t *json = parse(body);
+    cluster_error(&snapshots->client, "%s cannot copy shard %" PRId64 ": %s", snapshot->address,
+                  snapshot->shard, cluster_field(json, "detail", scratch));
+    json_decref(json);
+    snapshots->failure_count =
+        snapshots->failed_shard == snapshot->shard ? snapshots->failure_count + 1 : 1;
+    snapshots->failed_shard = snapshot->shard;
+}
+
+int remote_snapshot_read_page(struct snapshot_client *snapshots,
                               const struct remote_snapshot *snapshot,
                               const struct remote_snapshot_run *run,
                               uint64_t page,
@@ -429,12 +443,14 @@ int remote_snapshot_read_page(const struct snapshot_client *snapshots,
     buf_deinit(&request);
     if (status == 200) {
         buf_append(out, buf_bytes(&body));
+    } else if (status == 500) {
+        note_read_failure(snapshots, snapshot, &body);
     }
     buf_deinit(&body);
     return status == 200 ? Q_OK : Q_EGONE;
 }
 
-int remote_snapshot_read_table(const struct snapshot_client *snapshots,
+int remote_snapshot_read_table(struct snapshot_client *snapshots,
                                const struct remote_snapshot *snapshot,
                                uint64_t alive_ms,
                                struct shard_table *out_table)

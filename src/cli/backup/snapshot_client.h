@@ -18,6 +18,8 @@ struct snapshot_client {
     struct http_pool *pool; /* Owned: spares a TLS handshake for each page. */
     int64_t home;           /* The first node keeps its address, which may be a tunnel. */
     int pause_timeout_ms;   /* The command's own: a pause waits for all shards. */
+    int64_t failed_shard;   /* The last one that a node could not read, ... */
+    unsigned failure_count; /* ... and how often in a row. */
     /* Called between the pages of a table, if it is set. False gives Q_EUNAVAILABLE. */
     bool (*tick)(void *context);
     void *context;
@@ -86,14 +88,15 @@ struct remote_snapshot_run {
     const struct place_range *ranges; /* Instead of the three above, if there are any. */
     size_t range_count;
 };
-/* A page is appended to `out`. Q_OK; Q_EGONE: the cut is not there any more, or its node is not. */
-int remote_snapshot_read_page(const struct snapshot_client *snapshots,
+/* A page is appended to `out`. Q_OK; Q_EGONE: the cut is not there any more, or its node is not.
+ * If the node could not read the shard, its reason is printed. */
+int remote_snapshot_read_page(struct snapshot_client *snapshots,
                               const struct remote_snapshot *snapshot,
                               const struct remote_snapshot_run *run,
                               uint64_t page,
                               struct buf *out);
 /* All slots of the cut that have keys. Q_OK, Q_EGONE, Q_EPROTO. The caller owns the result. */
-int remote_snapshot_read_table(const struct snapshot_client *snapshots,
+int remote_snapshot_read_table(struct snapshot_client *snapshots,
                                const struct remote_snapshot *snapshot,
                                uint64_t alive_ms,
                                struct shard_table *out_table);

@@ -22,6 +22,7 @@ struct node_counters {
     uint64_t read_index_reads_total;
     uint64_t checksums_proposed;
     uint64_t fences_total;
+    uint64_t key_count_mismatches;
     uint64_t divergences; /* Diverged replicas that this node found as leader. */
     uint64_t log_memory_stalls;
     uint64_t splits; /* Checksum mismatches without a majority. */

@@ -190,6 +190,11 @@ raft_index follower_position(const struct replica *leader, node_id id)
 
 node_id follower_best(const struct replica *leader)
 {
+    return follower_best_except(leader, NODE_NONE);
+}
+
+node_id follower_best_except(const struct replica *leader, node_id excluded)
+{
     const struct raft *raft = &leader->raft;
     node_id best = NODE_NONE;
     unsigned best_rank = 0;
@@ -201,7 +206,7 @@ node_id follower_best(const struct replica *leader)
             progress->recently_active ||
             (progress->heard_at_ms > 0 &&
              leader->ctx->now_ms < progress->heard_at_ms + raft->config.election_min_ms);
-        if (progress->id == raft->config.self || !answers ||
+        if (progress->id == raft->config.self || progress->id == excluded || !answers ||
             !raft_configuration_keeps_voter(&raft->configuration, progress->id)) {
             continue;
         }

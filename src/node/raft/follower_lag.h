@@ -33,5 +33,6 @@ raft_index follower_position(const struct replica *leader, node_id id);
 /* The voter that could serve soonest, ready or not, for a leader that cannot wait. NODE_NONE if
  * none has answered lately. */
 node_id follower_best(const struct replica *leader);
+node_id follower_best_except(const struct replica *leader, node_id excluded);
 
 #endif

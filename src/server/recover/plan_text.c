@@ -270,6 +270,10 @@ static void print_forced(const struct recover_case *all,
         "can appear that never were.\n",
         group->group, keyspace_of(all, group->group), group->source,
         (unsigned long long)row->last_index, kept, (unsigned long long)group->certain_index, safe);
+    if (row->is_fenced) {
+        (void)fputs("  No sound replica is left, so older keys can be missing or wrong, too.\n",
+                    out);
+    }
 }
 
 /* Who has it is not said by any log. */

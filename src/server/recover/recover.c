@@ -117,6 +117,23 @@ static enum cli_exit add_survey(struct recover_case *all,
     return CLI_OK;
 }
 
+static void warn_of_wrong_counts(const struct cluster_client *client,
+                                 const struct recover_survey *survey,
+                                 const char *directory)
+{
+    for (size_t i = 0; i < survey->row_count; i++) {
+        const struct recover_row *row = &survey->rows[i];
+        if (row->scan_error != Q_OK) {
+            cluster_error(client, "warning: %s: the keys of group %u cannot all be read: %s",
+                          directory, row->group, err_text(row->scan_error));
+        } else if (key_tally_differs(&row->tally)) {
+            cluster_error(client, "warning: %s: group %u has %llu keys, but has counted %llu",
+                          directory, row->group, (unsigned long long)row->tally.read,
+                          (unsigned long long)row->tally.stored);
+        }
+    }
+}
+
 enum cli_exit recover_add_directory(struct recover_case *all, const char *path)
 {
     struct open_directory directory;
@@ -128,6 +145,7 @@ enum cli_exit recover_add_directory(struct recover_case *all, const char *path)
     char error[1024] = "";
     enum cli_exit result = CLI_ERROR;
     if (recover_survey_take(&directory.disk, &survey, error, sizeof error) == Q_OK) {
+        warn_of_wrong_counts(all->client, &survey, directory.path);
         result = add_survey(all, &survey, directory.path);
         if (result != CLI_OK) {
             recover_survey_deinit(&survey);

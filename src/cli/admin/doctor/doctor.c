@@ -294,6 +294,14 @@ static void check_replicas(struct doctor *doctor, int64_t node, const struct doc
     const double repaired =
         metric(page, "quorate_fences_total") + metric(page, "quorate_copy_repairs_total");
     const double differing = metric(page, "quorate_copy_differing");
+    const double miscounted = metric(page, "quorate_key_count_mismatches_total");
+    if (miscounted > metric(page, "quorate_fences_total")) {
+        find(doctor, node, "replicas", WRONG,
+             "%.0f backups or snapshots failed here, because a shard has another number of keys "
+             "than it has counted: the log event key_count_mismatch names it. If no replica is "
+             "sound, restore a backup, or keep the remaining keys with `quorate recover`",
+             miscounted);
+    }
     if (repaired > 0) {
         find(
             doctor, node, "replicas", WRONG,
@@ -307,7 +315,7 @@ static void check_replicas(struct doctor *doctor, int64_t node, const struct doc
              "shows who holds what, and writing the key again resolves it",
              differing);
     }
-    if (repaired <= 0 && differing <= 0) {
+    if (repaired <= 0 && differing <= 0 && miscounted <= 0) {
         find(doctor, node, "replicas", FINE, "no difference was found since the start");
     }
 }

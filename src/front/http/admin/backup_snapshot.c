@@ -264,6 +264,13 @@ static void on_page(struct backup_page *page)
         http_answer_error(http, 409, "wrong_page",
                           "pages are read one after the other: begin again with page=0",
                           bytes_of(NULL, 0));
+    } else if (key_tally_differs(&page->tally)) {
+        char detail[96];
+        (void)snprintf(detail, sizeof detail, "it has %llu keys, but has counted %llu",
+                       (unsigned long long)page->tally.read,
+                       (unsigned long long)page->tally.stored);
+        http_answer_error(http, 500, "storage", "this replica is damaged: ask another node",
+                          bytes_of_text(detail));
     } else {
         http_answer_error(http, 500, "storage", "reading the state failed here: ask another node",
                           bytes_of_text(err_text(page->result)));

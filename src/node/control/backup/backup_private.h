@@ -54,6 +54,7 @@ struct backup_stream {
     uint64_t key_size;
     /* Of the slot it is in, and of all. */
     struct record slot;
+    uint64_t key_rows; /* All that were read, also of keys that have expired or are left out. */
     uint64_t total_keys;
     uint64_t total_digest;
     unsigned needed_format;
@@ -71,6 +72,8 @@ void backup_stream_begin(struct backup_stream *stream, uint32_t slot_from, uint3
 void backup_stream_begin_ranges(struct backup_stream *stream,
                                 const struct place_range *ranges,
                                 size_t count);
+/* The places that the run covers. False if its ranges have gaps. */
+bool backup_stream_span(const struct backup_stream *stream, struct place_range *out_span);
 void backup_stream_end(struct backup_stream *stream);
 /* Appends at most a slice, and stops at BACKUP_PAGE_SIZE. Q_OK or the engine's error. */
 int backup_stream_slice(struct backup_stream *stream, struct buf *out);

@@ -45,6 +45,8 @@ struct backup_snapshot {
     struct backup_page *page; /* Being made; NULL = none. */
     uint64_t page_until_ms;
     uint64_t sort_size; /* The memory granted to its sort; 0 = there is none, or it is suspended. */
+    struct key_tally tally; /* It has read the keys below `tallied_to`. */
+    uint64_t tallied_to;
     /* A running slice uses the rest. */
     int (*work)(struct backup_snapshot *cut); /* What the slice does, as begin_slice has chosen. */
     struct backup_stream stream;
@@ -255,11 +257,38 @@ static bool begin_slice(void *owner)
     return true;
 }
 
+/* Adds a run that has ended to the tally. An incremental backup covers the shard in several runs,
+ * between which it reads parts again. True once the tally has all keys. */
+static bool tally_run(struct backup_snapshot *cut)
+{
+    struct place_range span = {.to = KEY_PLACE_END};
+    if (!cut->is_of_rows && !backup_stream_span(&cut->stream, &span)) {
+        return false;
+    }
+    if (span.from == 0 && span.to == KEY_PLACE_END) {
+        cut->tally.read = 0;
+    } else if (span.from != cut->tallied_to) {
+        return false;
+    }
+    cut->tally.read += cut->is_of_rows ? cut->rows.key_count : cut->stream.key_rows;
+    cut->tallied_to = span.to;
+    return span.to == KEY_PLACE_END;
+}
+
+static void fail_miscounted(struct backup_snapshot *cut, struct replica *replica)
+{
+    if (replica != NULL) {
+        quarantine_report_miscount(replica, cut->about.index, &cut->tally, "backup");
+    }
+    cut->page->tally = cut->tally;
+    drop_snapshot(cut->control, cut, Q_ECORRUPT);
+}
+
 static void on_slice_read(void *owner, int err)
 {
     struct backup_snapshot *cut = owner;
     struct control *control = cut->control;
-    const struct replica *replica = groups_replica(control->groups, cut->about.group);
+    struct replica *replica = groups_replica(control->groups, cut->about.group);
     bulk_scan_count_file_bytes(cut->scan, cut->stream.spool_read_size);
     cut->stream.spool_read_size = 0;
     const struct sort_memory memory = collection_reader_memory(cut->stream.tree);
@@ -272,6 +301,8 @@ static void on_slice_read(void *owner, int err)
                       Q_ENOTFOUND); /* The replica has diverged, so its cut may be wrong. */
     } else if (cut->page == NULL) {
         Q_CHECK(cut->work == suspend_sort);
+    } else if (cut->stream.is_over && tally_run(cut) && key_tally_differs(&cut->tally)) {
+        fail_miscounted(cut, replica);
     } else if (cut->stream.is_over || buf_size(&cut->bytes) >= BACKUP_PAGE_SIZE ||
                control->ctx->now_ms >= cut->page_until_ms) {
         answer_page(control, cut);
@@ -344,7 +375,9 @@ static void take_of_leader(const struct replica *replica, struct backup_opening 
                                       .reshard = migration_job(ownership),
                                       .passed = ownership->passed,
                                       .frozen = ownership->frozen};
-    struct backup_share *share = &take_snapshot(opening->control, &about, opening)->share;
+    struct backup_snapshot *cut = take_snapshot(opening->control, &about, opening);
+    cut->tally = key_tally_begin(&replica->machine);
+    struct backup_share *share = &cut->share;
     share->is_of_target = opening->passed != NULL;
     if (is_in_reshard) {
         slot_ownership_copy(&share->ownership, ownership);
@@ -581,6 +614,7 @@ void node_backup_read(struct control *control, struct backup_page *page)
     struct backup_snapshot *cut = find_snapshot(control, page->cut);
     control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     page->of = NULL;
+    page->tally = (struct key_tally){0};
     if (cut == NULL || control->ctx->failure != Q_OK) {
         refuse_page(page, Q_ENOTFOUND);
         return;

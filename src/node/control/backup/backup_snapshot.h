@@ -9,6 +9,9 @@
  * record. The node keeps the position, so pages are read in sequence, and only the first can be
  * read again. A page is built in the slices of a bulk scan.
  *
+ * Once runs have read all keys of a Raft shard, their number must be the shard's stored count. If
+ * not, the last page fails, and the replica is repaired (node/raft/checksum/quarantine.h).
+ *
  * A cut pins overwritten data in the engine, so it is dropped when it is not read for a while. It
  * also ends with the process. The reader then starts again, possibly at another node.
  *
@@ -20,6 +23,7 @@
 #define Q_NODE_CONTROL_BACKUP_BACKUP_SNAPSHOT_H
 
 #include "base/backup/place_ranges.h"
+#include "db/machine/key_tally.h"
 #include "node/router/router.h"
 
 /* As many as a cluster has shards: a copy of all of them begins with a cut of each. */
@@ -111,6 +115,7 @@ struct backup_page {
      * engine's error. */
     int result;
     struct bytes bytes; /* Out: borrowed during `done`. The last page of a run ends with its END. */
+    struct key_tally tally; /* Out: if it differs, that is the reason of Q_ECORRUPT. */
     /* Private. */
     struct backup_snapshot *of;
 };

@@ -76,6 +76,18 @@ void backup_stream_begin_ranges(struct backup_stream *stream,
     stream->range_count = count;
 }
 
+bool backup_stream_span(const struct backup_stream *stream, struct place_range *out_span)
+{
+    const struct place_range *ranges = stream->ranges;
+    for (size_t i = 1; i < stream->range_count; i++) {
+        if (ranges[i].from != ranges[i - 1].to) {
+            return false;
+        }
+    }
+    *out_span = (struct place_range){ranges[0].from, ranges[stream->range_count - 1].to};
+    return true;
+}
+
 void backup_stream_end(struct backup_stream *stream)
 {
     heap_free(stream->ranges);
@@ -342,6 +354,7 @@ static int next_key(struct backup_stream *stream, struct buf *out, struct budget
         return err;
     }
     budget->keys--;
+    stream->key_rows++;
     uint64_t place = 0;
     struct record record = {.kind = RECORD_STRING};
     struct reader contents = reader_of(ops->iterator_value(stream->keys));

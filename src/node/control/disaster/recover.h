@@ -24,6 +24,7 @@
 #include "core/cluster/map.h"
 #include "core/raft/configuration.h"
 #include "core/raft/log.h"
+#include "db/machine/key_tally.h"
 #include "store/engine.h"
 #include "store/file.h"
 
@@ -50,9 +51,12 @@ struct recover_row {
     /* Committed for certain, as far as this log and state can tell. */
     raft_index committed_index;
     uint64_t committed_ms;
-    bool is_fenced; /* Its state was found to differ from a majority's. */
+    bool is_fenced; /* Its state is wrong: it is quarantined, or fails the count of its keys. */
     bool is_behind; /* An earlier replica here had promised more than this one has. */
     struct raft_configuration members; /* In force by this log. */
+    /* The count of its keys. These two are not part of a survey's bytes. */
+    struct key_tally tally;
+    int scan_error;
 };
 
 /* What it holds of a leaderless shard. */

@@ -260,6 +260,19 @@ static void keep_leaderless_copy(const struct recover_job *rescue,
     life_driver_on_recover(replica);
 }
 
+/* The survey has found a wrong state that the node does not know of. The source will rebuild it. */
+static void quarantine_if_wrong(const struct recover_job *rescue,
+                                const struct recover_group *group,
+                                const struct groups *groups)
+{
+    const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
+    struct replica *replica = groups_replica(groups, group->group);
+    if (row != NULL && row->is_fenced && replica != NULL && !replica->fence.is_up) {
+        replica->fence.at = replica->raft.applied_index;
+        (void)replica_save_state(replica, replica->raft.hard);
+    }
+}
+
 static void change_log(const struct recover_job *rescue, struct node *node)
 {
     for (size_t i = 0; i < rescue->plan->group_count; i++) {
@@ -272,8 +285,29 @@ static void change_log(const struct recover_job *rescue, struct node *node)
             struct replica *replica = groups_replica(node->groups, group->group);
             Q_CHECK(replica != NULL);
             make_sole_voter(replica, group->term);
+        } else {
+            quarantine_if_wrong(rescue, group, node->groups);
         }
     }
+}
+
+/* A source with a wrong count is the best replica that is left. Its keys become the truth, because
+ * it could otherwise never be copied. One that cannot be read is left as it is. */
+static int salvage_sources(const struct recover_job *rescue, const struct groups *groups)
+{
+    int err = Q_OK;
+    for (size_t i = 0; i < rescue->plan->group_count && err == Q_OK; i++) {
+        const struct recover_group *group = &rescue->plan->groups[i];
+        const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
+        struct replica *replica = groups_replica(groups, group->group);
+        struct key_tally tally;
+        if (row != NULL && row->is_fenced && replica != NULL &&
+            group->source == rescue->survey->self && !is_discarded(rescue, group) &&
+            key_tally_scan(&replica->machine, &tally) == Q_OK && key_tally_differs(&tally)) {
+            err = key_tally_repair(&replica->machine);
+        }
+    }
+    return err;
 }
 
 /* After the log: rows without a record that ends them would be taken for a lost log. The removal of
@@ -320,6 +354,10 @@ static int change_groups(const struct recover_job *rescue)
         change_log(rescue, jar.node);
         err = offline_node_write_log(&jar);
         err = err == Q_OK ? Q_OK : set_error(rescue, "writing the log", err);
+    }
+    if (err == Q_OK) {
+        err = salvage_sources(rescue, jar.node->groups);
+        err = err == Q_OK ? Q_OK : set_error(rescue, "correcting a count of keys in db/", err);
     }
     if (err == Q_OK) {
         err = delete_rows(rescue, jar.node->ctx);

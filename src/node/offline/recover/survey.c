@@ -55,17 +55,21 @@ static struct recover_row survey_replica(const struct replica *replica)
     const struct raft *raft = &replica->raft;
     const raft_index committed = committed_of(replica);
     const raft_term last_term = raft_log_last_term(&raft->log);
-    return (struct recover_row){.group = replica->group,
-                                .term = raft->hard.term,
-                                .last_term = last_term,
-                                .last_index = raft->log.last_index,
-                                .last_ms = time_of(replica, raft->log.last_index),
-                                .committed_index = committed,
-                                .committed_ms = time_of(replica, committed),
-                                .is_fenced = replica->fence.is_up,
-                                .is_behind =
-                                    !raft_keeps_promise(raft, last_term, raft->log.last_index),
-                                .members = raft->configuration};
+    struct key_tally tally = {0};
+    const int scan_error = key_tally_scan(&replica->machine, &tally);
+    return (struct recover_row){
+        .group = replica->group,
+        .term = raft->hard.term,
+        .last_term = last_term,
+        .last_index = raft->log.last_index,
+        .last_ms = time_of(replica, raft->log.last_index),
+        .committed_index = committed,
+        .committed_ms = time_of(replica, committed),
+        .is_fenced = replica->fence.is_up || scan_error != Q_OK || key_tally_differs(&tally),
+        .is_behind = !raft_keeps_promise(raft, last_term, raft->log.last_index),
+        .members = raft->configuration,
+        .tally = tally,
+        .scan_error = scan_error};
 }
 
 static struct recover_leaderless survey_leaderless_replica(const struct leaderless_status *status)

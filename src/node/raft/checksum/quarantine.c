@@ -3,16 +3,23 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
+#include "db/machine/key_tally.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum/checksum.h"
+#include "node/raft/follower_lag.h"
+#include "node/raft/leadership.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
 #define ASK_EVERY_MS 500
+/* A peer counts as quarantined for so long after its last request. */
+#define REQUEST_VALID_MS 30000
+/* Writes wait during a hand-over, also during one that fails. */
+#define HAND_OVER_EVERY_MS 10000
 /* A replica that was rebuilt and is wrong again, so many times within this time, has no sound
  * machine below it. */
 #define RAISES_MAX       3
@@ -35,6 +42,8 @@ static void enter_quarantine(struct replica *replica, raft_index at)
     fence->is_up = true;
     fence->at = at;
     fence->ask_at_ms = groups->ctx->now_ms;
+    fence->miscount = MISCOUNT_NONE;
+    list_remove(&fence->link);
     list_append(&groups->fenced, &fence->link);
     replica_wake(replica);
     raft_quarantine(&replica->raft, true);
@@ -80,6 +89,68 @@ void quarantine_raise(struct replica *replica)
     }
 }
 
+/* NODE_NONE if this replica knows of none. */
+static node_id quarantined_peer(const struct replica *replica)
+{
+    const struct quarantine *fence = &replica->fence;
+    const bool is_recent = replica->ctx->now_ms < fence->requested_at_ms + REQUEST_VALID_MS;
+    return is_recent ? fence->requester : NODE_NONE;
+}
+
+static void end_miscount(struct quarantine *fence)
+{
+    fence->miscount = MISCOUNT_NONE;
+    list_remove(&fence->link);
+}
+
+void quarantine_report_miscount(struct replica *replica,
+                                raft_index index,
+                                const struct key_tally *tally,
+                                const char *job)
+{
+    struct quarantine *fence = &replica->fence;
+    Q_CHECK(key_tally_differs(tally));
+    replica->ctx->counters.key_count_mismatches++;
+    log_event(LOG_ERROR, "key_count_mismatch", "group=%u job=%s index=%llu read=%llu stored=%llu",
+              replica->group, job, (unsigned long long)index, (unsigned long long)tally->read,
+              (unsigned long long)tally->stored);
+    if (fence->is_up || index < fence->installed || fence->miscount == MISCOUNT_QUARANTINE) {
+        return;
+    }
+    fence->miscount =
+        quarantined_peer(replica) == NODE_NONE ? MISCOUNT_QUARANTINE : MISCOUNT_HAND_OVER;
+    fence->ask_at_ms = replica->ctx->now_ms;
+    list_remove(&fence->link);
+    list_append(&replica->groups->fenced, &fence->link);
+}
+
+static void hand_over(struct replica *replica)
+{
+    struct quarantine *fence = &replica->fence;
+    if (replica->raft.role != RAFT_LEADER || replica->ctx->now_ms < fence->hand_over_at_ms) {
+        return;
+    }
+    const node_id successor = follower_best_except(replica, quarantined_peer(replica));
+    if (successor != NODE_NONE) {
+        fence->hand_over_at_ms = replica->ctx->now_ms + HAND_OVER_EVERY_MS;
+        node_transfer(replica->groups, replica->group, successor);
+    }
+}
+
+static void act_on_miscount(struct replica *replica)
+{
+    struct quarantine *fence = &replica->fence;
+    const node_id leader = replica->raft.leader;
+    fence->ask_at_ms = replica->ctx->now_ms + replica->ctx->options.heartbeat_ms;
+    if (leader == NODE_NONE || leader == replica->ctx->self) {
+        hand_over(replica);
+    } else if (fence->miscount == MISCOUNT_QUARANTINE) {
+        quarantine_raise(replica);
+    } else {
+        end_miscount(fence);
+    }
+}
+
 void quarantine_recover(struct replica *replica, raft_index at)
 {
     if (at == 0 || replica->raft.applied_index > at) {
@@ -94,6 +165,8 @@ void quarantine_recover(struct replica *replica, raft_index at)
 void quarantine_lift(struct replica *replica)
 {
     struct quarantine *fence = &replica->fence;
+    fence->installed = replica->raft.applied_index;
+    end_miscount(fence);
     if (!fence->is_up) {
         return;
     }
@@ -103,7 +176,6 @@ void quarantine_lift(struct replica *replica)
               (unsigned long long)replica->raft.applied_index);
     fence->is_up = false;
     fence->at = 0;
-    list_remove(&fence->link);
     raft_quarantine(&replica->raft, false);
 }
 
@@ -132,13 +204,20 @@ bool quarantine_ask_for_snapshot(struct replica *replica)
 
 void quarantine_turn(struct groups *groups)
 {
-    for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
+    struct list *next = NULL;
+    for (struct list *link = groups->fenced.next; link != &groups->fenced; link = next) {
         struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
-        if (replica->resume.is_done && groups->ctx->now_ms >= replica->fence.ask_at_ms) {
+        next = link->next;
+        if (!replica->resume.is_done || groups->ctx->now_ms < replica->fence.ask_at_ms) {
+            continue;
+        }
+        if (replica->fence.is_up) {
             const bool has_asked = quarantine_ask_for_snapshot(replica);
             replica->fence.ask_at_ms =
                 groups->ctx->now_ms +
                 (has_asked ? ASK_EVERY_MS : groups->ctx->options.heartbeat_ms);
+        } else {
+            act_on_miscount(replica);
         }
     }
 }
@@ -164,6 +243,8 @@ void quarantine_request_receive(struct replica *replica,
         raft_progress_of(raft, from) == NULL) {
         return;
     }
+    replica->fence.requester = from;
+    replica->fence.requested_at_ms = replica->ctx->now_ms;
     if (raft->applied_index > request->applied) {
         snapshot_send_rebuild(replica, from);
     } else if (raft->log.last_index == raft->applied_index) {

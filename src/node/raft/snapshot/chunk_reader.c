@@ -41,8 +41,9 @@ static int read_rows(struct chunk_reader *reader, struct buf *rows)
     }
     bool has_row = reader->iterator != NULL || open_iterator(reader);
     while (has_row && buf_size(rows) < reader->chunk_size) {
-        append_row(rows, ops->iterator_key(reader->iterator),
-                   ops->iterator_value(reader->iterator));
+        const struct bytes key = ops->iterator_key(reader->iterator);
+        append_row(rows, key, ops->iterator_value(reader->iterator));
+        reader->key_count += key.data[sizeof(group_id)] == SPACE_KEY;
         has_row = ops->iterator_next(reader->iterator);
     }
     reader->iterated_size += buf_size(rows);
@@ -67,7 +68,7 @@ void chunk_reader_init(struct chunk_reader *reader,
         .view = view, .group = group, .chunk_size = size, .compresses = compresses};
     struct storage_key first;
     storage_key_space(&first, group, SPACE_META);
-    chunk_reader_seek(reader, storage_key_bytes(&first));
+    chunk_reader_seek(reader, storage_key_bytes(&first), 0);
 }
 
 void chunk_reader_deinit(struct chunk_reader *reader)
@@ -76,9 +77,10 @@ void chunk_reader_deinit(struct chunk_reader *reader)
     buf_deinit(&reader->next_key);
 }
 
-void chunk_reader_seek(struct chunk_reader *reader, struct bytes key)
+void chunk_reader_seek(struct chunk_reader *reader, struct bytes key, uint64_t key_count)
 {
     chunk_reader_pause(reader);
+    reader->key_count = key_count;
     buf_clear(&reader->next_key);
     buf_append(&reader->next_key, key);
 }

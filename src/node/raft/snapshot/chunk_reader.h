@@ -16,6 +16,7 @@ struct chunk_reader {
     struct buf next_key;              /* Owned: where the next chunk begins; empty at the end. */
     struct engine_iterator *iterator; /* Owned: at that key, or NULL. */
     uint64_t iterated_size;           /* Bytes of rows from that iterator. */
+    uint64_t key_count;               /* Rows of the KEY space before `next_key`. */
 };
 
 /* Begins at the group's first row. */
@@ -26,8 +27,8 @@ void chunk_reader_init(struct chunk_reader *reader,
                        bool compresses);
 /* A zeroed reader is fine. */
 void chunk_reader_deinit(struct chunk_reader *reader);
-/* Goes back to an earlier value of `next_key`. */
-void chunk_reader_seek(struct chunk_reader *reader, struct bytes key);
+/* Goes back to earlier values of `next_key` and `key_count`. */
+void chunk_reader_seek(struct chunk_reader *reader, struct bytes key, uint64_t key_count);
 bool chunk_reader_is_at_end(const struct chunk_reader *reader);
 /* Replaces `chunk` with the next one. Returns the engine's errors. */
 int chunk_reader_next(struct chunk_reader *reader, struct buf *chunk, uint32_t *out_rows_size);

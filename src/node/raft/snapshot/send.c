@@ -448,6 +448,10 @@ static void tick_sender(struct snapshot_sender *sender)
         return;
     }
     const int err = snapshot_stream_tick(stream);
+    if (stream->source.is_miscounted) {
+        quarantine_report_miscount(stream->replica, stream->header.index, &stream->source.tally,
+                                   "snapshot");
+    }
     if (err != Q_OK) {
         fail_stream(sender, SNAPSHOT_FAILURE_READ);
     } else if (outlasts_term(stream) && groups->ctx->now_ms >= sender->notice_at_ms) {

@@ -20,6 +20,7 @@
 struct source_chunk {
     struct list link;
     uint32_t rows_size;
+    uint64_t key_count;  /* In it and all chunks before it. */
     struct buf packed;   /* Owned, like the next. */
     struct buf next_key; /* Of the row that follows it; empty at the end. */
 };
@@ -105,6 +106,7 @@ static int read_chunks(void *owner, struct engine *view)
             return err;
         }
         buf_append(&chunk->next_key, buf_bytes(&source->reader.next_key));
+        chunk->key_count = source->reader.key_count;
         size += buf_size(&chunk->packed);
     }
     bulk_scan_set_output(source->scan, size);
@@ -114,6 +116,11 @@ static int read_chunks(void *owner, struct engine *view)
 static void on_chunks_read(void *owner, int err)
 {
     struct snapshot_source *source = owner;
+    if (err == Q_OK && chunk_reader_is_at_end(&source->reader)) {
+        source->tally.read = source->reader.key_count;
+        source->is_miscounted = key_tally_differs(&source->tally);
+        err = source->is_miscounted ? Q_ECORRUPT : Q_OK;
+    }
     source->err = err;
     source->slice_count_max *= source->slice_count_max < SLICE_COUNT_MAX ? 2 : 1;
     while (err == Q_OK && !list_is_empty(&source->slice)) {
@@ -216,6 +223,7 @@ void snapshot_source_next(struct snapshot_source *source, struct snapshot_data *
     chunk->checksum = hash_bytes_seeded(chunk->packed, before->checksum);
     struct snapshot_source_position *after = add_position(source, next_key);
     after->sequence = before->sequence + 1;
+    after->key_count = source->taken->key_count;
     after->offset = before->offset + chunk->packed.size;
     after->part_offset = before->part_offset;
     after->checksum = chunk->checksum;
@@ -239,7 +247,8 @@ bool snapshot_source_rewind(struct snapshot_source *source, uint32_t sequence)
         source->taken = NULL;
     } else if (distance > 0) {
         drop_chunks(source);
-        chunk_reader_seek(&source->reader, bytes_of(position->key, position->key_size));
+        chunk_reader_seek(&source->reader, bytes_of(position->key, position->key_size),
+                          position->key_count);
     }
     free_positions_after(source, &position->link);
     return true;

@@ -7,6 +7,7 @@
 #ifndef Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 #define Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 
+#include "db/machine/key_tally.h"
 #include "node/background/bulk_scan.h"
 #include "node/raft/snapshot/chunk_reader.h"
 #include "node/raft/snapshot/message.h"
@@ -18,6 +19,7 @@ struct snapshot_source_position {
     uint64_t offset;      /* Bytes of the chunks before it, as sent. */
     uint64_t part_offset; /* The offset at which its part begins. */
     uint64_t checksum;    /* Of the chunks before it. */
+    uint64_t key_count;   /* In the chunks before it. */
     /* For the sender: when the chunk before it was sent, and the bytes then in flight. */
     uint64_t sent_at_ms;
     uint64_t flight_size;
@@ -32,7 +34,9 @@ struct snapshot_source {
     struct list positions;      /* Owned, ascending; never empty. */
     struct list ready;          /* Owned: the chunks from the head on that have been read. */
     struct source_chunk *taken; /* Owned: the chunk before the head, or NULL. */
-    int err;                    /* Of a read. */
+    int err;                    /* Of a read; Q_ECORRUPT with `is_miscounted`. */
+    struct key_tally tally;     /* Set by the owner, at the moment of the engine snapshot. */
+    bool is_miscounted;         /* The tally differs, so the last chunk is withheld. */
     struct bulk_scan *scan;     /* Owned. */
     /* Only a running slice uses these. */
     struct chunk_reader reader;

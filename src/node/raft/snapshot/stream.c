@@ -277,6 +277,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
     };
     snapshot_source_init(&stream->source, ctx, replica->group, is_legacy);
     stream->source.total = estimate;
+    stream->source.tally = key_tally_begin(&replica->machine);
     stream->is_exact = estimate == 0 && !is_legacy;
     if (is_legacy) {
         stream->window_size = UINT32_MAX;
