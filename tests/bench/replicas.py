@@ -76,7 +76,7 @@ def tables(results: Results) -> list[str]:
         full, consistent = (results.compared(strategy, step) for strategy in COLOURS)
         lines.append(f"| {title} | {summary(full)} | {summary(consistent)} | "
                      f"{verdict(full, consistent)} |")
-    lines += ["", "At the original's sizes, for all keys together:", "",
+    lines += ["", "At the sizes of the original's published figures, for all keys together:", "",
               "| strategy | keys | step | Quorate | original, published | original, on two cores |",
               "|---|---|---|---|---|---|"]
     for (strategy, keys, step), older in results.older.items():
@@ -106,7 +106,7 @@ def draw(results: Results, path: pathlib.Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="at least 3 (default 5)")
-    parser.add_argument("--keys", type=int, default=200, help="for the comparison (default 200)")
+    parser.add_argument("--keys", type=int, default=100, help="for the comparison (default 100)")
     parser.add_argument("--publish", action="store_true", help="write to docs/systems")
     options = parser.parse_args()
     if options.rounds < 3 or options.keys < 1:
