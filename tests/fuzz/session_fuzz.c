@@ -123,6 +123,12 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->peers[1].id = 2;
 }
 
+void node_clock_status(const struct node *node, struct node_clock_status *out_status)
+{
+    (void)node;
+    *out_status = (struct node_clock_status){.now_ms = 1700000000000};
+}
+
 /* Two keyspaces: one in slots, one that is not, where the first letter says where a key is. */
 static const struct cluster_keyspace keyspaces[] = {
     {.id = 1,

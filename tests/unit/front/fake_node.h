@@ -176,6 +176,11 @@ void node_status(const struct node *node, struct node_status *out_status)
     *out_status = fake->status;
 }
 
+void node_clock_status(const struct node *node, struct node_clock_status *out_status)
+{
+    *out_status = fake_of(node)->status.clock;
+}
+
 uint64_t node_command_memory(const struct node_context *ctx)
 {
     (void)ctx;

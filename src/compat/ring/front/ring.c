@@ -14,6 +14,9 @@
 
 #define NAME "ring"
 
+#define TIME_UNITS_PER_MS INT64_C(100)
+#define TIME_AHEAD_MAX    (1000 * TIME_UNITS_PER_MS)
+
 #define BAD_REQUEST "Bad request format"
 #define NOT_ENOUGH  "Not enough replicas alive"
 #define TOO_LARGE   "Value is too large"
@@ -132,11 +135,15 @@ static void respond_with(struct ring_session *ring, const struct ring_holding *h
 
 /* --- Calls of clients ------------------------------------------------------------------------- */
 
-/* Unlike the engine's stamps in the unit of the interface, and never twice by one server. */
+/* Cluster time in the interface's unit. A server's times increase, unless cluster time steps back
+ * by more than a second. */
 static int64_t time_now(struct front *front)
 {
-    const int64_t now = (int64_t)front->env->wall_ms(front->env->context) * 100;
-    front->last_ring_time = now > front->last_ring_time ? now : front->last_ring_time + 1;
+    struct node_clock_status clock;
+    node_clock_status(front->node, &clock);
+    const int64_t now = (int64_t)clock.now_ms * TIME_UNITS_PER_MS;
+    const int64_t ahead = front->last_ring_time - now;
+    front->last_ring_time = ahead < 0 || ahead > TIME_AHEAD_MAX ? now : front->last_ring_time + 1;
     return front->last_ring_time;
 }
 

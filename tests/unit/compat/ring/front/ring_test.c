@@ -13,6 +13,7 @@ static struct bench *ring_of_four(void)
 {
     struct bench *bench = bench_new(SESSION_RING);
     bench->front.place = 1;
+    bench->node.status.clock.now_ms = 1700000000123;
     (void)fake_keyspace(&bench->node, CLUSTER_NUMBER_NONE, "ring");
     return bench;
 }
@@ -160,6 +161,28 @@ TEST(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants)
     EXPECT(last(bench)->level == LEVEL_ALL && weakest_of_last(bench) == LEVEL_ONE);
     refuse_last(bench);
     EXPECT(bench->node.submitted == 2 && failed(bench, "Not enough replicas alive"));
+    bench_free(bench);
+}
+
+static int64_t time_of_put_at(struct bench *bench, uint64_t cluster_time_ms)
+{
+    const size_t number = bench->node.submitted;
+    bench->node.status.clock.now_ms = cluster_time_ms;
+    call_client(bench, "ONE", 7, "v");
+    const int64_t time = ring_record_read(last(bench)->args[1]).time;
+    fake_answer_status(&bench->node, number, "OK");
+    (void)answered(bench, THRIFT_CLIENT_PUT);
+    return time;
+}
+
+TEST(a_put_has_cluster_time_also_after_that_was_ahead)
+{
+    struct bench *bench = ring_of_four();
+    EXPECT(time_of_put_at(bench, 5000) == 500000);
+    EXPECT(time_of_put_at(bench, 5000) == 500001);
+    EXPECT(time_of_put_at(bench, 4500) == 500002);
+    EXPECT(time_of_put_at(bench, 3605000) == 360500000);
+    EXPECT(time_of_put_at(bench, 6000) == 600000);
     bench_free(bench);
 }
 
@@ -355,6 +378,7 @@ TEST(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over)
 TEST_MAIN(CASE(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over),
           CASE(keys_go_round_the_servers_in_stretches_of_64),
           CASE(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants),
+          CASE(a_put_has_cluster_time_also_after_that_was_ahead),
           CASE(a_put_in_doubt_fails_and_is_not_repeated),
           CASE(a_get_needs_as_many_replicas_that_hold_the_key),
           CASE(bad_requests_do_not_come_to_the_node),
