@@ -233,8 +233,7 @@ static bool is_cut(const struct server *server, const struct node_link *wanted)
 {
     struct address address;
     return server->partition != 0 && address_parse(wanted->address, &address) &&
-           lab_separates(server->partition, place_in_lab(server, &address),
-                         place_in_lab(server, &server->config.peer));
+           lab_separates(server->partition, place_in_lab(server, &address), server->lab_place);
 }
 
 /* Takes a link that is still wanted over into `out`, or dials a new one. */

@@ -123,6 +123,24 @@ static void pace_store(struct server *server)
     rocks_note_foreground(server->rocks, foreground);
 }
 
+static struct timer_orders read_timer_orders(const void *context)
+{
+    const struct server *server = context;
+    /* A timeout ends a hold. Reading the hold first never finds it ended without that timeout. */
+    const bool holds = lab_board_holds_timers(server->lab);
+    return (struct timer_orders){
+        .timeout_count = lab_board_timeout_count(server->lab, server->lab_place), .holds = holds};
+}
+
+static void follow_lab(struct server *server)
+{
+    if (server->lab != NULL && server->lab->is_recording) {
+        raft_trace_select(server->node->groups, server->lab->recorded_group, clock_monotonic_us,
+                          (struct timer_order_source){server, read_timer_orders});
+        timer_control_poll(server->node->groups);
+    }
+}
+
 static void run_turn(void *context)
 {
     struct server *server = context;
@@ -131,6 +149,7 @@ static void run_turn(void *context)
     }
     const uint64_t began_us = clock_monotonic_us();
     server_begin_turn(server);
+    follow_lab(server);
     node_turn(server->node);
     front_turn(&server->front);
     memory_host_turn(server);
@@ -141,9 +160,6 @@ static void run_turn(void *context)
     pace_store(server);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
-    if (server->lab != NULL && server->lab->is_recording) {
-        raft_trace_select(server->node->groups, server->lab->recorded_group, clock_monotonic_us);
-    }
     const char *reason = NULL;
     const int health = node_health(server->node->ctx, &reason);
     if (health == Q_EGONE && server->place.cell > 0) {
@@ -247,6 +263,9 @@ static void fill_front(struct server *server)
     front->console.options = &server->config.node;
     front->console.profile = console_profiles_find(server->config.profile);
     if (server->lab != NULL) {
+        server->lab_place =
+            lab_board_place(server->lab, &server->config.peer, server->config.cell_count,
+                            server->config.cell_port_step);
         front->console.lab_port = server->lab->port;
         front->console.lab_token = server->lab->token;
         front->console.lab_peers = server->lab->peers;

@@ -93,6 +93,7 @@ struct server {
     size_t link_count;
     uint64_t peers_version;      /* Of the node's peers that the links were made for. */
     struct lab_board *lab;       /* Owned; NULL unless `quorate dev` has started this process. */
+    size_t lab_place;            /* This process's place in the lab (lab_board_place). */
     uint64_t partition;          /* Of the lab, that the links were made for. */
     struct keepalive *keepalive; /* Owned; NULL until there is a peer to speak to. */
     uint64_t keepalive_at_ms;    /* When its frames are made anew. */

@@ -5,6 +5,7 @@ import base64
 import functools
 import gzip
 import http.client
+import itertools
 import json
 import random
 import re
@@ -312,6 +313,27 @@ def cells():
         wait_until(lambda: count(1, "unreachable") == 2, 30, "two cells are cut off")
         lab("/heal", dev=dev)
         wait_until(lambda: count(1, "up") == 6, 30, "they are back")
+
+
+@case("timers can be fired and held only at the lab, and only with its token")
+def timers_need_the_lab():
+    paths = ("/record/1", "/nodes/1,2,3/timeout", "/timers/hold")
+    with Serve(3, options=["--shards", "1"]) as server, Dev(3) as dev:
+        server.start_all()
+        token = json.loads(http_get(dev.http(1), "/v1/cluster/lab")[2])["token"]
+        for path in paths:
+            equal(lab(path, headers={"Authorization": "Bearer wrong"}, dev=dev)[0], 401)
+            for port, prefix in itertools.product((server.http(1), dev.http(1)),
+                                                  ("/v1/lab", "/v1/cluster/lab")):
+                for login in ({}, {"Authorization": f"Bearer {token}"}):
+                    status, _, body = http_get(port, prefix + path, "POST",
+                                               {"Content-Type": "application/json"} | login, "{}")
+                    expect(400 <= status < 500, f"{prefix}{path}: {status} {body}")
+        state = lab("", "GET", dev=dev)[1]
+        equal((state["holds_timers"], state["faults"]), (False, []))
+        for port in (server.http(1), dev.http(1)):
+            equal(json.loads(http_get(port, "/v1/cluster/shards/1/trace")[2]),
+                  {"recording": False, "events": [], "entries": []})
 
 
 @case("quorate serve has no lab")

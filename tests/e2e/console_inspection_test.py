@@ -61,8 +61,12 @@ def summaries():
 @case("only the chosen group is recorded, within a bound, and a cursor repeats nothing")
 def bounded():
     expect(not get(TRACE)["recording"])
-    for path in ("/record/x", "/record/-1", "/record/", "/links/1/1/cut", "/links/1/4/cut"):
+    for path in ("/record/x", "/record/-1", "/record/", "/links/1/1/cut", "/links/1/4/cut",
+                 "/nodes/4/timeout", "/nodes/0/timeout", "/nodes/1,/timeout", "/nodes//timeout",
+                 "/nodes/1,4/kill", "/nodes/1,2", "/nodes/1,2/", "/timers/x"):
         lab(path, 404)
+    for path in ("/nodes/1/timeout", "/timers/hold"):
+        expect("/v1/lab/record/" in lab(path, 409)["message"], "timers need a recorded group")
     lab("/record/1")
 
     def is_full():
@@ -80,6 +84,40 @@ def bounded():
     for _ in range(3):  # A node reads the lab's choice at the end of a turn.
         expect(events[-1] in get(TRACE)["events"], "an unknown group discards no record")
     lab("/record/1")
+
+
+@case("held timers wait at 0, and only the nodes that the lab names time out")
+def timers():
+    def timer(node):
+        return get(TRACE, node)["timers"][-1]["state"]
+
+    def fired(node):
+        return sum(event.get("outcome") == "fired" for event in get(TRACE, node)["events"])
+
+    def state(node):
+        raft = get(SHARD, node)["raft"]
+        return raft["role"], raft["term"], raft["leader"]
+
+    lab("/record/1")
+    wait_until(lambda: all(get(TRACE, node)["recording"] for node in (1, 2, 3)), 20, "records")
+    expect(lab("/timers/hold")["holds_timers"])
+    wait_until(lambda: sorted(map(timer, (1, 2, 3))) == ["off", "quiet", "quiet"], 30, "quiet")
+    _, term, leader = state(1)
+    first, second = {1, 2, 3} - {leader}
+    lab(f"/nodes/{leader}/isolate")
+    wait_until(lambda: timer(first) == timer(second) == "held", 30, "the timers run out")
+    equal([state(node) for node in (leader, first, second)],
+          [("leader", term, leader), ("follower", term, leader), ("follower", term, leader)])
+    answer = lab(f"/nodes/{leader},{first}/timeout")
+    equal((answer["holds_timers"], answer["faults"][-1]["nodes"]), (False, sorted([leader, first])))
+    wait_until(lambda: state(second)[2] not in (None, leader), 30, "a new leader")
+    equal([fired(node) for node in (leader, first, second)], [0, 1, 0])
+    lab("/timers/hold")
+    expect(not lab("/heal")["holds_timers"])
+    lab(f"/nodes/{first}/restart")
+    wait_until(lambda: http_get(cluster().http(first), TRACE)[0] == 200 and not fired(first)
+               and get(TRACE, first)["events"] and state(first)[2], 30,
+               "the restarted node follows, and repeats no timeout")
 
 
 @case("a node that missed a write is refused a vote, and the record says that its log is behind",

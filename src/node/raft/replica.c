@@ -306,10 +306,11 @@ static bool receive_in(struct replica *replica,
     if (message.kind == RAFT_MSG_APPEND_REPLY && message.reject) {
         message.hint_index = log_sender_hint(replica, &message);
     }
-    replica_make_room(replica, message.entry_count);
     if (replica->groups->trace != NULL) {
+        timer_control_catch_up(replica);
         raft_trace_before(replica);
     }
+    replica_make_room(replica, message.entry_count);
     raft_receive(&replica->raft, groups->ctx->now_ms, &message, entries);
     if (replica->groups->trace != NULL) {
         raft_trace_received(replica, &message);
@@ -653,6 +654,7 @@ void replica_tick(struct replica *replica)
         raft_expect_saves_at(&replica->raft, replica->ctx->log_due_ms);
         follower_lag_tick(replica);
         if (replica->groups->trace != NULL) {
+            timer_control_apply(replica);
             raft_trace_before(replica);
         }
         raft_tick(&replica->raft, replica->ctx->now_ms);

@@ -12,6 +12,10 @@
 #include <stdio.h>
 
 #define LAB_FAULTS_MAX  64
+#define LAB_HOLD_MS     60000 /* A page that has crashed must not prevent elections for good. */
+#define NODES_PATH      "/v1/lab/nodes/"
+#define HOLD_PATH       "/v1/lab/timers/hold"
+#define RELEASE_PATH    "/v1/lab/timers/release"
 #define RECORD_PATH     "/v1/lab/record/"
 #define RAFT_KEYS_GROUP 1
 
@@ -198,8 +202,42 @@ static bool choose_recording(const struct lab *lab, struct bytes path)
     return true;
 }
 
-/* False: the path names no action. */
-static bool apply_action(const struct lab *lab, struct bytes path)
+/* Reads /v1/lab/nodes/LIST/ACTION. Returns a bit for each listed node; 0 for another path. */
+static uint64_t parse_nodes(const struct lab *lab, struct bytes path, struct bytes *out_action)
+{
+    if (!bytes_starts_with(path, NODES_PATH)) {
+        return 0;
+    }
+    uint64_t places = 0;
+    for (size_t at = strlen(NODES_PATH); at + 1 < path.size; at += 2) {
+        const size_t place = (size_t)path.data[at] - '1'; /* NODES_MAX has one digit. */
+        if (place >= lab->layout->count) {
+            return 0;
+        }
+        places |= UINT64_C(1) << place;
+        if (path.data[at + 1] == '/') {
+            *out_action = bytes_of(path.data + at + 2, path.size - at - 2);
+            return places;
+        }
+        if (path.data[at + 1] != ',') {
+            return 0;
+        }
+    }
+    return 0;
+}
+
+static json_t *make_numbers(uint64_t places)
+{
+    json_t *numbers = json_array();
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        if ((places >> i & 1) != 0) {
+            (void)json_array_append_new(numbers, json_integer((json_int_t)i + 1));
+        }
+    }
+    return numbers;
+}
+
+static bool act_on_nodes(const struct lab *lab, struct bytes path, uint64_t at_us)
 {
     static const struct {
         const char *name;
@@ -207,25 +245,66 @@ static bool apply_action(const struct lab *lab, struct bytes path)
     } actions[] = {{"kill", kill_node},     {"restart", restart_node}, {"pause", pause_node},
                    {"resume", resume_node}, {"isolate", isolate_node}, {"rejoin", rejoin_node},
                    {"stop", stop_node},     {"start", start_node}};
+    struct bytes action = {0};
+    const uint64_t places = parse_nodes(lab, path, &action);
+    for (size_t j = 0; places != 0 && j < sizeof actions / sizeof actions[0]; j++) {
+        if (!bytes_equal(action, bytes_of_text(actions[j].name))) {
+            continue;
+        }
+        for (size_t i = 0; i < lab->layout->count; i++) {
+            if ((places >> i & 1) != 0) {
+                actions[j].run(lab, &lab->layout->children[i]);
+            }
+        }
+        note_fault(lab, actions[j].name, make_numbers(places), at_us);
+        return true;
+    }
+    return false;
+}
+
+/* Returns a bit for each node that the path tells to time out. */
+static uint64_t parse_timeouts(const struct lab *lab, struct bytes path)
+{
+    struct bytes action = {0};
+    const uint64_t places = parse_nodes(lab, path, &action);
+    return bytes_equal(action, bytes_of_text("timeout")) ? places : 0;
+}
+
+static bool needs_recording(const struct lab *lab, struct bytes path)
+{
+    return parse_timeouts(lab, path) != 0 || bytes_equal(path, bytes_of_text(HOLD_PATH)) ||
+           bytes_equal(path, bytes_of_text(RELEASE_PATH));
+}
+
+static bool act_on_timers(const struct lab *lab, struct bytes path, uint64_t at_us)
+{
+    const uint64_t places = parse_timeouts(lab, path);
+    const bool holds = bytes_equal(path, bytes_of_text(HOLD_PATH));
+    if (places != 0) {
+        lab_board_order_timeouts(lab->board, places);
+        note_fault(lab, "timeout", make_numbers(places), at_us);
+        return true;
+    }
+    if (!holds && !bytes_equal(path, bytes_of_text(RELEASE_PATH))) {
+        return false;
+    }
+    lab->board->holds_until_ms = holds ? clock_monotonic_ms() + LAB_HOLD_MS : 0;
+    note_fault(lab, holds ? "hold" : "release", json_array(), at_us);
+    return true;
+}
+
+/* False: the path names no action. */
+static bool apply_action(const struct lab *lab, struct bytes path)
+{
     const uint64_t at_us = clock_monotonic_us();
     if (bytes_equal(path, bytes_of_text("/v1/lab/heal"))) {
         lab->board->partition = 0;
+        lab->board->holds_until_ms = 0;
         note_fault(lab, "heal", json_array(), at_us);
         return true;
     }
-    for (size_t i = 0; i < lab->layout->count; i++) {
-        for (size_t j = 0; j < sizeof actions / sizeof actions[0]; j++) {
-            char wanted[64];
-            (void)snprintf(wanted, sizeof wanted, "/v1/lab/nodes/%u/%s",
-                           lab->layout->children[i].number, actions[j].name);
-            if (bytes_equal(path, bytes_of_text(wanted))) {
-                actions[j].run(lab, &lab->layout->children[i]);
-                note_fault(lab, actions[j].name, json_pack("[i]", (int)i + 1), at_us);
-                return true;
-            }
-        }
-    }
-    return act_on_link(lab, path, at_us) || choose_recording(lab, path);
+    return act_on_nodes(lab, path, at_us) || act_on_timers(lab, path, at_us) ||
+           act_on_link(lab, path, at_us) || choose_recording(lab, path);
 }
 
 /* Adds a node if the request starts the one after the last. False: `error` says why that failed. */
@@ -275,8 +354,8 @@ static json_t *make_state(const struct lab *lab)
         describe_start(child, node);
         (void)json_array_append_new(nodes, node);
     }
-    return json_pack("{s:o,s:o,s:O}", "nodes", nodes, "cut_links", make_cut_links(lab), "faults",
-                     lab->faults);
+    return json_pack("{s:o,s:o,s:b,s:O}", "nodes", nodes, "cut_links", make_cut_links(lab),
+                     "holds_timers", lab_board_holds_timers(lab->board), "faults", lab->faults);
 }
 
 static bool has_token(const struct lab *lab, const struct http_request *request)
@@ -331,16 +410,25 @@ static void serve(struct http_session *http)
         http_answer_error(http, 409, "conflict", error, bytes_of(NULL, 0));
         return;
     }
+    if (request->method == HTTP_METHOD_POST && !lab->board->is_recording &&
+        needs_recording(lab, request->path)) {
+        http_answer_error(http, 409, "conflict",
+                          "timers are those of the recorded group: first POST /v1/lab/record/SHARD",
+                          bytes_of(NULL, 0));
+        return;
+    }
     const bool is_known = request->method == HTTP_METHOD_POST
                               ? apply_action(lab, request->path)
                               : request->method == HTTP_METHOD_GET &&
                                     bytes_equal(request->path, bytes_of_text("/v1/lab"));
     if (!is_known) {
-        http_answer_error(http, 404, "not_found",
-                          "possible here: GET /v1/lab, POST /v1/lab/heal, POST /v1/lab/nodes/N/ "
-                          "with stop, kill, start, restart, pause, resume, isolate or rejoin, POST "
-                          "/v1/lab/links/A/B/ with cut or restore, POST /v1/lab/record/SHARD",
-                          request->path);
+        http_answer_error(
+            http, 404, "not_found",
+            "possible here: GET /v1/lab, POST /v1/lab/heal, POST /v1/lab/nodes/N/ "
+            "with stop, kill, start, restart, pause, resume, isolate, rejoin or timeout, POST "
+            "/v1/lab/links/A/B/ with cut or restore, POST /v1/lab/timers/ with hold or release, "
+            "POST /v1/lab/record/SHARD",
+            request->path);
         return;
     }
     http_answer_json(http, 200, make_state(lab));
@@ -416,6 +504,7 @@ void lab_free(struct lab *lab)
     for (size_t i = 0; lab->board != NULL && i < lab->layout->count; i++) {
         resume_node(lab, &lab->layout->children[i]);
         lab->board->partition = 0;
+        lab->board->holds_until_ms = 0;
     }
     json_decref(lab->faults);
     listener_close(lab->listener);

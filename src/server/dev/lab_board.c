@@ -1,6 +1,7 @@
 #include "server/dev/lab_board.h"
 
 #include "base/bytes.h"
+#include "base/os/clock.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -66,6 +67,29 @@ void lab_board_close(struct lab_board *board)
 uint64_t lab_board_partition(const struct lab_board *board)
 {
     return board != NULL ? board->partition : 0;
+}
+
+void lab_board_order_timeouts(struct lab_board *board, uint64_t places)
+{
+    uint64_t counts = 0;
+    for (size_t place = 0; place < NODES_MAX; place++) {
+        const uint8_t count =
+            (uint8_t)(lab_board_timeout_count(board, place) + (places >> place & 1));
+        counts |= (uint64_t)count << (8 * place);
+    }
+    board->timeout_counts = counts;
+    board->holds_until_ms = 0;
+}
+
+uint8_t lab_board_timeout_count(const struct lab_board *board, size_t place)
+{
+    return (uint8_t)(board->timeout_counts >> (8 * place));
+}
+
+bool lab_board_holds_timers(const struct lab_board *board)
+{
+    const uint64_t until_ms = board->holds_until_ms;
+    return until_ms != 0 && clock_monotonic_ms() < until_ms;
 }
 
 size_t lab_board_place(const struct lab_board *board,

@@ -1,5 +1,5 @@
-/* What the lab of `quorate dev` tells its nodes: where it listens, which links are cut, and which
- * Raft group to record.
+/* What the lab of `quorate dev` tells its nodes: where it listens, which links are cut, which
+ * Raft group to record, and what to do with that group's timers.
  *
  * DESIGN
  *
@@ -27,6 +27,9 @@ struct lab_board {
     _Atomic uint64_t partition;
     _Atomic uint32_t recorded_group;
     _Atomic bool is_recording;
+    /* Byte i counts the timeouts ordered for node i + 1, so one store orders those of several. */
+    _Atomic uint64_t timeout_counts;
+    _Atomic uint64_t holds_until_ms; /* By clock_monotonic_ms. */
 };
 
 /* For the supervisor: a board with a new token, which the processes that it starts will inherit.
@@ -39,6 +42,11 @@ void lab_board_close(struct lab_board *board);
 
 /* The partition as it is now; 0 = there is none, or `board` is NULL. */
 uint64_t lab_board_partition(const struct lab_board *board);
+/* Orders a timeout of each node whose place has its bit set in `places`, and ends a hold. */
+void lab_board_order_timeouts(struct lab_board *board, uint64_t places);
+/* The number of timeouts ordered for a place up to NODES_MAX, modulo 256. */
+uint8_t lab_board_timeout_count(const struct lab_board *board, size_t place);
+bool lab_board_holds_timers(const struct lab_board *board);
 /* Returns the place of the process that has this peer address in any cell, or NODES_MAX for a node
  * that was added by hand. */
 size_t lab_board_place(const struct lab_board *board,

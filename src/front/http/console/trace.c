@@ -65,6 +65,19 @@ static json_t *make_event(const struct trace_event *event, uint64_t sequence)
                      "state", make_state(&event->state));
 }
 
+static json_t *make_timer(const struct trace_timer *timer)
+{
+    static const char *const states[] = {[TRACE_TIMER_OFF] = "off",
+                                         [TRACE_TIMER_RUNNING] = "running",
+                                         [TRACE_TIMER_HELD] = "held",
+                                         [TRACE_TIMER_QUIET] = "quiet"};
+    const uint64_t at_ms = timer->at_us / 1000;
+    const uint64_t left_ms = timer->deadline_ms > at_ms ? timer->deadline_ms - at_ms : 0;
+    return json_pack("{s:I,s:s,s:I,s:I}", "at_us", (json_int_t)timer->at_us, "state",
+                     states[timer->state], "left_ms", (json_int_t)left_ms, "timeout_ms",
+                     (json_int_t)timer->timeout_ms);
+}
+
 static uint64_t first_kept(uint64_t total, uint64_t capacity)
 {
     return total > capacity ? total - capacity : 0;
@@ -90,6 +103,16 @@ static void add_record(const struct session *session,
                                         log_entry_json(session, trace->group, &entry->view));
         }
     }
+    json_t *timers = json_array();
+    for (uint64_t i = first_kept(trace->timer_total, TRACE_TIMERS_MAX); i < trace->timer_total;
+         i++) {
+        const struct trace_timer *timer = &trace->timers[i % TRACE_TIMERS_MAX];
+        if (timer->at_us > after_us) {
+            (void)json_array_append_new(timers, make_timer(timer));
+        }
+    }
+    (void)json_object_set_new(page, "timers", timers);
+    (void)json_object_set_new(page, "now_us", http_json_of_count(trace->now_us()));
 }
 
 void http_inspect_trace(struct http_session *http, const struct http_words *words)

@@ -10,6 +10,7 @@
 #include "node/groups/disk_space.h"
 #include "node/links/links.h"
 #include "node/raft/follower_lag.h"
+#include "node/raft/inspect/timer_control.h"
 #include "node/raft/leadership.h"
 #include "node/raft/replica.h"
 
@@ -186,7 +187,7 @@ bool leader_transfer_try(struct control *control,
     /* Large log writes delay a transfer, but those of a slow disk may never end. */
     const bool is_writing =
         control->ctx->now_ms < control->ctx->log_due_ms + control->ctx->options.election_max_ms;
-    if (control->ctx->now_ms < transfer->next_at_ms ||
+    if (control->ctx->now_ms < transfer->next_at_ms || timer_control_holds(replica) ||
         (is_writing && !has_slow_disk(control, &shard->replicas))) {
         return false;
     }

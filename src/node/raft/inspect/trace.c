@@ -1,6 +1,7 @@
 #include "node/raft/inspect/trace.h"
 
 #include "base/os/heap.h"
+#include "core/raft/timer.h"
 #include "node/context/facts.h"
 #include "node/raft/private.h"
 
@@ -53,13 +54,45 @@ static bool tail_has(const struct trace_state *state, raft_index index, raft_ter
            state->tail[state->last - index] == term;
 }
 
+static uint64_t next_time(struct raft_trace *trace)
+{
+    const uint64_t now_us = trace->now_us();
+    trace->last_at_us = now_us > trace->last_at_us ? now_us : trace->last_at_us + 1;
+    return trace->last_at_us;
+}
+
+static enum trace_timer_state timer_state_of(const struct replica *replica)
+{
+    if (!raft_timer_exists(&replica->raft)) {
+        return TRACE_TIMER_OFF;
+    }
+    if (replica->raft.quiet) {
+        return TRACE_TIMER_QUIET;
+    }
+    return timer_control_is_overdue(replica) ? TRACE_TIMER_HELD : TRACE_TIMER_RUNNING;
+}
+
+/* Records the election timer if it has changed. */
+static void record_timer(struct raft_trace *trace, const struct replica *replica)
+{
+    const struct trace_timer *last =
+        &trace->timers[(trace->timer_total + TRACE_TIMERS_MAX - 1) % TRACE_TIMERS_MAX];
+    struct trace_timer now = {.state = timer_state_of(replica),
+                              .timeout_ms = replica->raft.election_timeout_ms};
+    now.deadline_ms = now.state == TRACE_TIMER_RUNNING ? replica->raft.election_deadline_ms : 0;
+    if (now.state != last->state || now.timeout_ms != last->timeout_ms ||
+        now.deadline_ms != last->deadline_ms) {
+        now.at_us = next_time(trace);
+        trace->timers[trace->timer_total++ % TRACE_TIMERS_MAX] = now;
+    }
+}
+
 static void record_event(struct raft_trace *trace,
                          const struct raft *raft,
                          struct trace_event event)
 {
     const struct trace_event *last = last_event(trace);
-    const uint64_t now_us = trace->now_us();
-    event.at_us = now_us > last->at_us ? now_us : last->at_us + 1;
+    event.at_us = next_time(trace);
     event.state = state_of(raft);
     for (size_t i = 0; i < event.state.tail_count; i++) {
         const raft_index index = event.state.last - i;
@@ -130,7 +163,10 @@ static const char *outcome_of(struct raft_trace *trace,
 
 /* ---- the interface ---- */
 
-void raft_trace_select(struct groups *groups, group_id group, uint64_t (*now_us)(void))
+void raft_trace_select(struct groups *groups,
+                       group_id group,
+                       uint64_t (*now_us)(void),
+                       struct timer_order_source orders)
 {
     const struct cluster_map *map = node_map(groups->ctx);
     const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, group) : NULL;
@@ -143,6 +179,7 @@ void raft_trace_select(struct groups *groups, group_id group, uint64_t (*now_us)
     groups->trace = heap_alloc(sizeof *groups->trace);
     groups->trace->group = group;
     groups->trace->now_us = now_us;
+    timer_control_init(&groups->trace->control, orders);
     const struct replica *replica = groups_replica(groups, group);
     if (replica != NULL) {
         raft_trace_before(replica);
@@ -161,6 +198,7 @@ void raft_trace_before(const struct replica *replica)
     if (trace == NULL) {
         return;
     }
+    record_timer(trace, replica);
     if (trace->event_total == 0 || has_changed(trace, raft)) {
         record_event(
             trace, raft,
@@ -177,6 +215,7 @@ void raft_trace_received(const struct replica *replica, const struct raft_messag
     if (trace == NULL) {
         return;
     }
+    record_timer(trace, replica);
     const struct raft_message *last = &last_event(trace)->message;
     const bool is_routine = message->kind == RAFT_MSG_HEARTBEAT_REPLY ||
                             (message->kind == RAFT_MSG_HEARTBEAT &&
@@ -198,6 +237,7 @@ void raft_trace_ticked(const struct replica *replica)
     if (trace == NULL) {
         return;
     }
+    record_timer(trace, replica);
     struct trace_event event = {.cause = TRACE_TIMEOUT};
     if (last_event(trace)->state.role == RAFT_LEADER) {
         if (raft->role == RAFT_LEADER || raft->step_down == RAFT_STEP_DOWN_NONE) {
@@ -208,6 +248,8 @@ void raft_trace_ticked(const struct replica *replica)
         return;
     } else if (raft->role == RAFT_FOLLOWER) {
         event.outcome = "disk-stalled";
+    } else if (trace->control.has_fired) {
+        event.outcome = "fired";
     } else if (raft->exited_term != 0 && raft->exited_term == raft->hard.term) {
         event.outcome = "leader-exited";
     }
@@ -218,6 +260,7 @@ void raft_trace_saved(const struct replica *replica)
 {
     struct raft_trace *trace = trace_of(replica);
     if (trace != NULL && has_changed(trace, &replica->raft)) {
+        record_timer(trace, replica);
         record_event(trace, &replica->raft, (struct trace_event){.cause = TRACE_SAVED});
     }
 }

@@ -3,7 +3,8 @@
  *
  * The recorder only reads the replica, before and after each input. Every event has the whole state
  * after it, so a reader needs no rules of Raft. Replies are recorded where they arrive. Of a run of
- * heartbeats that change nothing, only the first is recorded.
+ * heartbeats that change nothing, only the first is recorded. Changes of the election timer, which
+ * every heartbeat restarts, have a ring of their own.
  */
 #ifndef Q_NODE_RAFT_INSPECT_TRACE_H
 #define Q_NODE_RAFT_INSPECT_TRACE_H
@@ -11,9 +12,11 @@
 #include "core/raft/raft.h"
 #include "node/parts.h"
 #include "node/raft/inspect/entry_view.h"
+#include "node/raft/inspect/timer_control.h"
 
 #define TRACE_EVENTS_MAX  1024
 #define TRACE_ENTRIES_MAX 512
+#define TRACE_TIMERS_MAX  2048
 #define TRACE_TAIL_MAX    8
 
 struct replica;
@@ -39,7 +42,7 @@ struct trace_state {
 };
 
 struct trace_event {
-    uint64_t at_us; /* Strictly increasing. */
+    uint64_t at_us; /* Strictly increasing, together with those of the timer. */
     enum trace_cause cause;
     const char *outcome;         /* A static word of docs/reference/openapi/native.json, or NULL. */
     struct raft_message message; /* Sent or received. */
@@ -53,22 +56,44 @@ struct trace_entry {
     struct entry_view view;
 };
 
+enum trace_timer_state {
+    TRACE_TIMER_OFF, /* A leader, or a replica that may not campaign. */
+    TRACE_TIMER_RUNNING,
+    TRACE_TIMER_HELD, /* It has run out, and the lab holds it. */
+    TRACE_TIMER_QUIET
+};
+
+/* The election timer from `at_us` on. It precedes the event that changed it. */
+struct trace_timer {
+    uint64_t at_us;
+    enum trace_timer_state state;
+    uint64_t timeout_ms;
+    uint64_t deadline_ms; /* By the same clock; 0 unless it is running. */
+};
+
 struct raft_trace {
     group_id group;
-    uint64_t (*now_us)(void);
+    uint64_t (*now_us)(void); /* The clock of the node's monotonic_ms. */
+    uint64_t last_at_us;
+    struct timer_control control;
     /* The replica as raft_trace_before found it. */
     size_t outbox_count;
     uint64_t election_deadline_ms;
-    /* Two rings, indexed by a running count. */
+    /* Three rings, indexed by a running count. */
     uint64_t event_total;
     uint64_t entry_total;
+    uint64_t timer_total;
     struct trace_event events[TRACE_EVENTS_MAX];
     struct trace_entry entries[TRACE_ENTRIES_MAX];
+    struct trace_timer timers[TRACE_TIMERS_MAX];
 };
 
 /* Records `group` from now on, and discards the record of any other. An existing record is kept
  * while the map has no such Raft group. */
-void raft_trace_select(struct groups *groups, group_id group, uint64_t (*now_us)(void));
+void raft_trace_select(struct groups *groups,
+                       group_id group,
+                       uint64_t (*now_us)(void),
+                       struct timer_order_source orders);
 /* Returns NULL unless the group is recorded. Borrowed until the node's next turn. */
 const struct raft_trace *raft_trace_of(const struct groups *groups, group_id group);
 

@@ -1,0 +1,22 @@
+/* Moves a replica's timeouts by hand, for the lab of `quorate dev`.
+ *
+ * These calls do what a fast or a slow clock could do to the election timer and to CheckQuorum, so
+ * they cannot affect safety. They leave leases alone. The timeout itself happens in raft_tick.
+ */
+#ifndef Q_CORE_RAFT_TIMER_H
+#define Q_CORE_RAFT_TIMER_H
+
+#include "core/raft/raft.h"
+
+/* False for a leader, and for a replica that may not campaign. A quiet follower has a timer, which
+ * is stopped. */
+bool raft_timer_exists(const struct raft *raft);
+/* Makes the election timer run out now, also in a quiet group. False: there is none. */
+bool raft_timer_expire(struct raft *raft, uint64_t now_ms);
+/* Starts the election timer again, with the same timeout. */
+void raft_timer_restart(struct raft *raft, uint64_t now_ms);
+/* Puts off the timeout that a tick at `now_ms` would find due: an election, or a leader's
+ * CheckQuorum. Returns whether it has put off an election. */
+bool raft_timer_postpone(struct raft *raft, uint64_t now_ms);
+
+#endif

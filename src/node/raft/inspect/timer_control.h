@@ -1,0 +1,51 @@
+/* Carries out the lab's orders for the timers of the recorded Raft group (trace.h).
+ *
+ * The orders are read before each message of that group, not just once a turn. So of several nodes
+ * that are told to time out at once, none hears of another's campaign before it has begun its own.
+ * Without a record, which only `quorate dev` starts, none of this runs.
+ */
+#ifndef Q_NODE_RAFT_INSPECT_TIMER_CONTROL_H
+#define Q_NODE_RAFT_INSPECT_TIMER_CONTROL_H
+
+#include "node/parts.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica;
+
+struct timer_orders {
+    uint8_t timeout_count; /* Each change of it makes the election timer run out. */
+    bool holds;            /* No timeout happens by itself. */
+};
+
+struct timer_order_source {
+    const void *context; /* Borrowed for the life of the node. */
+    struct timer_orders (*read)(const void *context);
+};
+
+struct timer_control {
+    struct timer_order_source source;
+    struct timer_orders done; /* The orders that were carried out last. */
+    bool has_fired;           /* The current tick's timeout is the lab's. */
+    /* The election deadline that replaced one that was due during the hold; 0 = none. */
+    uint64_t postponed_to_ms;
+};
+
+/* Timeouts that were ordered before this call are not carried out. */
+void timer_control_init(struct timer_control *control, struct timer_order_source source);
+/* Call it before each turn, so that an idle replica sees new orders too. */
+void timer_control_poll(struct groups *groups);
+
+/* The functions below ignore replicas that are not recorded. */
+
+/* Ticks the replica if there are new orders. Call it before each message. */
+void timer_control_catch_up(struct replica *replica);
+/* Call it before each raft_tick. */
+void timer_control_apply(struct replica *replica);
+/* Whether the lab holds the replica's timers. */
+bool timer_control_holds(const struct replica *replica);
+/* Whether its election timer has run out during the hold, and nothing has restarted it. */
+bool timer_control_is_overdue(const struct replica *replica);
+
+#endif
