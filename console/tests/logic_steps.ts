@@ -2,13 +2,16 @@
 
 import assert from "node:assert/strict";
 import { toPercent } from "../src/api/bytes";
-import type { Status } from "../src/api/types";
+import type { Session, Status } from "../src/api/types";
 import { healthOf } from "../src/state/health";
+import { learnTerms } from "../src/state/terms";
 import { linesOf, parseReplies } from "../src/views/commands/replies";
 import { entriesBelow, pathTo, patternOf } from "../src/views/keys/prefixes";
 import { hasFieldTtl } from "../src/views/keys/types";
+import { explainError } from "../src/views/lab/errors";
 import { incidentsOf } from "../src/views/overview/incidents";
 import { align, timesOf } from "../src/views/overview/series";
+import { entryText } from "../src/views/raft/sentences";
 
 export function refillsLowerHealth(): void {
   const shard = { id: 1, replicas: [1, 2, 3] };
@@ -21,6 +24,32 @@ export function refillsLowerHealth(): void {
   assert.deepEqual(summary({ shards: [{ ...shard, available: false }] }), [-1, "No quorum"]);
   assert.deepEqual(summary({ may_fail: 1, refills: [{ new: true }] }), [1, "Healthy"]);
   assert.deepEqual(summary({ may_fail: 0, refills: [{ new: false }] }), [0, "Catching up"]);
+}
+
+export function listEntriesAreNamedByRequest(): void {
+  const named = (command: string, truncated = false) =>
+    entryText({ index: 1, term: 1, command, truncated }, "default");
+  assert.equal(named("RPUSH a cat"), "RPUSH a cat");
+  learnTerms({ profile: { name: "raft-keys", keyspace: "default", encoding: "lists" } } as Session);
+  assert.equal(named("DEL a; RPUSH a cat dog"), "PUT a cat dog");
+  assert.equal(named("DEL a b; RPUSH a b RPUSH"), "PUT a b RPUSH");
+  assert.equal(named("DEL long; RPUSH lo", true), "PUT long …");
+  assert.equal(named('SET a ""'), "PUT a []");
+  assert.equal(named("RPUSH a cat"), "APPEND a cat");
+  assert.equal(named("DEL a; RPUSH b cat"), "DEL a; RPUSH b cat");
+  learnTerms();
+}
+
+export function labErrorsAreSentences(): void {
+  const unknown = "OUTCOMEUNKNOWN 1.2.5 the write may or may not take effect";
+  for (const text of [unknown, `try again with the same Idempotency-Key, or read (${unknown})`]) {
+    assert.match(explainError(text), /^The write became entry 5 of term 2, but no majority .*\.$/);
+  }
+  assert.match(explainError("OUTCOMEUNKNOWN - lost"), /^The write was not confirmed in time/);
+  assert.match(explainError("CLUSTERDOWN no leader"), /^The node found no leader/);
+  assert.equal(explainError("NOPERM not this key"), "The node refused: not this key.");
+  assert.equal(explainError("HTTP status 502"), "HTTP status 502.");
+  assert.equal(explainError("no answer from 127.0.0.1:7481"), "No answer from 127.0.0.1:7481.");
 }
 
 export function chartsHaveGaps(): void {

@@ -1,19 +1,49 @@
 // The screen of one Raft group, and its replay.
 
 import assert from "node:assert/strict";
-import { button, current, sees } from "./browser";
+import { button, current, LIMIT_MS, sees } from "./browser";
 import { tabTo } from "./view_steps";
 
-export async function actOn({ node, action }: { node: number; action: string }): Promise<void> {
-  await current()
+function peer(node: number) {
+  return current()
     .locator(".peer")
-    .filter({ hasText: `Node ${node}` })
-    .click();
+    .filter({ hasText: `Node ${node}` });
+}
+
+export async function actOn({ node, action }: { node: number; action: string }): Promise<void> {
+  await peer(node).click();
   await button(action).click();
 }
 
-export function peers(): Promise<string[]> {
-  return current().locator(".peer").allTextContents();
+export async function addToSelection(node: number): Promise<void> {
+  await peer(node).click({ modifiers: ["Shift"] });
+}
+
+/** Each node's name, role, term and vote. */
+export async function peers(): Promise<string[]> {
+  return (await readSteps(false))[0]?.peers ?? [];
+}
+
+/** Reads the screen, and with `advances` each further step of the replay. */
+function readSteps(advances: boolean) {
+  return current().evaluate(async (advances) => {
+    const all = (selector: string) => [...document.querySelectorAll<HTMLElement>(selector)];
+    const timerOf = (one: Element) => one.querySelector(".timer")?.textContent ?? "";
+    const next = all(".controls button").find((one) => one.textContent === "Step");
+    const steps = [];
+    for (;;) {
+      steps.push({
+        at: document.querySelector<HTMLInputElement>("[type=range]")?.valueAsNumber,
+        text: all(".sentence")[0]?.textContent,
+        peers: all(".peer").map((one) => one.textContent?.replace(timerOf(one), "") ?? ""),
+        timers: all(".peer").map(timerOf),
+        logs: all(".logs tbody tr").map((one) => one.textContent),
+      });
+      if (!advances || !next || next.ariaDisabled === "true") return steps;
+      next.click();
+      await Promise.resolve(); // Preact renders in a microtask.
+    }
+  }, advances);
 }
 
 /** Starts a replay, and reads each of its steps from the latest incident that matches. */
@@ -23,23 +53,43 @@ export async function readReplay(incident: string) {
   await from.selectOption(
     await from.locator("option").filter({ hasText: incident }).last().getAttribute("value"),
   );
-  return button("Step").evaluate(async (next: HTMLElement) => {
-    const texts = (selector: string) =>
-      [...document.querySelectorAll(selector)].map((one) => one.textContent);
-    const steps = [];
-    for (;;) {
-      const at = document.querySelector<HTMLInputElement>("[type=range]")?.valueAsNumber;
-      steps.push({
-        at,
-        text: texts(".sentence")[0],
-        peers: texts(".peer"),
-        logs: texts(".logs tbody tr"),
-      });
-      if (next.ariaDisabled === "true") return steps;
-      next.click();
-      await Promise.resolve(); // Preact renders in a microtask.
-    }
-  });
+  return readSteps(true);
+}
+
+/** Returns the experiment's conclusion, and each step of its replay. */
+export async function runExperiment(title: string) {
+  await button(title).click();
+  const conclusion = await current()
+    .locator(".conclusion")
+    .textContent({ timeout: 4 * LIMIT_MS });
+  await current().getByRole("slider").press("End");
+  await current().getByRole("slider").press("Home");
+  return [conclusion, await readSteps(true)];
+}
+
+/** Turns the page's next request for this fault into one that changes nothing. */
+export async function skipNextFault(action: string): Promise<void> {
+  await current().route(
+    `**/v1/lab/nodes/*/${action}`,
+    (route) => route.continue({ url: route.request().url().replace(action, "resume") }),
+    { times: 1 },
+  );
+}
+
+/** Waits until the node's timer has fallen and then been restarted. Returns its timeout. */
+export async function timerRunsDown(node: number): Promise<number> {
+  const timer = peer(node).locator(".timer.running");
+  const deadline = Date.now() + LIMIT_MS;
+  let [before, hasFallen] = [0, false];
+  while (Date.now() < deadline) {
+    const text = (await timer.textContent()) ?? "";
+    const [left = 0, timeout = 0] = text.match(/\d+/g)?.map(Number) ?? [];
+    assert(left <= timeout, text);
+    if (hasFallen && left > before) return timeout;
+    hasFallen ||= left < before;
+    before = left;
+  }
+  assert.fail(`the timer stays at ${before} ms`);
 }
 
 export async function seek(at: number): Promise<void> {

@@ -18,7 +18,7 @@ from console_driver import Browser  # noqa: E402
 from dev_cluster import FIRST_PORTS, Cluster  # noqa: E402
 from harness import (FOUND_AT_ONCE, QUORATE, Skip, case, contains, equal,  # noqa: E402
                      expect, http_get, is_free, main, run, wait_until)
-from system_pages import commands  # noqa: E402
+from system_pages import session_of  # noqa: E402
 
 KEYS = {"raft-keys": "pets", "ring": "7"}
 
@@ -122,7 +122,7 @@ def follow(name, describe, cluster):
     with subprocess.Popen(["timeout", "280", "bash"], cwd=cluster.directory, text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as bash:
-        for command, comment in commands(name, "sh")[1:-1]:  # Without the start and the stop.
+        for command, comment in session_of(name)[1][:-1]:  # Without the stop.
             print(command.replace("build/release/quorate", shlex.quote(QUORATE)),
                   "printf '\\n<end>\\n'", sep="\n", file=bash.stdin, flush=True)
             output = ""
@@ -148,6 +148,7 @@ def shows_hints(cluster):
     browser().picture("hints")
     cluster.lab("/heal")
     browser().look(where=".card:not(:has(.pending))", text="3 of 3 agree.*new.*new.*new")
+    browser().look(view="keys?keyspace=ring&key=137", where=".detail", text="3 of 3 agree")
     browser().look(view="keys?prefix=13", where=".keys", text="^137string$")
     browser().look(view="lab", where=".process", text="^Server 0running127.0.0.1:9000Kill")
     for key in ("x", "2147483648", ""):

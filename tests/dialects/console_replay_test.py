@@ -76,7 +76,7 @@ def keyboard():
     settle()
     for body in ({"type": "PUT", "value": ["cat"]}, {"type": "APPEND", "value": "dog"}):
         equal(http_get(PORT, "/keys/pets", "POST", body=json.dumps(body))[0], 204)
-    browser.look(where=".logs", text="(DEL pets; RPUSH pets cat, committed.*){5}")
+    browser.look(where=".logs", text="(PUT pets cat, committed.*){5}")
     browser.replay_by_keyboard()
     equal(json.loads(http_get(PORT, "/keys/raft-demo")[2]), ["v1"])
     browser.press("Back to live")
@@ -112,16 +112,16 @@ def deposed():
     old = settle()
     browser.act_on(node=old, action="Cut off and write")
     new = browser.leader(old)
-    browser.look(where=".group [role=alert]", text="OUTCOMEUNKNOWN")
+    browser.look(where=".group [role=alert]", text=r"^The write became entry \d+ of term")
     browser.look(where=".peer", text=f"Node {old}pre-candidate")
     browser.group_fits()
     browser.picture("minority")
     equal(http_get(PORT + new - 1, "/keys/pets", "POST",
                    body='{"type": "APPEND", "value": "fish"}')[0], 204)
     browser.press("Heal")
-    browser.look(where=".logs", text="(RPUSH pets fish, committed.*){5}")
+    browser.look(where=".logs", text="(APPEND pets fish, committed.*){5}")
     steps = replay(f"cuts off node {old}", NODES)
-    alone = find(steps, rf"^Node {old} appends entry \d+ \(RPUSH raft-demo v2\)",
+    alone = find(steps, rf"^Node {old} appends entry \d+ \(APPEND raft-demo v2\)",
                  f"^Node {old} has not heard from a majority.*steps down")
     equal(["v2, uncommitted" in log for log in alone["logs"]], [node == old for node in NODES])
     replaced = find(steps, "restores every link", f"^Node {old} replaces its uncommitted entr")

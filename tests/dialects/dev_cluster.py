@@ -33,7 +33,9 @@ class Cluster:
         equal(got, code, f"{words}: {out} {err}")
         return out + err
 
-    def lab(self, path):
+    def lab(self, path, method="POST"):
         access = json.loads(http_get(self.console, "/v1/cluster/lab")[2])
-        equal(http_get(int(access["url"].rpartition(":")[2]), f"/v1/lab{path}", "POST",
-                       {"Authorization": f"Bearer {access['token']}"})[0], 200)
+        status, _, body = http_get(int(access["url"].rpartition(":")[2]), f"/v1/lab{path}", method,
+                                   {"Authorization": f"Bearer {access['token']}"})
+        equal(status, 200, body)
+        return json.loads(body)

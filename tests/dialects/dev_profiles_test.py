@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 12 s
+# takes: 40 s
 """`quorate dev --profile`: the sessions of docs/systems, and stopping and starting single nodes."""
 import json
 import pathlib
@@ -13,29 +13,34 @@ from dev_cluster import FIRST_PORTS, Cluster  # noqa: E402
 from harness import (FOUND_AT_ONCE, LONG, QUORATE, ROOT, Skip, case,  # noqa: E402
                      contains, equal, expect, free_base_port, http_get, is_free, main,
                      new_directory, run, wait_until)
-from system_pages import commands, paste  # noqa: E402
+from system_pages import paste, session_of  # noqa: E402
 
 
 def register(name):
-    @case(f"{name} answers the printed requests, has a console, and follows its page",
-          long_only=name not in ("ring", "partitioned"))
+    @case(f"{name} answers the printed requests, has a console, and follows its page twice")
     def session():
         if not all(is_free(FIRST_PORTS[name] + i) for i in range(7)):
             raise Skip("the page's ports are in use")
-        (start, _), *rest = commands(name, "sh")
-        equal(start.strip(), f"make run PROFILE={name}")
-        contains((ROOT / "README.md").read_text(), f"`{start.strip()}`")
+        before, rest = session_of(name)
+        contains((ROOT / "README.md").read_text(), f"`make run PROFILE={name}`")
         with Cluster("--profile", name, env=None if LONG else FOUND_AT_ONCE) as cluster:
             write, read = cluster.hints[:2]
             paste([(write, ""), (read, "hello")], cluster.directory)
             status = json.loads(http_get(cluster.console, "/status")[2])
-            linked = re.search(r"keyspace=(\S+)", cluster.banner).group(1)
-            expect(any(keyspace["name"] == linked for keyspace in status["keyspaces"]), linked)
+            views = [f"topology?keyspace={keyspace['name']}" for keyspace in status["keyspaces"]]
+            linked = re.search(r"/#/(\S+)", cluster.banner).group(1)
+            expect(linked in (["raft"] if name == "raft-keys" else views), linked)
             paste(rest, cluster.directory)
             equal(cluster.process.wait(), 0)
         if LONG:
             with Cluster("--profile", name, directory=cluster.directory) as again:
                 paste(list(zip(again.hints[1:], ("hello", "is down", "is ready"))), again.directory)
+        for command, _ in before:
+            equal(run(["bash", "-c", command], cwd=cluster.directory)[0], 0, command)
+        with Cluster("--profile", name, directory=cluster.directory,
+                     env=None if LONG else FOUND_AT_ONCE) as again:
+            paste(rest, again.directory)
+            equal(again.process.wait(), 0)
 
 
 for profile in FIRST_PORTS:

@@ -16,6 +16,13 @@ def commands(name, language):
     return [line.partition("  # ")[::2] for line in script.replace("\\\n", "").splitlines()]
 
 
+def session_of(name):
+    """The page's pairs before and after the command that starts the cluster."""
+    pairs = commands(name, "sh")
+    start = [command.strip() for command, _ in pairs].index(f"make run PROFILE={name}")
+    return pairs[:start], pairs[start + 1:]
+
+
 def paste(pairs, directory):
     expect(any(comment for _, comment in pairs), "no command has an expected output")
     script = "exec 2>&1\n" + "".join(f'{command}\necho "<exit $?>"\n' for command, _ in pairs)

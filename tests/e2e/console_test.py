@@ -64,6 +64,8 @@ def codecs():
     start().charts_have_gaps()
     start().refills_lower_health()
     start().incidents_are_merged()
+    start().list_entries_are_named_by_request()
+    start().lab_errors_are_sentences()
     start().prefixes_are_grouped()
     start().unknown_field_ttls_stop_an_edit()
     start().long_replies_are_cut()

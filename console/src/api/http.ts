@@ -52,6 +52,8 @@ export interface RequestOptions {
   body?: string;
   headers?: Record<string, string>;
   timeoutMs?: number;
+  /** The request is completed even if the page closes. */
+  keepalive?: boolean;
 }
 
 function errorOf(status: number, text: string): ApiError {
@@ -82,6 +84,7 @@ export async function request(
         ...(hasJson && { "Content-Type": "application/json" }),
         ...options.headers,
       },
+      keepalive: options.keepalive,
       credentials: "omit", // Otherwise a 401 opens the browser's own password dialog.
       signal: AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS),
     });

@@ -23,6 +23,16 @@ export function ringKeyName(stored: Bytes): Bytes {
   return view.byteLength === KEY_SIZE ? key : `${key} (server ${view.getUint8(KEY_SIZE)} only)`;
 }
 
+/** Returns the stored form of a key that is written as an integer; any other stays as it is. */
+export function ringStoredKey(name: Bytes): Bytes {
+  const key = typeof name === "string" && /^-?\d+$/.test(name) ? Number(name) : undefined;
+  if (key === undefined || key < -(2 ** 31) || key >= 2 ** 31) return name;
+  const view = new DataView(new ArrayBuffer(KEY_SIZE));
+  view.setUint8(0, (key >> 6) & 3);
+  view.setUint32(1, key + 2 ** 31);
+  return fromBinary(String.fromCharCode(...new Uint8Array(view.buffer)));
+}
+
 /** The key under which a replica stores what serverPut and serverDelete did to it alone. */
 export function ringOwnKey(stored: Bytes, server: number): Bytes {
   return fromBinary(binaryOf(stored) + String.fromCharCode(server));

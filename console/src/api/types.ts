@@ -218,6 +218,13 @@ export interface LogEntry {
   truncated?: boolean;
 }
 
+export interface ElectionTimer {
+  at_us: number;
+  state: "running" | "held" | "quiet" | "off";
+  left_ms: number;
+  timeout_ms: number;
+}
+
 export interface RaftState {
   role: Role;
   term: number;
@@ -251,6 +258,9 @@ export interface Trace {
   recording: boolean;
   events: TraceEvent[];
   entries: LogEntry[];
+  // These are absent unless the group is recorded.
+  timers?: ElectionTimer[];
+  now_us?: number;
 }
 
 export interface RaftReplica extends RaftState {
@@ -310,6 +320,7 @@ export interface KeyCopies {
 export interface LabState {
   nodes: LabNode[];
   cut_links: number[][];
+  holds_timers: boolean;
   faults: {
     at_us: number;
     action: string;

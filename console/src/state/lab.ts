@@ -20,7 +20,8 @@ let access: Access | undefined;
 async function askLab(base: string, path: string, method = "GET"): Promise<LabState> {
   access ??= await requestJson<Access>(base, "/v1/cluster/lab");
   const headers = { Authorization: `Bearer ${access.token}` };
-  return requestJson<LabState>(access.url, `/v1/lab${path}`, { method, headers });
+  const keepalive = method === "POST"; // An experiment heals its faults as the page closes.
+  return requestJson<LabState>(access.url, `/v1/lab${path}`, { method, headers, keepalive });
 }
 
 /** Polls the lab if `isAllowed`, and has it record the Raft group `shard`. */
@@ -32,8 +33,9 @@ export function useLab(isAllowed: boolean, base: string, members: Member[], shar
   });
   const { error, run } = useAction();
   const post = async (path: string) => {
-    await askLab(base, path, "POST");
+    const state = await askLab(base, path, "POST");
     setRevision((old) => old + 1);
+    return state;
   };
   useLoad(loaded.data && shard !== undefined ? `record ${shard}` : null, () =>
     post(`/record/${shard}`),
@@ -45,13 +47,17 @@ export function useLab(isAllowed: boolean, base: string, members: Member[], shar
       member: members.findLast(({ addresses }) => addresses.peer === node.peer),
     }),
   );
+  const processOf = (node: number) => processes.find(({ member }) => member?.number === node);
   return {
     loaded,
     processes,
     error,
     post,
     act: (path: string) => run(() => post(path)),
-    processOf: (node: number) => processes.find(({ member }) => member?.number === node),
+    faults: async () => (await askLab(base, "")).faults,
+    processOf,
+    /** Names the processes of these members, for a path. */
+    processList: (nodes: number[]) => nodes.map((node) => processOf(node)?.number).join(),
     /** Turns the lab's process numbers into member numbers. */
     membersOf: (numbers: number[]) =>
       numbers.flatMap((number) => processes[number - 1]?.member?.number ?? []),

@@ -2,11 +2,12 @@
 // reports them. Everywhere else in the console, a number is a member number or a shard id.
 
 import type { Bytes } from "../api/bytes";
-import { readRingRecord, ringKeyName } from "../api/ring";
+import { readRingRecord, ringKeyName, ringStoredKey } from "../api/ring";
 import type { ProfileTerms, Session, Shard, Status } from "../api/types";
 import { capitalize } from "../ui/format";
 
 const order = new Intl.Collator("en", { numeric: true });
+const conjunction = new Intl.ListFormat("en");
 
 let profile: ProfileTerms | undefined;
 /** Removed nodes and shards keep their labels, because past events name them. */
@@ -46,6 +47,12 @@ export function compareNodes(a: number, b: number): number {
 
 export function nodeList(nodes: number[]): string {
   return nodes.toSorted(compareNodes).map(nodeLabel).join(", ");
+}
+
+/** As in a sentence: "node 1", or "nodes 1, 2, and 3". */
+export function nodeNames(nodes: number[]): string {
+  const labels = conjunction.format(nodes.toSorted(compareNodes).map(nodeLabel));
+  return `${nodeNoun()}${nodes.length > 1 ? "s" : ""} ${labels}`;
 }
 
 export function shardNoun(keyspace?: string | null): string {
@@ -90,6 +97,11 @@ export function encodingOf(keyspace?: string | null): ProfileTerms["encoding"] |
 /** Returns a stored key as the keyspace's clients know it. */
 export function keyName(keyspace: string | null | undefined, stored: Bytes): Bytes {
   return encodingOf(keyspace) === "ring" ? ringKeyName(stored) : stored;
+}
+
+/** Returns the stored form of a key that may be written as the keyspace's clients know it. */
+export function storedKey(keyspace: string, name: Bytes): Bytes {
+  return encodingOf(keyspace) === "ring" ? ringStoredKey(name) : name;
 }
 
 /** Returns a stored string as the keyspace's clients know it. */

@@ -5,7 +5,7 @@ import { fromPercent, toPercent } from "../../api/bytes";
 import { READ_LEVELS } from "../../api/commands";
 import { chooseKeyspace } from "../../state/keyspace";
 import { navigate } from "../../state/route";
-import { encodingOf } from "../../state/terms";
+import { encodingOf, storedKey } from "../../state/terms";
 import { Badge, Button, Empty, Select } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import type { Scope } from "./context";
@@ -66,7 +66,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
   };
   const focusDetail = () => browser.current?.querySelector<HTMLElement>(".detail")?.focus();
   const selected = params.key;
-  const name = selected === undefined ? undefined : fromPercent(selected);
+  const name = selected === undefined ? undefined : storedKey(keyspace.name, fromPercent(selected));
   if (keyspace.engine === "leaderless" && level === "") {
     return (
       <>

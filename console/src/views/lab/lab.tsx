@@ -11,6 +11,7 @@ import { Await, Badge, Button, Card, Empty, Failure } from "../../ui/widgets";
 import { useRecording } from "../raft/recording";
 import { RoleBadge } from "../raft/role";
 import type { ViewProps } from "../view";
+import { explainError } from "./errors";
 import { createKeyspaces, LAB_KEYSPACES, missingKeyspaces } from "./keyspaces";
 import { Probe } from "./probe";
 import { Workload } from "./workload";
@@ -99,7 +100,7 @@ function Bench({ status, members, base }: ViewProps) {
             </span>
             <Button
               kind="primary"
-              disabled={cutOff.length + cutLinks === 0}
+              disabled={cutOff.length + cutLinks === 0 && !lab.data?.holds_timers}
               onClick={() => act("/heal")}
             >
               Heal
@@ -107,7 +108,7 @@ function Bench({ status, members, base }: ViewProps) {
           </>
         }
       >
-        <Failure error={error} />
+        <Failure error={error && explainError(error)} />
         <Await of={lab}>
           {() => (
             <ul class="grid thirds">
@@ -129,7 +130,7 @@ function Bench({ status, members, base }: ViewProps) {
             <>
               Roles are those in{" "}
               <a href={href("raft", { shard: String(shard) })}>{shardTitle(shard).toLowerCase()}</a>
-              , where you can replay what happened.
+              , where you can replay what happened, and run five experiments on Raft.
             </>
           )}
         </p>
@@ -149,7 +150,7 @@ function Bench({ status, members, base }: ViewProps) {
               Create the lab's keyspaces
             </Button>
           </Empty>
-          <Failure error={setup.error} />
+          <Failure error={setup.error && explainError(setup.error)} />
         </Card>
       ) : (
         <>

@@ -21,6 +21,7 @@ import {
   Table,
   TextField,
 } from "../../ui/widgets";
+import { explainError } from "./errors";
 import { keyPath, LAB_KEYSPACES, PROBE_KEY, WRITE_LEVELS } from "./keyspaces";
 
 interface Answer {
@@ -50,7 +51,7 @@ function Result({ answer, written }: { answer?: Answer; written?: string }) {
   const { value, error, ms } = answer;
   if (error) {
     return (
-      <span title={error.message}>
+      <span title={explainError(error.message)}>
         <Badge tone="bad">{error.status === 0 ? "no answer" : "refused"}</Badge>
       </span>
     );
@@ -154,7 +155,7 @@ export function Probe({ nodes, cutOff }: { nodes: Member[]; cutOff: number[] }) 
           Write
         </Button>
       </Form>
-      <Failure error={error} />
+      <Failure error={error && explainError(error)} />
       {last && error === undefined && !busy && (
         <Notice tone="plain">
           {nodeTitle(last.node)} acknowledged <Data of={last.value} limit={40} />.

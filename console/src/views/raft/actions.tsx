@@ -1,38 +1,21 @@
 // What a user can do to the selected node: write through it, and in the lab make it fail.
 
 import { useRef, useState } from "preact/hooks";
-import { toPercent } from "../../api/bytes";
 import { runCommand } from "../../api/commands";
-import { keyspacePath, request, requestJson } from "../../api/http";
-import type { KeyLocation, Placement, Shard } from "../../api/types";
+import { request } from "../../api/http";
+import type { Shard } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import type { LabControl } from "../../state/lab";
 import { useAction } from "../../state/poll";
-import { nodeName, translate } from "../../state/terms";
+import { nodeName, nodeNames } from "../../state/terms";
 import { Button, Data, Failure } from "../../ui/widgets";
+import { explainError } from "../lab/errors";
+import { entryText } from "./sentences";
+import { findKey } from "./shard_key";
 
 const KEY = "raft-demo";
-const KEY_BATCH = 16;
-const KEY_TRIES_MAX = 8192;
 
 let lastValue = 0;
-
-/** Finds a name for the demonstration's list that the server places in the shard. */
-async function findKey(base: string, keyspace: string, shard: number): Promise<string> {
-  const { ranges } = await requestJson<Placement>(base, keyspacePath(keyspace, "placement"));
-  const prefix = ranges.find((range) => range.shard === shard)?.first_key;
-  const fits = async (key: string) =>
-    (await requestJson<KeyLocation>(base, keyspacePath(keyspace, `locate?for=${toPercent(key)}`)))
-      .shard === shard;
-  if (await fits(KEY)) return KEY;
-  if (prefix !== undefined && (await fits(`${prefix} ${KEY}`))) return `${prefix} ${KEY}`;
-  for (let first = 0; prefix === undefined && first < KEY_TRIES_MAX; first += KEY_BATCH) {
-    const keys = Array.from({ length: KEY_BATCH }, (_, i) => `${KEY}:${first + i}`);
-    const key = keys[(await Promise.all(keys.map(fits))).indexOf(true)];
-    if (key !== undefined) return key;
-  }
-  throw new Error("no key was found for this shard; write one under Commands");
-}
 
 export function Actions(props: {
   member: Member;
@@ -41,6 +24,8 @@ export function Actions(props: {
   lab: LabControl;
   mayWrite: boolean;
   isLeader: boolean;
+  /** The nodes that Time out acts on. */
+  timed: number[];
   onUse: () => void;
 }) {
   const { member, shard, lab } = props;
@@ -53,7 +38,7 @@ export function Actions(props: {
     run(async () => {
       if (keyspace === null) return;
       setWritten("");
-      key.current ??= await findKey(props.base, keyspace, shard.id);
+      key.current ??= await findKey(props.base, keyspace, shard.id, KEY);
       if (cutsOff) {
         props.onUse();
         await lab.post(`/nodes/${process?.number}/isolate`);
@@ -61,7 +46,7 @@ export function Actions(props: {
       }
       const command = ["RPUSH", key.current, `v${++lastValue}`];
       await runCommand({ base: member.base, keyspace }, ...command);
-      setWritten(command.join(" "));
+      setWritten(entryText({ index: 0, term: 0, command: command.join(" ") }, keyspace));
     });
   const fault = (action: string, text: string, isPossible = true) => (
     <Button
@@ -76,6 +61,7 @@ export function Actions(props: {
       {text}
     </Button>
   );
+  const failure = lab.error ?? error;
   const state = process?.state;
   return (
     <>
@@ -94,6 +80,19 @@ export function Actions(props: {
               ? fault("resume", "Resume")
               : fault("pause", "Pause", state === "running")}
             {process.isolated ? fault("rejoin", "Rejoin") : fault("isolate", "Cut off")}
+            <Button
+              label={props.timed.length > 0 ? `Time out ${nodeNames(props.timed)}` : undefined}
+              disabled={props.timed.length === 0}
+              onClick={() => {
+                props.onUse();
+                void lab.act(`/nodes/${lab.processList(props.timed)}/timeout`);
+              }}
+            >
+              Time out
+              {(props.isLeader || props.timed.length > 1) &&
+                props.timed.length > 0 &&
+                ` ${nodeNames(props.timed)}`}
+            </Button>
             {keyspace !== null && (
               <Button disabled={busy || !props.isLeader} onClick={() => write(true)}>
                 Cut off and write
@@ -102,7 +101,7 @@ export function Actions(props: {
           </>
         )}
       </div>
-      <Failure error={lab.error ?? (error && translate(error))} />
+      <Failure error={failure && explainError(failure)} />
       <p class="muted small" role="status">
         {busy ? (
           "Writing…"

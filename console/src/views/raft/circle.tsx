@@ -3,8 +3,10 @@
 import { nodeLabel, nodeName, nodeTitle } from "../../state/terms";
 import { count, optional } from "../../ui/format";
 import { Badge } from "../../ui/widgets";
+import type { Recorded } from "./recording";
 import { RoleBadge } from "./role";
 import type { Frame, Step } from "./steps";
+import { LiveTimer, Timer } from "./timer";
 
 /** In percent of the drawing. */
 interface Point {
@@ -43,8 +45,10 @@ export function Circle(props: {
   nodes: number[];
   frame: Frame;
   step?: Step;
-  selected?: number;
-  onSelect: (node: number) => void;
+  traces: Map<number, Recorded>;
+  selected: number[];
+  /** `adds`: the click was with Shift or Ctrl. */
+  onSelect: (node: number, adds: boolean) => void;
   /** Absent if links cannot be changed. */
   onLink?: (a: number, b: number, isCut: boolean) => void;
 }) {
@@ -90,8 +94,10 @@ export function Circle(props: {
             type="button"
             class={`peer ${trouble ? "silent" : (replica?.role ?? "")} ${node === actor ? "acting" : ""}`}
             style={styleAt(pointOf(node))}
-            aria-pressed={node === props.selected}
-            onClick={() => props.onSelect(node)}
+            aria-pressed={props.selected.includes(node)}
+            onClick={(event) =>
+              props.onSelect(node, event.shiftKey || event.ctrlKey || event.metaKey)
+            }
           >
             <strong>{nodeTitle(node)}</strong>
             {trouble ? (
@@ -106,6 +112,8 @@ export function Circle(props: {
                 term {count(replica.term)} · vote {optional(replica.voted_for, nodeLabel)}
               </small>
             )}
+            {!trouble &&
+              (step ? <Timer of={step.timers[node]} /> : <LiveTimer of={props.traces.get(node)} />)}
           </button>
         );
       })}

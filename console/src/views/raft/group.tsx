@@ -5,26 +5,30 @@ import type { RaftReplica, Replica, Shard } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { type LabControl, useLab } from "../../state/lab";
 import { type ByNode, fresh } from "../../state/poll";
+import { useStore } from "../../state/store";
 import { nodeTitle } from "../../state/terms";
 import { count } from "../../ui/format";
 import { Badge, Button, Card } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import { Actions } from "./actions";
 import { Circle } from "./circle";
+import { Conclusion, Experiments, running } from "./experiments/panel";
+import type { Episode } from "./experiments/runner";
 import { Logs } from "./logs";
 import { Player } from "./player";
 import { useRecording } from "./recording";
 import { type Frame, type Step, stepsOf, troublesOf } from "./steps";
 
-const ROLES =
-  "A pre-candidate asks whether it could win before it starts a new term, so a node that is cut off cannot depose a working leader. A candidate asks for real votes.";
+const TIMERS =
+  "The bar in a node is its election timer: the time left, of a timeout that it drew at random. A message from the leader restarts it.";
 
 function summaryOf(raft: RaftReplica, progress?: RaftReplica["followers"][number]): string {
+  if (progress && raft.quiet) return "The group is quiet, so its timer is stopped.";
   if (progress?.state === "snapshot") return "Receiving a snapshot from the leader.";
   if (progress?.match === 0) return "The leader has not heard from it in this term.";
   if (progress) return `The leader knows that it has index ${count(progress.match)}.`;
   if (raft.role !== "leader") return "No leader answers this page.";
-  return raft.quiet ? "Idle: it sends no heartbeats." : "Replicating to its followers.";
+  return raft.quiet ? "Quiet, so it sends no heartbeats." : "Replicating to its followers.";
 }
 
 function liveFrame(nodes: number[], replicas: ByNode<Replica>, lab: LabControl): Frame {
@@ -55,21 +59,46 @@ export function Group(
   const { session, shard, holders, replicas, leader } = props;
   const lab = useLab(session.lab && session.admin, props.base, props.members, shard.id);
   const recording = useRecording(session.lab ? holders : [], shard.id);
-  const [chosen, setChosen] = useState<number>();
+  const [chosen, setChosen] = useState<number[]>([]);
+  const [episode, setEpisode] = useState<Episode>();
+  const isRunning = useStore(running).title !== undefined;
   const [steps, setSteps] = useState<Step[]>([]);
   const [at, seek] = useState(0);
   const nodes = holders.map(({ number }) => number);
   const step = steps[at];
   const frame = step ?? liveFrame(nodes, replicas, lab);
-  const member = holders.find(({ number }) => number === (chosen ?? leader?.node)) ?? holders[0];
+  const member =
+    holders.find(({ number }) => number === (chosen.at(-1) ?? leader?.node)) ?? holders[0];
   const raft = member && fresh(replicas[member.number])?.raft;
-  const hasFaults = !step && nodes.every(lab.processOf);
+  const selected = chosen.length > 0 || !member ? chosen : [member.number];
+  const select = (node: number, adds: boolean) => {
+    const others = adds ? chosen.filter((one) => one !== node) : [];
+    setChosen(adds && chosen.includes(node) ? others : [...others, node]);
+  };
+  // A leader has no election timer, so it stands for its followers.
+  const timed = (selected.length === 1 && raft?.role === "leader" ? nodes : selected).filter(
+    (node) => !frame.troubles[node] && frame.replicas[node]?.role !== "leader",
+  );
+  const hasLab = nodes.every(lab.processOf);
+  const hasFaults = !step && hasLab && !isRunning;
+  const isHealthy = frame.cutLinks.length === 0 && !lab.loaded.data?.holds_timers;
   const hasRecord = [...recording.traces.values()].some(({ events }) => events.length > 0);
   const replay = async () => {
     await recording.refresh();
-    const all = stepsOf(recording.traces, lab.loaded.data?.faults ?? [], lab.membersOf);
+    const all = stepsOf(
+      recording.traces,
+      lab.loaded.data?.faults ?? [],
+      lab.membersOf,
+      shard.keyspace,
+    );
+    setEpisode(undefined);
     setSteps(all);
     seek(all.findLastIndex(({ beginsIncident }) => beginsIncident));
+  };
+  const showEpisode = (ended?: Episode) => {
+    setEpisode(ended);
+    setSteps(ended?.steps ?? []);
+    seek(0);
   };
   const toggleLink = (a: number, b: number, isCut: boolean) =>
     lab.act(
@@ -86,8 +115,8 @@ export function Group(
         aside={
           hasFaults && (
             <>
-              Click a node, or a link's dot{" "}
-              <Button disabled={frame.cutLinks.length === 0} onClick={() => lab.act("/heal")}>
+              Click a node (Shift adds one), or a link's dot{" "}
+              <Button disabled={isHealthy} onClick={() => lab.act("/heal")}>
                 Heal
               </Button>
             </>
@@ -98,12 +127,13 @@ export function Group(
           nodes={nodes}
           frame={frame}
           step={step}
-          selected={step ? undefined : member?.number}
-          onSelect={setChosen}
+          traces={recording.traces}
+          selected={step || isRunning ? [] : selected}
+          onSelect={select}
           onLink={hasFaults ? toggleLink : undefined}
         />
-        {step && <p class="muted small">{ROLES}</p>}
-        {member && !step && (
+        {step && (episode ? <Conclusion of={episode} /> : <p class="muted small">{TIMERS}</p>)}
+        {member && !step && !isRunning && (
           <>
             <p class="small selection">
               <strong>{nodeTitle(member.number)}</strong>
@@ -120,15 +150,16 @@ export function Group(
               lab={lab}
               mayWrite={session.write}
               isLeader={raft?.role === "leader"}
-              onUse={() => setChosen(member.number)}
+              timed={recording.isOff ? [] : timed}
+              onUse={() => setChosen(selected)}
             />
           </>
         )}
       </Card>
       <div class="stack">
-        <Logs nodes={nodes} frame={frame} />
+        <Logs nodes={nodes} frame={frame} keyspace={shard.keyspace} />
         <Card
-          title="Replay"
+          title={(step && episode?.title) || "Replay"}
           class="replay"
           aside={
             session.lab && (
@@ -138,8 +169,8 @@ export function Group(
                 )}
                 <Button
                   kind={step ? undefined : "primary"}
-                  disabled={!step && !hasRecord}
-                  onClick={step ? () => setSteps([]) : replay}
+                  disabled={!step && (!hasRecord || isRunning)}
+                  onClick={step ? () => showEpisode() : replay}
                 >
                   {step ? "Back to live" : "Replay"}
                 </Button>
@@ -148,17 +179,25 @@ export function Group(
           }
         >
           {step ? (
-            <Player steps={steps} at={at} seek={seek} />
+            <Player steps={steps} at={at} seek={seek} isEpisode={episode !== undefined} />
           ) : (
             <>
               <p>
                 {!session.lab
-                  ? "Nodes record their messages only under quorate dev."
+                  ? "Nodes record their messages and timers only under quorate dev."
                   : recording.isOff
                     ? "This group is not being recorded. The lab records the group that an administrator opened last."
-                    : "The nodes are recording this group. Write, or kill the leader, and then replay what they did, one message at a time."}
+                    : `Write or cause a fault, and then replay the nodes' messages one at a time.${hasLab ? " Or run an experiment:" : ""}`}
               </p>
-              <p class="muted small">{ROLES}</p>
+              {hasLab && (
+                <Experiments
+                  setting={{ base: props.base, shard, holders, lab, recording }}
+                  replicas={replicas}
+                  mayWrite={session.write}
+                  onEnd={showEpisode}
+                />
+              )}
+              {episode && <Conclusion of={episode} />}
             </>
           )}
         </Card>

@@ -18,7 +18,15 @@ function indexesOf(frame: Frame, nodes: number[]): number[] {
   return [...chosen].sort((a, b) => a - b);
 }
 
-function Entry({ replica, index }: { replica: Frame["replicas"][number]; index: number }) {
+function Entry({
+  replica,
+  index,
+  keyspace,
+}: {
+  replica: Frame["replicas"][number];
+  index: number;
+  keyspace: string | null;
+}) {
   const entry = replica?.log.find((one) => one.index === index);
   if (!replica || index > replica.last) return null;
   if (!entry)
@@ -28,12 +36,12 @@ function Entry({ replica, index }: { replica: Frame["replicas"][number]; index: 
       </span>
     );
   const state = index <= replica.commit ? "committed" : "uncommitted";
-  const text = entryText(entry);
+  const text = entryText(entry, keyspace);
   return (
     <span
       class={`entry ${state}`}
       style={{ "--term": colorOf(entry.term) }}
-      title={`${text} (term ${entry.term}, ${state})`}
+      title={`${entryText(entry)} (term ${entry.term}, ${state})`}
     >
       <strong>{entry.term}</strong>{" "}
       {entry.command === undefined ? <i>{text}</i> : <bdi>{text}</bdi>}
@@ -42,7 +50,15 @@ function Entry({ replica, index }: { replica: Frame["replicas"][number]; index: 
   );
 }
 
-export function Logs({ nodes, frame }: { nodes: number[]; frame: Frame }) {
+export function Logs({
+  nodes,
+  frame,
+  keyspace,
+}: {
+  nodes: number[];
+  frame: Frame;
+  keyspace: string | null;
+}) {
   const indexes = indexesOf(frame, nodes);
   const gapClass = (index: number, i: number) =>
     i > 0 && indexes[i - 1] !== index - 1 ? "gap" : undefined;
@@ -69,7 +85,7 @@ export function Logs({ nodes, frame }: { nodes: number[]; frame: Frame }) {
                   <th scope="row">{nodeTitle(node)}</th>
                   {indexes.map((index, i) => (
                     <td key={index} class={gapClass(index, i)}>
-                      <Entry replica={frame.replicas[node]} index={index} />
+                      <Entry replica={frame.replicas[node]} index={index} keyspace={keyspace} />
                     </td>
                   ))}
                 </tr>

@@ -15,11 +15,15 @@ export function Player({
   steps,
   at,
   seek,
+  isEpisode,
 }: {
   steps: Step[];
   at: number;
   seek: (to: number) => void;
+  /** The steps are one whole, whatever incidents they have. */
+  isEpisode: boolean;
 }) {
+  const [first, setFirst] = useState(at);
   const [wantsPlay, setWantsPlay] = useState(true);
   const [stepMs, setStepMs] = useState("2000");
   const last = steps.length - 1;
@@ -33,14 +37,17 @@ export function Player({
     setWantsPlay(false);
     seek(to);
   };
-  const incidentOf = (index: number) =>
-    steps.findLastIndex((step, i) => i <= index && step.beginsIncident);
-  const incident = incidentOf(at);
-  const elapsed = `+${duration(((steps[at]?.atUs ?? 0) - (steps[incident]?.atUs ?? 0)) / 1000)}`;
+  const elapsed = `+${duration(((steps[at]?.atUs ?? 0) - (steps[first]?.atUs ?? 0)) / 1000)}`;
   const toggle = () => {
     setWantsPlay(!isPlaying);
+    if (at < last) return;
     // An incident that begins at the last step has nothing to play.
-    if (at === last) seek(incidentOf(Math.max(last - 1, 0)));
+    const start =
+      first < last || isEpisode
+        ? first
+        : steps.findLastIndex((step, i) => i < Math.max(last, 1) && step.beginsIncident);
+    setFirst(start);
+    seek(start);
   };
   return (
     <>
@@ -51,18 +58,18 @@ export function Player({
         <input
           type="range"
           aria-label="Time"
-          aria-valuetext={`step ${at + 1}, ${elapsed}`}
-          min={0}
+          aria-valuetext={`step ${at - first + 1}, ${elapsed}`}
+          min={first}
           max={last}
           value={at}
           onInput={(event) => pauseAt(event.currentTarget.valueAsNumber)}
         />
         <span class="muted small">
-          {elapsed} · step {count(at + 1)} of {count(steps.length)}
+          {elapsed} · step {count(at - first + 1)} of {count(steps.length - first)}
         </span>
       </div>
       <div class="aside controls">
-        <Button disabled={at === 0} onClick={() => pauseAt(at - 1)}>
+        <Button disabled={at === first} onClick={() => pauseAt(at - 1)}>
           Back
         </Button>
         <Button kind="primary" onClick={toggle}>
@@ -72,16 +79,21 @@ export function Player({
           Step
         </Button>
         <Select label="Speed" value={stepMs} options={SPEEDS} onChange={setStepMs} />
-        <Select
-          label="From"
-          value={String(incident)}
-          options={steps.flatMap((step, i): Option[] =>
-            step.beginsIncident
-              ? [[String(i), i === 0 ? "The start of the record" : step.text]]
-              : [],
-          )}
-          onChange={(to) => pauseAt(Number(to))}
-        />
+        {!isEpisode && (
+          <Select
+            label="From"
+            value={String(first)}
+            options={steps.flatMap((step, i): Option[] =>
+              step.beginsIncident
+                ? [[String(i), i === 0 ? "The start of the record" : step.text]]
+                : [],
+            )}
+            onChange={(to) => {
+              setFirst(Number(to));
+              pauseAt(Number(to));
+            }}
+          />
+        )}
       </div>
     </>
   );

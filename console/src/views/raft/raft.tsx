@@ -9,6 +9,7 @@ import { capitalize, count, optional } from "../../ui/format";
 import { Empty, Facts, type Option, Select } from "../../ui/widgets";
 import { LAB_KEYSPACES } from "../lab/keyspaces";
 import type { ViewProps } from "../view";
+import { Differences } from "./differences";
 import { Elections } from "./elections";
 import { Group } from "./group";
 import { Leaderless } from "./leaderless";
@@ -94,6 +95,7 @@ export function Raft(props: ViewProps) {
             replicas={replicas}
             leader={leader}
           />
+          <Differences />
           <Elections key={shard.id} nodes={nodes} replicas={replicas} />
         </>
       )}

@@ -2,7 +2,7 @@
 
 import { display } from "../../api/bytes";
 import type { LogEntry, TraceEvent, TraceMessage } from "../../api/types";
-import { nodeList, nodeName, nodeNoun, nodeTitle } from "../../state/terms";
+import { encodingOf, nodeList, nodeName, nodeNames, nodeNoun, nodeTitle } from "../../state/terms";
 import { plural } from "../../ui/format";
 
 /** An event with its node's state before it, and its log after it. */
@@ -10,10 +10,28 @@ export interface Change extends TraceEvent {
   node: number;
   before: TraceEvent["state"];
   log: LogEntry[];
+  keyspace: string | null;
 }
 
-export function entryText({ command, truncated, kind }: LogEntry): string {
-  if (command !== undefined) return display(command) + (truncated ? "…" : "");
+/** Names the commands that raft-keys logs by the requests that cause them. */
+function listRequestOf(command: string, isTruncated: boolean): string {
+  const [, key, rest] = command.match(/^DEL (.+?); (RPUSH .*)$/s) ?? [];
+  const push = `RPUSH ${key} `;
+  if (rest?.startsWith(push)) return `PUT ${key} ${rest.slice(push.length)}`;
+  if (rest && isTruncated && push.startsWith(rest)) return `PUT ${key} `;
+  return command.replace(/^RPUSH /, "APPEND ").replace(/^SET (.+) ""$/s, "PUT $1 []");
+}
+
+/** With a keyspace, the entry is named as that keyspace's clients know it. */
+export function entryText(
+  { command, truncated = false, kind }: LogEntry,
+  keyspace?: string | null,
+): string {
+  if (command !== undefined) {
+    const isList = keyspace && encodingOf(keyspace) === "lists";
+    const text = isList ? listRequestOf(display(command), truncated) : display(command);
+    return text + (truncated ? "…" : "");
+  }
   return kind === "command" ? "hidden" : (kind ?? "not recorded");
 }
 
@@ -62,7 +80,7 @@ function sent(message: TraceMessage): string {
     : `asks ${peers} to take over`;
 }
 
-function voted({ outcome, state }: Change, message: TraceMessage, peer: string): string {
+function voted({ node, outcome, state }: Change, message: TraceMessage, peer: string): string {
   const vote = `its ${message.kind} for term ${message.term}`;
   const reasons: Record<string, string> = {
     "old-term": `it is already in term ${state.term}`,
@@ -72,7 +90,7 @@ function voted({ outcome, state }: Change, message: TraceMessage, peer: string):
         : state.leader === null
           ? "a leader may still be alive"
           : `it believes that its leader, ${nodeName(state.leader)}, is alive`,
-    "already-voted": `it has already voted for ${nodeName(state.voted_for ?? 0)}`,
+    "already-voted": `it has already voted for ${state.voted_for === node ? "itself" : nodeName(state.voted_for ?? 0)}`,
     "log-behind": `that log ends at entry ${message.prev_index} of term ${message.prev_term}, behind its own`,
     overloaded: "it has too many replies to send",
   };
@@ -123,6 +141,7 @@ function received(change: Change, message: TraceMessage): string {
 function timedOut({ outcome, before }: Change): string {
   if (outcome === "no-majority") return "has not heard from a majority for an election timeout";
   if (outcome === "disk-stalled") return "cannot lead because its disk is stalled";
+  if (outcome === "fired") return "times out because the lab says so, and becomes a pre-candidate";
   if (before.role !== "follower") return "times out without a majority, so it tries again";
   const reason =
     outcome === "leader-exited"
@@ -141,7 +160,7 @@ function action(change: Change): string | undefined {
   if (state.last === before.last) return undefined;
   const last = log.at(-1);
   if (!last || state.role !== "leader") return `installs a snapshot up to entry ${state.last}`;
-  const command = state.last === before.last + 1 ? ` (${entryText(last)})` : "";
+  const command = state.last === before.last + 1 ? ` (${entryText(last, change.keyspace)})` : "";
   return `appends ${entries(before.last + 1, state.last)}${command} to its log, uncommitted`;
 }
 
@@ -153,13 +172,16 @@ export function sentenceOf(change: Change): string {
 }
 
 export function faultSentence(fault: string, nodes: number[]): string {
-  const named = nodes.map(nodeName).join(" and ") || "a process outside the cluster";
+  const named = nodes.length > 0 ? nodeNames(nodes) : "a process outside the cluster";
   const texts: Record<string, string> = {
     heal: "restores every link",
     cut: `cuts the link between ${named}`,
     restore: `restores the link between ${named}`,
     isolate: `cuts off ${named}`,
     rejoin: `reconnects ${named}`,
+    hold: "holds the timers: one that runs out waits at 0",
+    release: "releases the timers",
+    timeout: `makes ${named} time out${nodes.length > 1 ? " at once" : ""}`,
   };
   return `The lab ${texts[fault] ?? `${fault}s ${named}`}.`;
 }

@@ -2,6 +2,7 @@
 // one machine's monotonic clock, so sorting by time puts each cause before its effects.
 
 import type {
+  ElectionTimer,
   LabState,
   LogEntry,
   RaftState,
@@ -27,6 +28,7 @@ export interface Step extends Frame {
   text: string;
   node?: number;
   message?: TraceMessage & { hasArrived: boolean };
+  timers: Record<number, ElectionTimer | undefined>;
   beginsIncident: boolean;
 }
 
@@ -38,6 +40,32 @@ export function troublesOf(states: string[], membersOf: MembersOf): Frame["troub
       state === "running" ? [] : membersOf([i + 1]).map((node) => [node, state]),
     ),
   );
+}
+
+/** The timer at a moment, from the last change before it. Undefined if the record begins later. */
+export function timerAt(changes: ElectionTimer[], atUs: number): ElectionTimer | undefined {
+  let [low, high] = [0, changes.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((changes[middle]?.at_us ?? 0) <= atUs) low = middle + 1;
+    else high = middle;
+  }
+  const change = changes[low - 1];
+  return (
+    change && { ...change, left_ms: Math.max(0, change.left_ms - (atUs - change.at_us) / 1000) }
+  );
+}
+
+function timersAt(traces: Map<number, Trace>, atUs: number): Step["timers"] {
+  return Object.fromEntries(
+    [...traces].map(([node, { timers = [] }]) => [node, timerAt(timers, atUs)]),
+  );
+}
+
+/** The step of a timeout shows the timer that ran out, not the one that it starts. */
+function expiredTimer(changes: ElectionTimer[], atUs: number): ElectionTimer | undefined {
+  const expired = timerAt(changes, (timerAt(changes, atUs)?.at_us ?? 0) - 1);
+  return expired && { ...expired, state: "running", left_ms: 0 };
 }
 
 /** An index and a term identify an entry on all nodes. */
@@ -57,6 +85,7 @@ export function stepsOf(
   traces: Map<number, Trace>,
   faults: LabState["faults"],
   membersOf: MembersOf,
+  keyspace: string | null,
 ): Step[] {
   const entries = new Map(
     [...traces.values()].flatMap((trace) =>
@@ -72,6 +101,7 @@ export function stepsOf(
   let incidentUs = -Infinity;
   for (const item of [...events, ...faults].sort((a, b) => a.at_us - b.at_us)) {
     const atUs = item.at_us;
+    const timers = timersAt(traces, atUs);
     if ("action" in item) {
       frame = {
         ...frame,
@@ -81,7 +111,7 @@ export function stepsOf(
       told.clear();
       incidentUs = atUs;
       const text = faultSentence(item.action, membersOf(item.nodes));
-      if (steps.length > 0) steps.push({ ...frame, atUs, text, beginsIncident: true });
+      if (steps.length > 0) steps.push({ ...frame, atUs, text, timers, beginsIncident: true });
       continue;
     }
     const { node, state, cause, previous } = item;
@@ -92,7 +122,7 @@ export function stepsOf(
     const hasGap = before === state && cause !== "start";
     const text = hasGap
       ? `${nodeTitle(node)} is a ${state.role} in term ${state.term}; its record no longer has the events before this.`
-      : sentenceOf({ ...item, before, log });
+      : sentenceOf({ ...item, before, log, keyspace });
     if (before === state || hasProgressed(before, state)) told.clear();
     if (told.has(text)) continue;
     told.add(text);
@@ -101,7 +131,10 @@ export function stepsOf(
     if (beginsIncident && isIncident) incidentUs = atUs;
     const message =
       item.message && !hasGap ? { ...item.message, hasArrived: cause === "receive" } : undefined;
-    steps.push({ ...frame, atUs, text, node, message, beginsIncident });
+    if (cause === "timeout" && before.role !== "leader") {
+      timers[node] = expiredTimer(traces.get(node)?.timers ?? [], atUs);
+    }
+    steps.push({ ...frame, atUs, text, timers, node, message, beginsIncident });
   }
   return steps;
 }
