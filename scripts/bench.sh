@@ -26,6 +26,8 @@ cost          instructions for the common commands of every type, beside Redis
     tests/bench/cost.py bench quorate
 cross-shard   rates and CPU time of transactions across shards
     tests/bench/cross_shard.py test-all quorate
+disk-use      bytes written for each overwrite, and the time until deleted data is freed
+    tests/bench/disk_use.py test-all quorate
 failover      job queues while the leader is killed, beside Sentinel (needs root)
     tests/bench/failover.py test-all quorate
 families      each command family at 1,000 and 1,000,000 elements, beside Redis

@@ -20,9 +20,11 @@
 #define RESERVE_BASE (32 * MIB)
 /* The largest compaction: of level 0, in multiples of the table's memory, or of another level. */
 #define LEVEL_0_TABLES 8
-#define COMPACTION_MAX (2 * ROCKS_COMPACTION_SIZE_MAX)
+#define COMPACTION_MAX ROCKS_COMPACTION_NEED
 /* A smaller database is cheap to rewrite, and a large level 0 would multiply its size. */
 #define BATCHING_SIZE_MIN (512 * MIB)
+/* A smaller database is about as large as the few flushes that RocksDB collects anyway. */
+#define DEFERRING_SIZE_MIN (64 * MIB)
 
 /* RocksDB's numbers are behind its mutex. */
 #define LOOK_US        100000
@@ -207,18 +209,23 @@ void storage_watch_reclaim(struct server *server)
         watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
         (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
     }
+    const bool has_space_to_spare = !is_eager && !stays_small;
+    const bool are_reads_rare = file_reads_are_rare(&watch->file_reads, table, now_ms);
+    const struct reclaim_order order = {.is_eager = is_eager,
+                                        .needs_space = needs_space || is_tight,
+                                        .may_batch = has_space_to_spare &&
+                                                     watch->rocks.size >= BATCHING_SIZE_MIN,
+                                        .may_defer = has_space_to_spare && are_reads_rare &&
+                                                     watch->rocks.size >= DEFERRING_SIZE_MIN,
+                                        .stays_small = stays_small,
+                                        .is_full_compaction = now_ms >= watch->thorough_at_ms,
+                                        .has_shortage = is_short_here || has_short_peer,
+                                        .free = status.usage.free,
+                                        .need = compaction_need(server, watch->rocks.size),
+                                        .need_max = compaction_need(server, UINT64_MAX),
+                                        .reserve = status.usage.reserve};
     if (watch->total > 0) {
-        const bool is_batching =
-            !is_eager && !stays_small && watch->rocks.size >= BATCHING_SIZE_MIN;
-        rocks_reclaim(server->rocks,
-                      (struct reclaim_order){.is_eager = is_eager,
-                                             .needs_space = needs_space || is_tight,
-                                             .is_batching = is_batching,
-                                             .stays_small = stays_small,
-                                             .is_full_compaction = now_ms >= watch->thorough_at_ms,
-                                             .has_shortage = is_short_here || has_short_peer,
-                                             .free = status.usage.free,
-                                             .need = compaction_need(server, watch->rocks.size)});
+        rocks_reclaim(server->rocks, order);
     }
 }
 
@@ -283,6 +290,15 @@ void storage_watch_print(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_data_reclaims_total", "counter",
                    "Compactions that were run to give that space back.",
                    (double)watch->rocks.reclaims);
+    metrics_number(out, "quorate_data_level0_files", "gauge",
+                   "Flushed files that no compaction has merged yet.",
+                   (double)watch->rocks.level0_files);
+    metrics_number(out, "quorate_data_merges_deferred", "gauge",
+                   "1 while those files are collected until they are as large as the data.",
+                   watch->rocks.level0_policy == LEVEL0_DEFERRED);
+    metrics_number(out, "quorate_data_merges_total", "counter",
+                   "Compactions of files that were collected in this way.",
+                   (double)watch->rocks.merges);
     metrics_number(out, "quorate_writes_without_space_total", "counter",
                    "Writes that this node refused with NOSPACE.", (double)status.refusals);
     print_quotas(server, out);

@@ -4,6 +4,7 @@
 #define Q_SERVER_DIRECTORY_STORAGE_WATCH_H
 
 #include "base/os/buf.h"
+#include "server/directory/file_reads.h"
 #include "store/rocks/rocks_space.h"
 
 struct server;
@@ -25,6 +26,7 @@ struct storage_watch {
     uint64_t forced_flush_at_ms;
     uint64_t forced_flush_wait_ms;
     uint64_t reclaims; /* rocks.reclaims when that wait was last reset. */
+    struct file_reads file_reads;
 };
 
 /* Before the engine is opened: whether some compaction might not fit. */

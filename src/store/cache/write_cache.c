@@ -195,6 +195,7 @@ Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
             const bool is_at_key_limit = hash_size >= HASH_SIZE_MAX &&
                                          row_cache_is_crowded(cache, cache->key_count / FULL_PART);
             write_cache->full_key_count = is_at_key_limit ? 0 : cache->key_count;
+            write_cache->stats.evictions++;
             row_cache_evict(cache, is_in_layer, write_cache);
         }
     }

@@ -53,6 +53,7 @@ struct write_cache_stats {
     uint64_t put_off;         /* Misses that got Q_EAGAIN, and are repeated after a fetch. */
     uint64_t capacity_misses; /* Misses that found a row while the memory was full. */
     uint64_t written;         /* Bytes of the keys and values of all writes. */
+    uint64_t evictions;       /* Times that rows were freed because the memory was full. */
     uint64_t flushes;         /* Of layers. */
     uint64_t stalls;          /* Times that writes had to wait for the flusher. */
     uint64_t seeks;           /* By scans. */

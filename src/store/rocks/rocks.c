@@ -16,7 +16,6 @@
 #include "store/rocks/rocks_fetch.h"
 #include "store/rocks/rocks_filter.h"
 #include "store/rocks/rocks_ingester.h"
-#include "store/rocks/rocks_level0.h"
 #include "store/rocks/rocks_load.h"
 #include "store/rocks/rocks_options.h"
 #include "store/rocks/rocks_reclaim.h"
@@ -271,7 +270,7 @@ static int rocks_write(struct engine *engine,
     struct rocks *rocks = rocks_of(engine);
     if (rocks->loader != NULL) {
         reclaimer_sample(rocks->reclaimer, operations, count);
-        rocks_loader_throttle(rocks->loader, rocks->db, reclaimer_is_batching(rocks->reclaimer));
+        rocks_loader_throttle(rocks->loader, rocks->db);
         const int err =
             take_write_error(rocks, rocks_load(rocks->loader, rocks->db, operations, count));
         rocks_filter_add(rocks->filter, operations, count);
@@ -572,7 +571,7 @@ static int open_in(const char *directory,
     }
     if (rocks->loader != NULL) {
         rocks_loader_note_open(rocks->loader, rocks->db);
-        rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_pace(rocks->loader));
+        rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks->loader);
         reclaimer_note_options(rocks->reclaimer, rocks->options);
         rocks->filter =
             rocks_filter_new(rocks->db, rocks_loader_pace(rocks->loader), mode.filter_size);
@@ -714,8 +713,7 @@ struct rocks_usage rocks_usage(struct engine *engine)
 bool rocks_is_behind(struct engine *engine, bool is_strict)
 {
     const struct rocks *rocks = rocks_of(engine);
-    const struct level0_size level = rocks_level0_measure(rocks->db);
-    return rocks_level0_backlog(rocks->db, level, reclaimer_is_batching(rocks->reclaimer)) >=
+    return rocks_loader_backlog(rocks->loader, rocks->db) >=
            (is_strict ? BACKLOG_LATE : BACKLOG_BEHIND);
 }
 
@@ -727,8 +725,7 @@ uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to
 void rocks_reclaim(struct engine *engine, struct reclaim_order order)
 {
     const struct rocks *rocks = rocks_of(engine);
-    rocks_loader_relax(rocks->loader, rocks->db, reclaimer_is_batching(rocks->reclaimer));
-    order.is_batching &= rocks_loader_may_batch(rocks->loader);
+    rocks_loader_relax(rocks->loader, rocks->db);
     reclaimer_run(rocks->reclaimer, order);
 }
 

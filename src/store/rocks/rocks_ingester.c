@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "store/ingester.h"
+#include "store/rocks/rocks_layout.h"
 #include "store/rocks/rocks_load.h"
 #include "store/rocks/rocks_options.h"
 
@@ -11,7 +12,6 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define PART_SIZE_MIN ((uint64_t)4 * 1024 * 1024)
@@ -164,13 +164,6 @@ static int ingest_compacted(const struct rocks_handles *rocks, char **paths, uin
     return err;
 }
 
-static uint64_t free_space(const char *directory)
-{
-    struct statvfs status;
-    const bool is_known = statvfs(directory, &status) == 0 && status.f_blocks > 0;
-    return is_known ? (uint64_t)status.f_bavail * status.f_frsize : UINT64_MAX;
-}
-
 static int ingest(struct ingester *ingester, struct bytes from, struct bytes to, uint32_t count)
 {
     const struct rocks_ingester *self = self_of(ingester);
@@ -184,11 +177,12 @@ static int ingest(struct ingester *ingester, struct bytes from, struct bytes to,
         /* A file is placed above whatever overlaps it, even a tombstone. */
         const bool is_compacted =
             count >= COMPACTED_PARTS_MIN &&
-            reclaimer_purge(self->rocks.reclaimer, from, to, free_space(self->directory));
+            reclaimer_purge(self->rocks.reclaimer, from, to, rocks_free_space(self->directory));
         rocks_loader_set_ingesting(self->rocks.loader, true);
         err = is_compacted ? ingest_compacted(&self->rocks, paths, count)
                            : ingest_files(self->rocks.db, paths, count, false);
         rocks_loader_set_ingesting(self->rocks.loader, false);
+        reclaimer_end_ingestion(self->rocks.reclaimer);
     }
     for (uint32_t i = 0; i < count; i++) {
         heap_free(paths[i]);

@@ -37,18 +37,43 @@ struct rocks_layout rocks_layout_of(rocksdb_t *db)
         const uint64_t level = (uint64_t)rocksdb_livefiles_level(files, i);
         levels[min_u64(level, LEVEL_COUNT - 1)] += rocksdb_livefiles_size(files, i);
         layout.size += rocksdb_livefiles_size(files, i);
+        layout.level0.files += level == 0;
     }
     rocksdb_livefiles_destroy(files);
     size_t base = 1;
     while (base < LEVEL_COUNT - 1 && levels[base] == 0) {
         base++;
     }
+    if (base == LEVEL_COUNT - 1 && levels[base] > ROCKS_BASE_LEVEL_SIZE) {
+        base--; /* RocksDB opens an empty level above the last one. */
+    }
+    layout.level0.size = levels[0];
     /* Level 0 is compacted as a whole. Other compactions exceed their limit by a file or two. */
     const uint64_t of_level_0 = levels[0] + min_u64(levels[base], ROCKS_COMPACTION_SIZE_MAX);
     const uint64_t of_others = ROCKS_COMPACTION_SIZE_MAX + ROCKS_COMPACTION_SIZE_MAX / 4;
     layout.unmerged = layout.size - levels[LEVEL_COUNT - 1];
     layout.compaction_max = min_u64(layout.size, max_u64(of_level_0, of_others));
     return layout;
+}
+
+size_t rocks_layout_level0_sizes(rocksdb_t *db, size_t count_max, uint64_t *out_sizes)
+{
+    size_t count = 0;
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(db);
+    for (int i = 0; i < rocksdb_livefiles_count(files) && count < count_max; i++) {
+        if (rocksdb_livefiles_level(files, i) == 0) {
+            out_sizes[count++] = rocksdb_livefiles_size(files, i);
+        }
+    }
+    rocksdb_livefiles_destroy(files);
+    return count;
+}
+
+uint64_t rocks_free_space(const char *directory)
+{
+    struct statvfs status;
+    const bool is_known = statvfs(directory, &status) == 0 && status.f_blocks > 0;
+    return is_known ? (uint64_t)status.f_bavail * status.f_frsize : UINT64_MAX;
 }
 
 struct key_range {
@@ -189,11 +214,8 @@ void rocks_layout_await_space(rocksdb_t *db, const char *directory)
 {
     for (int i = 0; i < SPACE_POLLS; i++) {
         const uint64_t live = rocks_number(db, ROCKS_LIVE_SIZE);
-        const uint64_t need = min_u64(live, 2 * ROCKS_COMPACTION_SIZE_MAX) + SPACE_MARGIN;
-        struct statvfs status;
-        if (statvfs(directory, &status) != 0 || status.f_blocks == 0 ||
-            (uint64_t)status.f_bavail * status.f_frsize >= need ||
-            rocks_files_in(directory).tables <= live) {
+        const uint64_t need = min_u64(live, ROCKS_COMPACTION_NEED) + SPACE_MARGIN;
+        if (rocks_free_space(directory) >= need || rocks_files_in(directory).tables <= live) {
             return;
         }
         if (i % POLLS_PER_DELETION == 0) {

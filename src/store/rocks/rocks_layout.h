@@ -8,14 +8,26 @@
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 
+/* RocksDB's default. Level 0 is compacted at this size, into a level that aims at no more. */
+#define ROCKS_BASE_LEVEL_SIZE ((uint64_t)256 * 1024 * 1024)
+
 /* In bytes. */
 struct rocks_layout {
+    struct {
+        uint64_t files;
+        uint64_t size;
+    } level0;
     uint64_t size;
     uint64_t unmerged;       /* Above the last level: these rows may hide as many older ones. */
     uint64_t compaction_max; /* About the input of the largest single compaction. */
 };
 
 struct rocks_layout rocks_layout_of(rocksdb_t *db);
+/* The sizes of up to `count_max` files of level 0, the newest first. Returns their count. */
+size_t rocks_layout_level0_sizes(rocksdb_t *db, size_t count_max, uint64_t *out_sizes);
+
+/* Free bytes of the file system; UINT64_MAX if it does not say. */
+uint64_t rocks_free_space(const char *directory);
 
 /* Call before compacting the keys from `from` to `to`. A flush is ingested into the lowest free
  * level, where it can span the whole level below. Its compaction would then rewrite all of that

@@ -1,13 +1,67 @@
-/* When RocksDB compacts level 0, and how far behind that is. Internal to store/rocks*.
+/* When level 0 is compacted, and how far behind that is. Internal to store/rocks*.
  *
  * Every flush contains a shard's applied index, so it overlaps most of the base level, and each
  * compaction of level 0 rewrites that level. Collecting more flushes first saves writes, but costs
- * disk space and read time (docs/decisions/0142-level-0-batches.md).
+ * disk space and read time (docs/decisions/0179-deferred-merges.md). Nothing here does I/O.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_LEVEL0_H
 #define Q_STORE_ROCKS_ROCKS_LEVEL0_H
 
+#include "store/rocks/rocks_layout.h"
 #include "store/rocks/rocks_properties.h"
+#include "store/rocks/rocks_space.h"
+
+/* ---- the files of level 0 ---- */
+
+#define LEVEL0_REMEMBERED_FILES 64
+
+struct level0_file {
+    uint64_t size;
+    uint64_t largest_row;
+};
+
+/* The latest flushes. A compaction of level 0 holds one block of each file in memory, and a block
+ * contains whole rows. */
+struct level0_history {
+    struct level0_file files[LEVEL0_REMEMBERED_FILES]; /* The newest first; zeroed if unused. */
+    uint64_t row_bytes_max; /* Limit of the rows that a compaction holds; 0 = none. */
+    uint64_t readahead; /* Size of each input file's buffer, which holds its block again; or 0. */
+};
+void rocks_level0_note_file(struct level0_history *history, struct level0_file file);
+/* Level 0 had `old_count` files, and after a compaction has files of these sizes, the newest first.
+ * RocksDB 9 may merge files within level 0; such a file takes the place of its inputs in the
+ * history. Returns how many of the newest files are unchanged flushes. */
+size_t rocks_level0_note_compaction(struct level0_history *history,
+                                    uint64_t old_count,
+                                    const uint64_t *sizes,
+                                    size_t count);
+/* About how many bytes a compaction of the last `files` holds before it has written a row. */
+uint64_t rocks_level0_compaction_bytes(const struct level0_history *history, uint64_t files);
+/* Whether a compaction of so many files is due, and their rows reach the limit. */
+bool rocks_level0_is_crowded(const struct level0_history *history, uint64_t files);
+/* Whether a batch of files like the last ones stays below the limit. */
+bool rocks_level0_may_batch(const struct level0_history *history);
+
+/* ---- when they are compacted ---- */
+
+/* A compaction is due at `trigger`, by the count of files or by their size. */
+struct level0_plan {
+    enum level0_policy policy;
+    struct level0_size trigger;
+    uint64_t last_level_size; /* With LEVEL0_DEFERRED, all bytes beyond these count as level 0. */
+};
+
+/* The plan of LEVEL0_PROMPT or LEVEL0_BATCHED. With LEVEL0_DEFERRED, the largest one that the
+ * default disk reserve allows. */
+struct level0_plan rocks_level0_default_plan(enum level0_policy policy);
+/* The plan with the fewest writes that the order, the disk and the memory limit allow. */
+struct level0_plan rocks_level0_plan(const struct level0_history *history,
+                                     struct rocks_layout layout,
+                                     struct reclaim_order order);
+/* Whether a deferred merge should begin. */
+bool rocks_level0_is_merge_due(struct level0_plan plan, struct rocks_layout layout);
+/* The free bytes below which a deferred merge is abandoned. */
+uint64_t rocks_level0_free_min(struct rocks_layout layout, struct reclaim_order order);
 
 enum compaction_backlog {
     BACKLOG_NONE,
@@ -16,25 +70,9 @@ enum compaction_backlog {
     BACKLOG_FULL    /* Flushes wait, too. */
 };
 
-/* Chooses between large batches of flushes and RocksDB's default. Writes and syncs a file. */
-void rocks_level0_set_batching(rocksdb_t *db, bool is_batching);
-enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
-                                             struct level0_size level,
-                                             bool is_batching);
-
-/* A compaction of level 0 holds one block of each file, and a block contains whole rows. */
-#define LEVEL0_REMEMBERED_FILES 32
-struct level0_memory {
-    uint64_t limit;                            /* For these rows, in bytes; 0 = none. */
-    uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Rows of the last files, newest first; or 0. */
-    uint64_t readahead; /* Size of each input file's buffer, which holds its block again; or 0. */
-};
-void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_row);
-/* About how many bytes a compaction of the last `files` holds before it has written a row. */
-uint64_t rocks_level0_compaction_bytes(const struct level0_memory *memory, uint64_t files);
-/* Whether a compaction of so many files is due, and their rows reach the limit. */
-bool rocks_level0_is_crowded(const struct level0_memory *memory, uint64_t files);
-/* Whether a large batch of files like the last ones stays below the limit. */
-bool rocks_level0_may_batch(const struct level0_memory *memory);
+/* `pending` is RocksDB's estimate of the bytes that wait for compaction in all levels. */
+enum compaction_backlog rocks_level0_backlog(struct level0_size level,
+                                             struct level0_size trigger,
+                                             uint64_t pending);
 
 #endif

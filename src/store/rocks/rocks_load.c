@@ -8,7 +8,6 @@
 #include "store/rocks/compaction_gate.h"
 #include "store/rocks/rocks_ingester.h"
 #include "store/rocks/rocks_layout.h"
-#include "store/rocks/rocks_level0.h"
 #include "store/rocks/rocks_options.h"
 
 #include <ctype.h>
@@ -50,7 +49,11 @@
 
 /* What the loader knows about level 0. */
 struct level0_view {
-    struct level0_memory memory;
+    struct level0_history history;
+    struct level0_plan plan;
+    /* What a start or the end of a deferral found in level 0, until that is compacted. The backlog
+     * counts from there, or flushes would wait for a compaction that has only just become due. */
+    struct level0_size inherited;
     uint64_t files;     /* Including the last file that was written. */
     uint64_t own_files; /* Written since the start, or since the last ingestion. */
     bool is_ingesting;
@@ -78,6 +81,7 @@ struct flush {
     struct rocks_loader *loader;
     struct paced_job job;
     uint64_t written_max; /* It is on course while clients have written no more. */
+    uint64_t file_size;   /* Once the file is complete. */
 };
 
 static struct level0_view *lock_level0(struct rocks_loader *loader)
@@ -106,7 +110,9 @@ static enum pace_need compaction_need(void *context)
     if (rocks_pace_is_urgent(&loader->pace) || compaction_gate_is_closed(&loader->gate)) {
         return PACE_NOW;
     }
-    return view_level0(loader).backlog == BACKLOG_NONE ? PACE_ANY_TIME : PACE_SOON;
+    const enum compaction_backlog backlog = lock_level0(loader)->backlog;
+    unlock_level0(loader);
+    return backlog == BACKLOG_NONE ? PACE_ANY_TIME : PACE_SOON;
 }
 
 /* A filter that keeps everything: the rate limiter of the C API has one rate for ever. */
@@ -146,7 +152,7 @@ static uint64_t estimate_compaction(struct rocks_loader *loader)
 {
     const struct level0_view view = view_level0(loader);
     const bool is_known = !view.is_ingesting && view.own_files > 0 && view.own_files >= view.files;
-    return is_known ? rocks_level0_compaction_bytes(&view.memory, view.files) : UNKNOWN_BYTES;
+    return is_known ? rocks_level0_compaction_bytes(&view.history, view.files) : UNKNOWN_BYTES;
 }
 
 static void await_space(struct rocks_loader *loader)
@@ -178,17 +184,54 @@ static void factory_gone(void *context)
     (void)context;
 }
 
+static void inherit_level0(struct rocks_loader *loader, rocksdb_t *db, struct level0_size most)
+{
+    const struct level0_size level = rocks_level0_measure(db);
+    lock_level0(loader)->inherited =
+        (struct level0_size){min_u64(level.files, most.files), min_u64(level.mib, most.mib)};
+    unlock_level0(loader);
+}
+
+static enum compaction_backlog measure_backlog(struct rocks_loader *loader,
+                                               rocksdb_t *db,
+                                               struct level0_size level)
+{
+    struct level0_view *view = lock_level0(loader);
+    if (level.files < view->inherited.files) {
+        view->inherited = (struct level0_size){0};
+    }
+    const struct level0_plan plan = view->plan;
+    const struct level0_size inherited = view->inherited;
+    unlock_level0(loader);
+    if (plan.policy == LEVEL0_DEFERRED) {
+        level.mib = minus_u64(rocks_number(db, ROCKS_LIVE_SIZE), plan.last_level_size) >> 20;
+        return rocks_level0_backlog(level, plan.trigger, 0);
+    }
+    const uint64_t pending = rocks_number(db, ROCKS_PENDING_SIZE);
+    const enum compaction_backlog backlog = rocks_level0_backlog(level, plan.trigger, pending);
+    if (backlog <= BACKLOG_LATE || inherited.files <= plan.trigger.files) {
+        return backlog;
+    }
+    const struct level0_size trigger = {inherited.files, max_u64(inherited.mib, plan.trigger.mib)};
+    const enum compaction_backlog further = rocks_level0_backlog(level, trigger, pending);
+    return further > BACKLOG_LATE ? further : BACKLOG_LATE;
+}
+
+enum compaction_backlog rocks_loader_backlog(struct rocks_loader *loader, rocksdb_t *db)
+{
+    return measure_backlog(loader, db, rocks_level0_measure(db));
+}
+
 /* Measures the backlog, and paces compactions as if it were at most `most`. */
 static enum compaction_backlog update_backlog(struct rocks_loader *loader,
                                               rocksdb_t *db,
-                                              bool is_batching,
                                               enum compaction_backlog most,
                                               bool *out_is_crowded)
 {
     const struct level0_size level = rocks_level0_measure(db);
-    enum compaction_backlog backlog = rocks_level0_backlog(db, level, is_batching);
+    enum compaction_backlog backlog = measure_backlog(loader, db, level);
     struct level0_view *view = lock_level0(loader);
-    *out_is_crowded = rocks_level0_is_crowded(&view->memory, level.files);
+    *out_is_crowded = rocks_level0_is_crowded(&view->history, level.files);
     backlog = *out_is_crowded ? BACKLOG_FULL : backlog;
     view->backlog = backlog < most ? backlog : most;
     rocks_pace_set_reason(&loader->pace, PACE_FOR_WRITES, view->backlog >= BACKLOG_BEHIND);
@@ -196,11 +239,10 @@ static enum compaction_backlog update_backlog(struct rocks_loader *loader,
     return backlog;
 }
 
-uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db)
 {
     bool is_crowded = false;
-    const enum compaction_backlog backlog =
-        update_backlog(loader, db, is_batching, BACKLOG_FULL, &is_crowded);
+    const enum compaction_backlog backlog = update_backlog(loader, db, BACKLOG_FULL, &is_crowded);
     if (backlog != BACKLOG_FULL || compaction_gate_exempts_flush(&loader->gate)) {
         return 0;
     }
@@ -208,19 +250,19 @@ uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, 
     return may_wait_long && rocks_is_compacting(db) ? CROWDED_WAIT_MS : FULL_WAIT_MS;
 }
 
-void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db)
 {
     const enum compaction_backlog backlog = view_level0(loader).backlog;
     if (backlog != BACKLOG_NONE) {
         bool is_crowded = false;
-        (void)update_backlog(loader, db, is_batching, backlog, &is_crowded);
+        (void)update_backlog(loader, db, backlog, &is_crowded);
     }
 }
 
-void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db)
 {
     const uint64_t began_ms = clock_monotonic_ms();
-    while (rocks_loader_check_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
+    while (rocks_loader_check_backlog(loader, db) > clock_monotonic_ms() - began_ms) {
         (void)usleep(FULL_POLL_US);
     }
 }
@@ -233,10 +275,28 @@ void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting)
     unlock_level0(loader);
 }
 
-bool rocks_loader_may_batch(struct rocks_loader *loader)
+struct level0_history rocks_loader_history(struct rocks_loader *loader)
 {
-    const struct level0_view view = view_level0(loader);
-    return rocks_level0_may_batch(&view.memory);
+    return view_level0(loader).history;
+}
+
+struct level0_plan rocks_loader_plan(struct rocks_loader *loader)
+{
+    return view_level0(loader).plan;
+}
+
+void rocks_loader_set_plan(struct rocks_loader *loader, rocksdb_t *db, struct level0_plan plan)
+{
+    const struct level0_plan old = rocks_loader_plan(loader);
+    const bool ends_deferral = old.policy == LEVEL0_DEFERRED && plan.policy != LEVEL0_DEFERRED;
+    if (ends_deferral) {
+        inherit_level0(loader, db, old.trigger);
+    }
+    lock_level0(loader)->plan = plan;
+    unlock_level0(loader);
+    if (ends_deferral) {
+        (void)rocks_loader_check_backlog(loader, db); /* The next flush may be far off. */
+    }
 }
 
 /* ---- batches ---- */
@@ -272,14 +332,30 @@ static uint64_t largest_row(const struct engine_operation *operations, size_t co
     return largest;
 }
 
+/* Level 0 no longer has the count of files that the last flush left. */
+static void note_compaction(struct rocks_loader *loader, rocksdb_t *db)
+{
+    uint64_t sizes[LEVEL0_REMEMBERED_FILES];
+    const size_t count = rocks_layout_level0_sizes(db, LEVEL0_REMEMBERED_FILES, sizes);
+    struct level0_view *view = lock_level0(loader);
+    const size_t flushes = rocks_level0_note_compaction(&view->history, view->files, sizes, count);
+    if (flushes < count && view->own_files < view->files) {
+        view->own_files = min_u64(view->own_files, flushes); /* The rest may have unknown rows. */
+    }
+    unlock_level0(loader);
+}
+
 /* Before the file is ingested, which may start a compaction. Level 0 is measured again, because a
  * compaction may have ended while the file was written. */
-static void note_file(struct rocks_loader *loader, rocksdb_t *db, uint64_t largest)
+static void note_file(struct rocks_loader *loader, rocksdb_t *db, struct level0_file file)
 {
-    const uint64_t files = rocks_level0_measure(db).files + 1;
+    const uint64_t files = rocks_level0_measure(db).files;
+    if (files > 0 && files < view_level0(loader).files) {
+        note_compaction(loader, db);
+    }
     struct level0_view *view = lock_level0(loader);
-    rocks_level0_note_file(&view->memory, largest);
-    view->files = files;
+    rocks_level0_note_file(&view->history, file);
+    view->files = files + 1;
     view->own_files++;
     unlock_level0(loader);
 }
@@ -295,12 +371,8 @@ static enum pace_need flush_need(void *context)
 }
 
 /* Decides on the compression of the next file, after one with `size` bytes of keys and values. */
-static void choose_compression(struct rocks_loader *loader,
-                               rocksdb_sstfilewriter_t *file,
-                               uint64_t size)
+static void choose_compression(struct rocks_loader *loader, uint64_t file_size, uint64_t size)
 {
-    uint64_t file_size = 0;
-    rocksdb_sstfilewriter_file_size(file, &file_size);
     if (loader->plain_left > 0) {
         loader->plain_left--;
     } else if (size >= JUDGED_SIZE_MIN && file_size > size - size / SAVED_PART) {
@@ -350,7 +422,8 @@ static char *write_file(struct flush *flush,
     writeback_close(&writeback);
     if (error == NULL) {
         rocksdb_sstfilewriter_finish(file, &error);
-        choose_compression(loader, file, size);
+        rocksdb_sstfilewriter_file_size(file, &flush->file_size);
+        choose_compression(loader, flush->file_size, size);
     }
     rocksdb_sstfilewriter_destroy(file);
     rocksdb_envoptions_destroy(env);
@@ -436,7 +509,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->urgency = settings->urgency;
     loader->pace.process_reasons = settings->process_reasons;
     Q_CHECK(pthread_mutex_init(&loader->lock, NULL) == 0);
-    loader->level0.memory.limit = settings->level0_rows_max;
+    loader->level0.history.row_bytes_max = settings->level0_rows_max;
+    loader->level0.plan = rocks_level0_default_plan(LEVEL0_PROMPT);
     compaction_gate_init(&loader->gate, settings->level0_rows_max);
     /* A compaction loads this first. That shows TSan the order that RocksDB's locks ensure. */
     atomic_store(&loader->db, NULL);
@@ -445,7 +519,7 @@ struct rocks_loader *rocks_loader_new(const char *directory,
         return loader;
     }
     if (settings->level0_rows_max == 0 || settings->level0_rows_max >= READAHEAD_ROWS_MIN) {
-        loader->level0.memory.readahead = rocks_options_set_readahead(options);
+        loader->level0.history.readahead = rocks_options_set_readahead(options);
     }
     rocksdb_compactionfilterfactory_t *factory =
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
@@ -455,6 +529,7 @@ struct rocks_loader *rocks_loader_new(const char *directory,
 
 void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db)
 {
+    inherit_level0(loader, db, rocks_level0_default_plan(LEVEL0_DEFERRED).trigger);
     atomic_store(&loader->db, db);
 }
 
@@ -499,7 +574,7 @@ char *rocks_load(struct rocks_loader *loader,
         return error;
     }
     read_into_cache(&flush);
-    note_file(loader, db, largest_row(operations, count));
+    note_file(loader, db, (struct level0_file){flush.file_size, largest_row(operations, count)});
     /* A failure leaves the file, for the next open. */
     return ingest_file(loader->path, db, batch_overlaps_database(db, operations, count));
 }

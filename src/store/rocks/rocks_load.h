@@ -7,6 +7,7 @@
 #define Q_STORE_ROCKS_ROCKS_LOAD_H
 
 #include "store/rocks/rocks_below_cache.h"
+#include "store/rocks/rocks_level0.h"
 #include "store/rocks/rocks_pace.h"
 
 #include <rocksdb/c.h>
@@ -28,16 +29,20 @@ struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
 /* In any thread, before and after an ingestion of files that the loader has not written. As after a
  * start, compactions count as large until a later flush finds none of those in level 0. */
 void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting);
-/* In any thread: see rocks_level0_may_batch. */
-bool rocks_loader_may_batch(struct rocks_loader *loader);
+
+/* These four are for any thread. Compactions are paced by how far they are behind the plan. */
+struct level0_history rocks_loader_history(struct rocks_loader *loader);
+struct level0_plan rocks_loader_plan(struct rocks_loader *loader);
+void rocks_loader_set_plan(struct rocks_loader *loader, rocksdb_t *db, struct level0_plan plan);
+enum compaction_backlog rocks_loader_backlog(struct rocks_loader *loader, rocksdb_t *db);
 
 /* Sets the pace of compactions by their backlog. Returns how many ms a flush may wait for them. */
-uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db);
 /* In any thread: slows compactions down again once their backlog has shrunk, because the next flush
  * may be far off. */
-void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db);
 /* Before each batch: checks the backlog until the batch need wait no longer. */
-void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db);
 /* A batch as rocks_open_below_cache wants it, atomically and durably. Returns NULL, or RocksDB's
  * text of the error, which the caller frees. */
 char *rocks_load(struct rocks_loader *loader,

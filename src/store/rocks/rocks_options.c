@@ -3,6 +3,9 @@
 #include "base/check.h"
 #include "store/rocks/rocks_space.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define WRITE_BUFFER_SIZE  ((size_t)64 * 1024 * 1024)
 #define WRITE_BUFFER_COUNT 3
 #define OPEN_FILES_MAX     512
@@ -79,6 +82,8 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
     rocksdb_options_set_max_manifest_file_size(options, MANIFEST_SIZE_MAX);
     /* Otherwise a compaction reserves 70 MiB for each output file, however little it writes. */
     set_from_text(options, "allow_fallocate=false");
+    /* Otherwise the filter that paces compactions makes RocksDB rewrite every file monthly. */
+    set_from_text(options, "periodic_compaction_seconds=0");
     rocksdb_options_set_max_log_file_size(options, INFO_LOG_SIZE);
     rocksdb_options_set_keep_log_file_num(options, INFO_LOG_COUNT);
     rocksdb_options_set_info_log_level(options, 2); /* Warnings. */
@@ -129,4 +134,20 @@ size_t rocks_options_set_readahead(rocksdb_options_t *options)
     }
     rocksdb_options_compaction_readahead_size(options, READAHEAD_SIZE);
     return READAHEAD_SIZE;
+}
+
+void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t count)
+{
+    Q_CHECK(count <= ROCKS_OPTIONS_MAX);
+    char texts[ROCKS_OPTIONS_MAX][24];
+    const char *names[ROCKS_OPTIONS_MAX] = {NULL};
+    const char *values[ROCKS_OPTIONS_MAX] = {NULL};
+    for (size_t i = 0; i < count; i++) {
+        (void)snprintf(texts[i], sizeof texts[i], "%" PRIu64, options[i].number);
+        names[i] = options[i].name;
+        values[i] = texts[i];
+    }
+    char *error = NULL;
+    rocksdb_set_options(db, (int)count, names, values, &error);
+    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
 }

@@ -2,10 +2,9 @@
 #ifndef Q_STORE_ROCKS_ROCKS_OPTIONS_H
 #define Q_STORE_ROCKS_ROCKS_OPTIONS_H
 
-#include <inttypes.h>
 #include <rocksdb/c.h>
 #include <stdbool.h>
-#include <stdio.h>
+#include <stdint.h>
 
 /* The options with which a database is opened. The caller owns them. */
 rocksdb_options_t *rocks_options_new(size_t cache_size);
@@ -21,15 +20,17 @@ size_t rocks_whole_filter_rows_max(size_t cache_size);
  * then has, or 0 if there is none. A buffer grows to the size of the file's largest block. */
 size_t rocks_options_set_readahead(rocksdb_options_t *options);
 
-/* A boolean option takes 0 or 1. RocksDB writes and syncs a file before this returns. */
+struct rocks_option {
+    const char *name;
+    uint64_t number; /* 0 or 1 for a boolean. */
+};
+#define ROCKS_OPTIONS_MAX 8
+/* Changes options of an open database, all at once. RocksDB writes and syncs a file meanwhile. */
+void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t count);
+
 static inline void rocks_set_option(rocksdb_t *db, const char *name, uint64_t number)
 {
-    char text[24];
-    (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    const char *const value = text;
-    char *error = NULL;
-    rocksdb_set_options(db, 1, &name, &value, &error);
-    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
+    rocks_set_options(db, &(struct rocks_option){name, number}, 1);
 }
 
 #endif

@@ -8,7 +8,7 @@
 #include "store/rocks/dead_bytes.h"
 #include "store/rocks/full_compaction_backoff.h"
 #include "store/rocks/rocks_layout.h"
-#include "store/rocks/rocks_level0.h"
+#include "store/rocks/rocks_merge.h"
 #include "store/rocks/rocks_options.h"
 
 #include <pthread.h>
@@ -35,13 +35,16 @@
 
 #define LAST_PREFIX (((uint64_t)1 << 8 * DEAD_PREFIX_SIZE) - 1)
 
-#define BOTTOMMOST_FORCE_OPTIMIZED 3 /* Ingested tombstones may be in the last level already. */
+/* With a base level of this size, level 0 is compacted straight into the last level. */
+#define DEFERRED_BASE_LEVEL_SIZE ((uint64_t)1 << 40)
 
 struct reclaimer {
-    rocksdb_t *db;              /* Borrowed. */
-    struct rocks_pace *pace;    /* Borrowed. */
-    pthread_mutex_t lock;       /* Of `garbage` and its file. */
-    pthread_mutex_t compacting; /* Held while a range is chosen and compacted. */
+    rocksdb_t *db;               /* Borrowed. */
+    struct rocks_loader *loader; /* Borrowed. */
+    struct rocks_pace *pace;     /* Borrowed. */
+    pthread_mutex_t configuring; /* Of `is_paused`, and held while RocksDB's options are set. */
+    pthread_mutex_t lock;        /* Of `garbage` and its file. */
+    pthread_mutex_t compacting;  /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
     struct dead_bytes sampled; /* The flusher's. */
     /* The part of `garbage` that a snapshot may have kept through a compaction. It is compacted
@@ -60,15 +63,18 @@ struct reclaimer {
     struct reclaim_order order;           /* Of the thread. */
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
+    atomic_uint_fast64_t merges;
     atomic_uint_fast64_t judged_garbage; /* Its size when it was last looked at in vain. */
     uint64_t counted_garbage; /* Its size, and what was free, when the live rows did not fit. */
     uint64_t counted_free;
     atomic_bool is_reclaiming;
     atomic_bool is_done;
     atomic_bool is_closing;
-    atomic_bool is_batching; /* As RocksDB was last told. */
+    atomic_bool is_ingesting;
+    atomic_bool is_merge_cancelled;
+    atomic_bool has_new_file; /* Since the last thread was started. */
     bool has_thread;
-    bool is_paused;  /* RocksDB's own compactions are. */
+    bool is_paused;  /* RocksDB's own compactions are, for lack of space. */
     char *directory; /* Owned. */
     char path[];     /* Of the file that stores `garbage`. */
 };
@@ -157,6 +163,7 @@ void reclaimer_sample(struct reclaimer *reclaimer,
 
 void reclaimer_loaded(struct reclaimer *reclaimer)
 {
+    atomic_store(&reclaimer->has_new_file, true);
     if (reclaimer->sampled.count == 0) {
         return;
     }
@@ -166,6 +173,50 @@ void reclaimer_loaded(struct reclaimer *reclaimer)
     }
     dead_bytes_save(&reclaimer->garbage, reclaimer->path);
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+}
+
+/* ---- planning ---- */
+
+/* Under `configuring`. Tells RocksDB the loader's plan, and writes and syncs a file. */
+static void set_options(struct reclaimer *reclaimer)
+{
+    const struct level0_plan plan = rocks_loader_plan(reclaimer->loader);
+    const bool is_deferred = plan.policy == LEVEL0_DEFERRED;
+    const struct rocks_option options[] = {
+        {"disable_auto_compactions", is_deferred || reclaimer->is_paused},
+        {"level0_file_num_compaction_trigger", is_deferred ? 1 : plan.trigger.files},
+        {"max_bytes_for_level_base",
+         is_deferred ? DEFERRED_BASE_LEVEL_SIZE : ROCKS_BASE_LEVEL_SIZE},
+    };
+    rocks_set_options(reclaimer->db, options, sizeof options / sizeof *options);
+}
+
+/* Under `compacting`. */
+static void follow_plan(struct reclaimer *reclaimer, struct level0_plan plan)
+{
+    const enum level0_policy old_policy = rocks_loader_plan(reclaimer->loader).policy;
+    rocks_loader_set_plan(reclaimer->loader, reclaimer->db, plan);
+    if (plan.policy != old_policy) {
+        Q_CHECK(pthread_mutex_lock(&reclaimer->configuring) == 0);
+        set_options(reclaimer);
+        Q_CHECK(pthread_mutex_unlock(&reclaimer->configuring) == 0);
+    }
+}
+
+/* Under `compacting`. Otherwise the compaction of any range would rewrite the whole database. */
+static void end_deferral(struct reclaimer *reclaimer)
+{
+    if (rocks_loader_plan(reclaimer->loader).policy == LEVEL0_DEFERRED) {
+        follow_plan(reclaimer, rocks_level0_default_plan(LEVEL0_PROMPT));
+    }
+}
+
+static struct level0_plan choose_plan(struct reclaimer *reclaimer, struct rocks_layout layout)
+{
+    const struct level0_history history = rocks_loader_history(reclaimer->loader);
+    struct reclaim_order order = reclaimer->order;
+    order.may_defer &= !atomic_load(&reclaimer->is_ingesting);
+    return rocks_level0_plan(&history, layout, order);
 }
 
 /* ---- compacting ---- */
@@ -250,7 +301,10 @@ static uint64_t account_freed_garbage(struct reclaimer *reclaimer,
     return range.size;
 }
 
-static void compact_range(struct reclaimer *reclaimer, struct dead_range range)
+/* With `limits`, it is a merge that may be abandoned. False if it was cut short. */
+static bool compact_range(struct reclaimer *reclaimer,
+                          struct dead_range range,
+                          const struct merge_limits *limits)
 {
     const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
     const uint64_t freeable = freeable_sequence(reclaimer);
@@ -260,16 +314,16 @@ static void compact_range(struct reclaimer *reclaimer, struct dead_range range)
         range.first == 0 && range.last == LAST_PREFIX && !rocks_is_compacting(reclaimer->db);
     const uint64_t raw_size = is_pinned ? rocks_raw_size(reclaimer->db) : 0;
     const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
-    rocks_layout_split_wide(reclaimer->db, bytes_of(bounds.from, sizeof bounds.from),
-                            bytes_of(bounds.to, sizeof bounds.to), ROCKS_COMPACTION_SIZE_MAX);
-    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
-    rocksdb_compact_range_opt(reclaimer->db, options, (const char *)bounds.from, sizeof bounds.from,
-                              (const char *)bounds.to, sizeof bounds.to);
-    rocksdb_compactoptions_destroy(options);
+    const struct bytes from = bytes_of(bounds.from, sizeof bounds.from);
+    const struct bytes to = bytes_of(bounds.to, sizeof bounds.to);
+    rocks_layout_split_wide(reclaimer->db, from, to, ROCKS_COMPACTION_SIZE_MAX);
+    if (limits == NULL) {
+        rocks_compact_range(reclaimer->db, from, to);
+    } else if (!rocks_merge(reclaimer->db, from, to, *limits)) {
+        return false;
+    }
     if (atomic_load(&reclaimer->is_closing)) {
-        return; /* It was cut short. */
+        return false;
     }
     const uint64_t freed_max =
         is_pinned ? minus_u64(raw_size, rocks_raw_size(reclaimer->db)) : UINT64_MAX;
@@ -279,7 +333,26 @@ static void compact_range(struct reclaimer *reclaimer, struct dead_range range)
     if (is_complete) {
         reclaimer->clean_sequence = freeable;
     }
-    atomic_fetch_add(&reclaimer->reclaims, 1);
+    return true;
+}
+
+static void reclaim_range(struct reclaimer *reclaimer, struct dead_range range)
+{
+    end_deferral(reclaimer);
+    atomic_fetch_add(&reclaimer->reclaims, compact_range(reclaimer, range, NULL));
+}
+
+/* Merges a deferred level 0 into the last level, which also frees all garbage. */
+static void merge_level0(struct reclaimer *reclaimer, struct rocks_layout layout, uint64_t garbage)
+{
+    const struct merge_limits limits = {.directory = reclaimer->directory,
+                                        .free_min = rocks_level0_free_min(layout, reclaimer->order),
+                                        .is_cancelled = &reclaimer->is_merge_cancelled};
+    if (compact_range(reclaimer, (struct dead_range){0, LAST_PREFIX, garbage}, &limits)) {
+        atomic_fetch_add(&reclaimer->merges, 1);
+    } else if (!atomic_load(&reclaimer->is_closing)) {
+        end_deferral(reclaimer);
+    }
 }
 
 static uint64_t size_min(struct reclaim_order order)
@@ -346,15 +419,15 @@ static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes 
 static void *run_compaction(void *context)
 {
     struct reclaimer *reclaimer = context;
-    if (reclaimer->order.is_batching != reclaimer_is_batching(reclaimer)) {
-        rocks_level0_set_batching(reclaimer->db, reclaimer->order.is_batching);
-        atomic_store(&reclaimer->is_batching, reclaimer->order.is_batching);
-    }
     if (!rocks_is_compacting(reclaimer->db)) {
         rocks_layout_delete_obsolete(reclaimer->db, reclaimer->directory);
     }
     struct dead_bytes garbage = {0};
     Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
+    atomic_store(&reclaimer->is_merge_cancelled, false);
+    const struct rocks_layout layout = rocks_layout_of(reclaimer->db);
+    const struct level0_plan plan = choose_plan(reclaimer, layout);
+    follow_plan(reclaimer, plan);
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
     for (size_t i = 0; i < reclaimer->garbage.count; i++) {
         dead_bytes_add(&garbage, reclaimer->garbage.ranges[i]);
@@ -375,11 +448,14 @@ static void *run_compaction(void *context)
     const uint64_t size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     if (should_compact(reclaimer, &best, all_garbage, is_full_compaction)) {
         atomic_store(&reclaimer->is_reclaiming, true);
-        compact_range(reclaimer, best);
+        reclaim_range(reclaimer, best);
         atomic_store(&reclaimer->judged_garbage, 0);
         atomic_store(&reclaimer->is_reclaiming, false);
     } else {
         atomic_store(&reclaimer->judged_garbage, all_garbage + pinned);
+        if (rocks_level0_is_merge_due(plan, layout)) {
+            merge_level0(reclaimer, layout, all_garbage);
+        }
     }
     if (is_full_compaction && best.last == LAST_PREFIX) {
         const uint64_t now_ms = clock_monotonic_ms();
@@ -401,7 +477,7 @@ static void join_thread(struct reclaimer *reclaimer)
 
 /* ---- what others call ---- */
 
-struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace)
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_loader *loader)
 {
     const size_t directory_size = strlen(directory) + 1;
     const size_t path_size = strlen(directory) + sizeof FILE_NAME;
@@ -409,7 +485,9 @@ struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct roc
     (void)snprintf(reclaimer->path, path_size, "%s" FILE_NAME, directory);
     reclaimer->directory = memcpy(heap_alloc_raw(directory_size), directory, directory_size);
     reclaimer->db = db;
-    reclaimer->pace = pace;
+    reclaimer->loader = loader;
+    reclaimer->pace = rocks_loader_pace(loader);
+    Q_CHECK(pthread_mutex_init(&reclaimer->configuring, NULL) == 0);
     Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);
     Q_CHECK(pthread_mutex_init(&reclaimer->compacting, NULL) == 0);
     dead_bytes_load(&reclaimer->garbage, reclaimer->path);
@@ -429,6 +507,7 @@ void reclaimer_free(struct reclaimer *reclaimer)
     dead_bytes_deinit(&reclaimer->garbage);
     dead_bytes_deinit(&reclaimer->sampled);
     dead_bytes_deinit(&reclaimer->pinned);
+    Q_CHECK(pthread_mutex_destroy(&reclaimer->configuring) == 0);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->compacting) == 0);
     heap_free(reclaimer->directory);
@@ -446,16 +525,27 @@ bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct byte
     const uint64_t all = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     const uint64_t dead = reclaimer_size_of(reclaimer, from, to);
     const uint64_t alive = all > dead ? all - dead : 0;
-    if (free < alive + FREE_MIN && free < 2 * ROCKS_COMPACTION_SIZE_MAX) {
+    const bool fits = free >= alive + FREE_MIN || free >= ROCKS_COMPACTION_NEED;
+    atomic_store(&reclaimer->is_ingesting, true);
+    if (!fits && rocks_loader_plan(reclaimer->loader).policy != LEVEL0_DEFERRED) {
         return false;
     }
+    atomic_store(&reclaimer->is_merge_cancelled, true);
     rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, true);
     Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
-    compact_range(reclaimer, (struct dead_range){dead_bytes_prefix_of(from),
-                                                 dead_bytes_prefix_of(to), UINT64_MAX});
+    end_deferral(reclaimer);
+    if (fits) {
+        reclaim_range(reclaimer, (struct dead_range){dead_bytes_prefix_of(from),
+                                                     dead_bytes_prefix_of(to), UINT64_MAX});
+    }
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, false);
-    return true;
+    return fits;
+}
+
+void reclaimer_end_ingestion(struct reclaimer *reclaimer)
+{
+    atomic_store(&reclaimer->is_ingesting, false);
 }
 
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
@@ -466,7 +556,9 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     return (struct rocks_usage){
         .size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE),
         .garbage = garbage,
-        .is_batching = reclaimer_is_batching(reclaimer),
+        .merges = atomic_load(&reclaimer->merges),
+        .level0_files = rocks_level0_measure(reclaimer->db).files,
+        .level0_policy = rocks_loader_plan(reclaimer->loader).policy,
         .reclaims = atomic_load(&reclaimer->reclaims),
         .is_reclaiming = atomic_load(&reclaimer->is_reclaiming) ||
                          garbage > atomic_load(&reclaimer->judged_garbage) + SMALL_SIZE_MIN,
@@ -474,9 +566,14 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     };
 }
 
-bool reclaimer_is_batching(const struct reclaimer *reclaimer)
+/* Whether a deferral may begin or end is known only from the files, which the thread lists. */
+static bool may_change_plan(struct reclaimer *reclaimer,
+                            struct reclaim_order order,
+                            enum level0_policy policy)
 {
-    return atomic_load(&reclaimer->is_batching);
+    const struct level0_history history = rocks_loader_history(reclaimer->loader);
+    const bool is_batched = order.may_batch && rocks_level0_may_batch(&history);
+    return order.may_defer || policy != (is_batched ? LEVEL0_BATCHED : LEVEL0_PROMPT);
 }
 
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
@@ -492,13 +589,18 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
     }
     const bool is_short = order.free < order.need;
     if (is_short != reclaimer->is_paused) {
-        rocks_set_option(reclaimer->db, "disable_auto_compactions", is_short);
+        Q_CHECK(pthread_mutex_lock(&reclaimer->configuring) == 0);
         reclaimer->is_paused = is_short;
+        set_options(reclaimer);
+        Q_CHECK(pthread_mutex_unlock(&reclaimer->configuring) == 0);
     }
     const bool has_work = usage.garbage >= size_min(order) || order.stays_small ||
-                          order.is_batching != usage.is_batching;
-    if (!has_work || reclaimer->has_thread || clock_monotonic_ms() < reclaimer->next_at_ms ||
-        (is_short && usage.is_compacting)) {
+                          may_change_plan(reclaimer, order, usage.level0_policy);
+    /* A deferred level 0 has no other trigger, so each flush is followed by a look. */
+    const bool is_due =
+        clock_monotonic_ms() >= reclaimer->next_at_ms ||
+        (usage.level0_policy == LEVEL0_DEFERRED && atomic_load(&reclaimer->has_new_file));
+    if (!has_work || !is_due || reclaimer->has_thread || (is_short && usage.is_compacting)) {
         return;
     }
     if (reclaimer->has_shortage_ended) {
@@ -506,6 +608,7 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
         reclaimer->has_shortage_ended = false;
     }
     reclaimer->order = order;
+    atomic_store(&reclaimer->has_new_file, false);
     atomic_store(&reclaimer->is_done, false);
     reclaimer->has_thread = thread_start(&reclaimer->thread, run_compaction, reclaimer) == 0;
     if (reclaimer->has_thread) {

@@ -2,16 +2,16 @@
 #ifndef Q_STORE_ROCKS_ROCKS_RECLAIM_H
 #define Q_STORE_ROCKS_ROCKS_RECLAIM_H
 
-#include "store/rocks/rocks_pace.h"
+#include "store/rocks/rocks_load.h"
 #include "store/rocks/rocks_space.h"
 
 #include <rocksdb/c.h>
 
 struct reclaimer;
 
-/* `db` and `pace` are borrowed. The caller owns the result, and frees it before the database is
+/* `db` and `loader` are borrowed. The caller owns the result, and frees it before the database is
  * closed. */
-struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace);
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_loader *loader);
 /* Ends the compaction under way. NULL is fine. */
 void reclaimer_free(struct reclaimer *reclaimer);
 /* The database was opened with these options, which may disable its own compactions. */
@@ -25,16 +25,16 @@ void reclaimer_sample(struct reclaimer *reclaimer,
 void reclaimer_loaded(struct reclaimer *reclaimer);
 
 /* In any thread, and blocking: compacts away the deleted keys [from, to) and their tombstone. False
- * if `free` bytes of the disk may not be enough for that. */
+ * if `free` bytes of the disk may not be enough for that. Either way, merges are not deferred
+ * until reclaimer_end_ingestion: the files that follow need RocksDB's levels. */
 bool reclaimer_purge(struct reclaimer *reclaimer,
                      struct bytes from,
                      struct bytes to,
                      uint64_t free);
+void reclaimer_end_ingestion(struct reclaimer *reclaimer);
 
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer);
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to);
-/* In any thread: the value of reclaim_order.is_batching that is in force. */
-bool reclaimer_is_batching(const struct reclaimer *reclaimer);
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order);
 
 #endif

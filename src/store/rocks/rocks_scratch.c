@@ -9,6 +9,7 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define MIB (UINT64_C(1) << 20)
@@ -29,8 +30,6 @@
 #define FILE_SIZE_MAX (64 * MIB)
 /* If a lookup is under way when a compaction ends, its input stays until the next one ends. */
 #define COMPACTION_FILES 6
-
-#define OPTION_COUNT 5
 
 #define POLL_US 5000
 /* RocksDB reports no compaction for a moment between two, and none after an error. */
@@ -90,25 +89,18 @@ static void close_file(struct rocks_preload *preload)
 
 void rocks_scratch_configure(struct engine *engine, struct scratch_sizes sizes)
 {
-    static const char *const NAMES[OPTION_COUNT] = {
-        "level0_file_num_compaction_trigger", "max_bytes_for_level_base",
-        "max_bytes_for_level_multiplier", "target_file_size_base", "max_compaction_bytes"};
     const uint64_t flushes = sizes.initial / sizes.flush;
-    const uint64_t numbers[OPTION_COUNT] = {
-        clamp_u64(flushes / LEVEL0_PART, LEVEL0_FLUSHES_MIN, LEVEL0_FLUSHES_MAX),
-        sizes.flush *
-            clamp_u64(flushes / BASE_LEVEL_PART, BASE_LEVEL_FLUSHES_MIN, BASE_LEVEL_FLUSHES_MAX),
-        LEVEL_FACTOR, file_size_for(sizes), COMPACTION_FILES * file_size_for(sizes)};
-    char texts[OPTION_COUNT][24];
-    const char *values[OPTION_COUNT];
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        (void)snprintf(texts[i], sizeof texts[i], "%" PRIu64, numbers[i]);
-        values[i] = texts[i];
-    }
-    /* Each call writes and syncs a file. Only that can fail, and nothing reads it. */
-    char *error = NULL;
-    rocksdb_set_options(rocks_handles_of(engine).db, OPTION_COUNT, NAMES, values, &error);
-    rocksdb_free(error);
+    const uint64_t base_flushes =
+        clamp_u64(flushes / BASE_LEVEL_PART, BASE_LEVEL_FLUSHES_MIN, BASE_LEVEL_FLUSHES_MAX);
+    const struct rocks_option options[] = {
+        {"level0_file_num_compaction_trigger",
+         clamp_u64(flushes / LEVEL0_PART, LEVEL0_FLUSHES_MIN, LEVEL0_FLUSHES_MAX)},
+        {"max_bytes_for_level_base", sizes.flush * base_flushes},
+        {"max_bytes_for_level_multiplier", LEVEL_FACTOR},
+        {"target_file_size_base", file_size_for(sizes)},
+        {"max_compaction_bytes", COMPACTION_FILES * file_size_for(sizes)},
+    };
+    rocks_set_options(rocks_handles_of(engine).db, options, sizeof options / sizeof *options);
 }
 
 void rocks_scratch_await_compactions(struct engine *engine)

@@ -15,14 +15,25 @@
 
 /* Input of one compaction, about; less than RocksDB's default, because as much must be free. */
 #define ROCKS_COMPACTION_SIZE_MAX ((uint64_t)512 * 1024 * 1024)
+/* The free space that every compaction is content with, unless flushes are unusually large. */
+#define ROCKS_COMPACTION_NEED (2 * ROCKS_COMPACTION_SIZE_MAX)
+
+/* When level 0 is compacted. Each policy writes less than the one before, and takes more space. */
+enum level0_policy {
+    LEVEL0_PROMPT,  /* By RocksDB, after a few flushes. */
+    LEVEL0_BATCHED, /* By RocksDB, after a dozen. */
+    LEVEL0_DEFERRED /* Straight into the last level, when it is about as large as that. */
+};
 
 struct rocks_usage {
     uint64_t size;     /* Bytes of the table files in use. */
     uint64_t garbage;  /* Estimated, before compression. */
     uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
+    uint64_t merges;   /* Of a deferred level 0, since the start. */
+    uint64_t level0_files;
+    enum level0_policy level0_policy;
     bool is_compacting;
     bool is_reclaiming; /* Garbage is being compacted, or much of it has yet to be looked at. */
-    bool is_batching;   /* See struct reclaim_order. */
 };
 struct rocks_usage rocks_usage(struct engine *engine);
 /* Whether so much waits for compaction that writes may soon stall; compactions then no longer rest.
@@ -46,11 +57,14 @@ struct rocks_files rocks_files_in(const char *directory);
 bool rocks_list_tables(const char *directory, struct buf *out_names);
 
 struct reclaim_order {
-    bool is_eager;    /* A little garbage is worth it: the node is idle, or space is needed. */
-    bool needs_space; /* Compactions are not paced. */
-    bool is_batching; /* Level 0 collects more flushes, which trades space for fewer writes. */
-    uint64_t free;    /* Bytes of the disk that a compaction may use. */
-    uint64_t need;    /* Bytes that any compaction is content with. */
+    bool is_eager;     /* A little garbage is worth it: the node is idle, or space is needed. */
+    bool needs_space;  /* Compactions are not paced. */
+    bool may_batch;    /* Allows LEVEL0_BATCHED. */
+    bool may_defer;    /* Allows LEVEL0_DEFERRED, if there is room: the files are seldom read. */
+    uint64_t free;     /* Bytes of the disk that a compaction may use. */
+    uint64_t need;     /* Bytes that any compaction is content with. */
+    uint64_t need_max; /* The limit of `need` as the database grows. */
+    uint64_t reserve;  /* With fewer bytes free, the node refuses writes. */
     /* The size is to stay near that of the live data. Overwritten values are not counted as
      * garbage, so the upper levels are merged down once they are a fifth of it, or 2 % if eager. */
     bool stays_small;

@@ -91,15 +91,15 @@ TEST(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0
     const struct engine_operation put = {
         .kind = ENGINE_PUT, .key = bytes_of("k", 1), .value = bytes_of("v", 1)};
     while (rocks_level0_measure(db).files < 4) {
-        EXPECT(rocks_loader_check_backlog(loader, db, false) == 0);
+        EXPECT(rocks_loader_check_backlog(loader, db) == 0);
         REQUIRE(rocks_load(loader, db, &put, 1) == NULL);
     }
     for (int i = 0; i < PATIENT_MS && !rocks_is_compacting(db); i++) {
         (void)usleep(1000);
     }
-    EXPECT(rocks_loader_check_backlog(loader, db, false) == 10000);
+    EXPECT(rocks_loader_check_backlog(loader, db) == 10000);
     atomic_store(&urgency.is_awaited, true);
-    EXPECT(rocks_loader_check_backlog(loader, db, false) == 1000);
+    EXPECT(rocks_loader_check_backlog(loader, db) == 1000);
 
     atomic_store(&may_compact, true);
     scene_close(&scene);
@@ -123,11 +123,11 @@ TEST(compactions_are_urgent_only_until_their_backlog_is_gone)
     scene_open(&scene);
     const struct rocks_pace *pace = rocks_loader_pace(scene.loader);
     fill_level_0(&scene, 7);
-    EXPECT(rocks_loader_check_backlog(scene.loader, scene.db, false) == 0);
-    rocks_loader_relax(scene.loader, scene.db, false);
+    EXPECT(rocks_loader_check_backlog(scene.loader, scene.db) == 0);
+    rocks_loader_relax(scene.loader, scene.db);
     EXPECT(rocks_pace_is_urgent(pace));
     rocksdb_compact_range(scene.db, NULL, 0, NULL, 0);
-    rocks_loader_relax(scene.loader, scene.db, false);
+    rocks_loader_relax(scene.loader, scene.db);
     EXPECT(!rocks_pace_is_urgent(pace));
     scene_close(&scene);
     temporary_directory_remove(&scene.directory);
@@ -151,7 +151,7 @@ TEST(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output)
     scene_open(&scene);
     fill_level_0(&scene, files);
     const uint64_t estimate = estimate_of_compaction(&scene);
-    EXPECT(estimate >= files * KEY_SIZE + 2 * MIB && estimate <= files * KEY_SIZE + 3 * MIB);
+    EXPECT(estimate >= files * KEY_SIZE + 2 * MIB && estimate <= files * KEY_SIZE + 4 * MIB);
     scene_close(&scene);
     temporary_directory_remove(&scene.directory);
 }
@@ -204,6 +204,65 @@ TEST(compactions_read_ahead_only_with_much_memory_and_count_their_buffers)
     EXPECT(estimates[1] == estimates[0] + buffers && estimates[2] == estimates[1]);
 }
 
+/* With `is_known`, the loader has written all files that are merged. */
+static uint64_t estimate_after_merge_within_level_0(bool is_known)
+{
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open(&scene);
+    fill_level_0(&scene, 1);
+    if (!is_known) {
+        scene_close(&scene);
+        scene_open(&scene);
+    }
+    fill_level_0(&scene, 2);
+    const struct engine_operation small[] = {{ENGINE_PUT, bytes_of("", 1), bytes_of("v", 1)},
+                                             {ENGINE_PUT, bytes_of("z", 1), bytes_of("v", 1)}};
+    for (int i = 0; i < 3; i++) {
+        REQUIRE(rocks_load(scene.loader, scene.db, small, 2) == NULL);
+    }
+    /* To the loader, this looks like RocksDB 9's compaction within level 0, on every version: the
+     * files have gone, and one that it has not written is there. */
+    rocksdb_compact_range(scene.db, NULL, 0, NULL, 0);
+    rocksdb_writeoptions_t *write = rocksdb_writeoptions_create();
+    rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
+    char *error = NULL;
+    rocksdb_put(scene.db, write, "k", 1, "v", 1, &error);
+    rocksdb_flush(scene.db, flush, &error);
+    rocksdb_flushoptions_destroy(flush);
+    rocksdb_writeoptions_destroy(write);
+    REQUIRE(error == NULL && rocks_load(scene.loader, scene.db, small, 2) == NULL);
+    const uint64_t estimate = estimate_of_compaction(&scene);
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
+    return estimate;
+}
+
+TEST(the_estimate_of_a_compaction_counts_the_rows_that_were_merged_within_level_0)
+{
+    const uint64_t estimate = estimate_after_merge_within_level_0(true);
+    EXPECT(estimate > KEY_SIZE + 2 * MIB && estimate < 3 * MIB);
+    EXPECT(estimate_after_merge_within_level_0(false) > 1024 * MIB);
+}
+
+TEST(the_pacing_filter_does_not_turn_periodic_compactions_on)
+{
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open(&scene);
+    char pattern[sizeof scene.directory.path + 16];
+    (void)snprintf(pattern, sizeof pattern, "%s/OPTIONS-*", scene.directory.path);
+    glob_t paths;
+    REQUIRE(glob(pattern, 0, NULL, &paths) == 0);
+    FILE *file = fopen(paths.gl_pathv[paths.gl_pathc - 1], "rb");
+    globfree(&paths);
+    static char text[MIB / 16];
+    REQUIRE(file != NULL && fread(text, 1, sizeof text - 1, file) > 0 && fclose(file) == 0);
+    EXPECT(strstr(text, " periodic_compaction_seconds=0\n") != NULL);
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
+}
+
 /* Whether the newest table file names a whole filter, and not a partitioned one. */
 static bool has_whole_filter(const struct scene *scene)
 {
@@ -247,6 +306,8 @@ TEST(only_a_flush_whose_filter_is_small_for_the_cache_writes_it_whole)
 }
 
 TEST_MAIN(CASE(compactions_read_ahead_only_with_much_memory_and_count_their_buffers),
+          CASE(the_estimate_of_a_compaction_counts_the_rows_that_were_merged_within_level_0),
+          CASE(the_pacing_filter_does_not_turn_periodic_compactions_on),
           CASE(only_a_flush_whose_filter_is_small_for_the_cache_writes_it_whole),
           CASE(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0),
           CASE(compactions_are_urgent_only_until_their_backlog_is_gone),

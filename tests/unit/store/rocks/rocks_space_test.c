@@ -221,8 +221,9 @@ static void lose_estimate(struct bench *bench)
 static void judge_once(struct bench *bench, struct reclaim_order order)
 {
     for (int pass = 0; pass < 2; pass++) {
-        order.is_batching = !rocks_usage(bench->rocks).is_batching;
-        for (int i = 0; rocks_usage(bench->rocks).is_batching != order.is_batching; i++) {
+        const enum level0_policy policy = rocks_usage(bench->rocks).level0_policy;
+        order.may_batch = policy == LEVEL0_PROMPT;
+        for (int i = 0; rocks_usage(bench->rocks).level0_policy == policy; i++) {
             REQUIRE(i < 120000);
             rocks_reclaim(bench->rocks, order);
             (void)usleep(1000);
@@ -377,10 +378,10 @@ TEST(seven_flushes_skip_compression_after_one_that_did_not_shrink)
 static void order_batching(struct bench *bench, bool is_batching)
 {
     const uint64_t until_ms = clock_monotonic_ms() + 120000;
-    while (rocks_usage(bench->rocks).is_batching != is_batching) {
+    while ((rocks_usage(bench->rocks).level0_policy == LEVEL0_BATCHED) != is_batching) {
         REQUIRE(clock_monotonic_ms() < until_ms);
         rocks_reclaim(bench->rocks,
-                      (struct reclaim_order){.is_batching = is_batching, .free = AMPLE});
+                      (struct reclaim_order){.may_batch = is_batching, .free = AMPLE});
         (void)usleep(1000);
     }
 }

@@ -1,0 +1,146 @@
+#!/usr/bin/python3
+"""`make bench NAME=disk-use`: what one node writes to its disk, and when it frees deleted data.
+
+usage: tests/bench/disk_use.py [--keys N] [--value-size BYTES] [--passes N] [--memory SIZE]
+                               [--only overwrites|deletions]
+
+overwrites  Fills the keys, and overwrites random ones, --passes times as many. Reports the bytes
+            written and the CPU time for each overwrite. Then it times SCAN, and a start after
+            kill -9.
+deletions   Stores 500 MB and deletes them in three ways, while a client writes 200 KB a second.
+            Reports when they count as garbage, and when nine tenths of their space are free.
+"""
+import argparse
+import contextlib
+import pathlib
+import random
+import re
+import sys
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path.insert(0, str(ROOT / "tests" / "e2e"))
+from harness import (QUORATE, Resp, Serve, equal, http_get, run, settled,  # noqa: E402
+                     wait_until)
+
+BATCH_SIZE = 1 << 19
+DELETED_SIZE = 500_000_000
+DELETED_VALUE_SIZE = 1000
+LIMIT_S = 120
+
+
+def metric(node, name):
+    found = re.search(rf"^{name} (\S+)$", http_get(node.http(1), "/metrics")[2].decode(), re.M)
+    return float(found.group(1)) if found else 0
+
+
+def batches(numbers, value_size):
+    """Lists of names, each followed by a random value."""
+    count = BATCH_SIZE // value_size
+    for first in range(0, len(numbers), count):
+        noise = random.randbytes(count * value_size)
+        yield [word for i, number in enumerate(numbers[first:first + count])
+               for word in (b"key:%d" % number, noise[i * value_size:(i + 1) * value_size])]
+
+
+def costs(node):
+    """Bytes written to the disk, CPU seconds of the process, and those of its compactions."""
+    process = pathlib.Path(f"/proc/{node.processes[1].pid}")
+    written = int(re.search(r"^wchar: (\d+)", (process / "io").read_text(), re.M).group(1))
+    ticks = sum(map(int, (process / "stat").read_text().rpartition(")")[2].split()[11:13]))
+    compacting = 0
+    for task in process.glob("task/*"):
+        with contextlib.suppress(OSError):  # Short threads end meanwhile.
+            if (task / "comm").read_text().startswith("rocksdb:low"):
+                compacting += int((task / "schedstat").read_text().split()[0])
+    return written, ticks / 100, compacting / 1e9
+
+
+def time_scan(node, client):
+    began, cursor, calls = costs(node)[1], 0, 2000
+    for _ in range(calls):
+        cursor = client.command("SCAN", cursor, "COUNT", 100)[0]
+    return (costs(node)[1] - began) / calls * 1e6
+
+
+def overwrites(arguments):
+    with Serve(1, ["--memory", arguments.memory]) as node:
+        node.start_all()
+        client = Resp(node.resp(1), LIMIT_S)
+
+        def write(numbers):
+            for words in batches(numbers, arguments.value_size):
+                client.ok("MSET", *words)
+        write(range(arguments.keys))
+        write(random.choices(range(arguments.keys), k=arguments.keys // 2))
+        before, count = costs(node), int(arguments.passes * arguments.keys)
+        write(random.choices(range(arguments.keys), k=count))
+        written, cpu_s, compacting_s = (new - old for new, old in zip(costs(node), before))
+        print(f"for each overwrite: {written / count:.0f} bytes written, "
+              f"{cpu_s / count * 1e6:.1f} µs, of which {compacting_s / count * 1e6:.2f} compacting")
+        print(f"{metric(node, 'quorate_data_bytes') / 1e6:.0f} MB in files, "
+              f"{metric(node, 'quorate_data_level0_files'):.0f} files in level 0, "
+              f"{metric(node, 'quorate_data_merges_total'):.0f} deferred merges")
+        print(f"SCAN of 100 keys: {time_scan(node, client):.0f} µs")
+        node.processes[1].kill()
+        began = time.monotonic()
+        node.start_all()
+        settled(node.resp(1), "GET", "key:0")
+        print(f"start: {time.monotonic() - began:.1f} s, {costs(node)[1]:.1f} s of CPU time")
+
+
+def table_bytes(node):
+    total = 0
+    for path in (node.data_directory(1) / "db").glob("*.sst"):
+        with contextlib.suppress(OSError):  # It was deleted meanwhile.
+            total += path.stat().st_size
+    return total
+
+
+def deletion(arguments, way):
+    with Serve(1, ["--memory", arguments.memory]) as node:
+        node.start_all()
+        client, writer = Resp(node.resp(1), LIMIT_S), Resp(node.resp(1), LIMIT_S)
+
+        def keyspace(*words):
+            equal(run([QUORATE, "keyspace", *words, "--http", f"127.0.0.1:{node.http(1)}"])[0], 0)
+        if way == "keyspace drop":
+            keyspace("create", "doomed", "--number", "1", "--rf", "1")
+            settled(node.resp(1), "SELECT", 1)
+            client.ok("SELECT", 1)
+        for words in batches(range(DELETED_SIZE // DELETED_VALUE_SIZE), DELETED_VALUE_SIZE):
+            client.ok(*(("RPUSH", "list", *words[1::2]) if way == "DEL" else ("MSET", *words)))
+        before, began, counted_s = table_bytes(node), time.monotonic(), []
+        if way == "keyspace drop":
+            keyspace("drop", "doomed", "--yes")
+        else:
+            client.ok(*(("DEL", "list") if way == "DEL" else ("FLUSHALL", "ASYNC")))
+
+        def is_free():
+            writer.ok("SET", "session", random.randbytes(10_000))
+            time.sleep(0.04)
+            left = table_bytes(node)
+            if metric(node, "quorate_data_garbage_bytes") > left / 2 or left < before / 2:
+                counted_s.append(time.monotonic() - began)
+            return left < before / 10
+        wait_until(is_free, LIMIT_S, "the space is free")
+        print(f"{way}: {before / 1e6:.0f} MB in files, counted after {counted_s[0]:.1f} s, "
+              f"free after {time.monotonic() - began:.1f} s")
+
+
+def main():
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--keys", type=int, default=1_000_000)
+    parser.add_argument("--value-size", type=int, default=1024)
+    parser.add_argument("--passes", type=float, default=3)
+    parser.add_argument("--memory", default="8G")
+    parser.add_argument("--only", choices=["overwrites", "deletions"])
+    arguments = parser.parse_args()
+    if arguments.only != "deletions":
+        overwrites(arguments)
+    if arguments.only != "overwrites":
+        for way in "FLUSHALL", "keyspace drop", "DEL":
+            deletion(arguments, way)
+
+
+main()
