@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`make bench NAME=disk-use`: what one node writes to its disk, and when it frees deleted data.
 
-usage: tests/bench/disk_use.py [--keys N] [--value-size BYTES] [--passes N] [--memory SIZE]
+usage: tests/bench/disk_use.py [--keys N] [--value-size BYTES] [--passes N]
                                [--only overwrites|deletions]
 
 overwrites  Fills the keys, and overwrites random ones, --passes times as many. Reports the bytes
@@ -64,7 +64,7 @@ def time_scan(node, client):
 
 
 def overwrites(arguments):
-    with Serve(1, ["--memory", arguments.memory]) as node:
+    with Serve(1) as node:
         node.start_all()
         client = Resp(node.resp(1), LIMIT_S)
 
@@ -97,8 +97,8 @@ def table_bytes(node):
     return total
 
 
-def deletion(arguments, way):
-    with Serve(1, ["--memory", arguments.memory]) as node:
+def deletion(way):
+    with Serve(1, ["--memory", "1G"]) as node:
         node.start_all()
         client, writer = Resp(node.resp(1), LIMIT_S), Resp(node.resp(1), LIMIT_S)
 
@@ -112,7 +112,7 @@ def deletion(arguments, way):
             client.ok(*(("RPUSH", "list", *words[1::2]) if way == "DEL" else ("MSET", *words)))
         before, began, counted_s = table_bytes(node), time.monotonic(), []
         if way == "keyspace drop":
-            keyspace("drop", "doomed", "--yes")
+            keyspace("drop", "doomed", "--force")
         else:
             client.ok(*(("DEL", "list") if way == "DEL" else ("FLUSHALL", "ASYNC")))
 
@@ -133,14 +133,13 @@ def main():
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--value-size", type=int, default=1024)
     parser.add_argument("--passes", type=float, default=3)
-    parser.add_argument("--memory", default="8G")
     parser.add_argument("--only", choices=["overwrites", "deletions"])
     arguments = parser.parse_args()
     if arguments.only != "deletions":
         overwrites(arguments)
     if arguments.only != "overwrites":
         for way in "FLUSHALL", "keyspace drop", "DEL":
-            deletion(arguments, way)
+            deletion(way)
 
 
 main()

@@ -34,7 +34,8 @@
 #define IDLE_AFTER_MS  20000
 /* Deletions are flushed early when they free so much; when space is needed, whatever they free. */
 #define FREED_MIN      MIB
-#define FREED_PART     16 /* Of the data, on a busy node. */
+#define FREED_PART     16         /* Of the data, on a busy node. */
+#define BUSY_FREED_MIN (64 * MIB) /* If it also has space to spare. */
 #define FLUSH_EVERY_MS 1000
 /* When space has been short for so long, the estimates of garbage may have missed some. */
 #define THOROUGH_AFTER_MS 5000
@@ -177,6 +178,39 @@ static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint
     return !restarts;
 }
 
+static uint64_t stored_size_of(void *rocks, struct bytes from, struct bytes to)
+{
+    return rocks_size_of(rocks, from, to);
+}
+
+static void measure_deleted_ranges(struct server *server, struct write_cache_stats table)
+{
+    struct storage_watch *watch = &server->storage;
+    if (watch->measured_deletions != table.deleted_ranges + table.flushes) {
+        watch->measured_deletions = table.deleted_ranges + table.flushes;
+        const uint64_t size =
+            write_cache_deleted_size(server->table, stored_size_of, server->rocks);
+        watch->deleted_size = min_u64(size, watch->rocks.size + 1);
+    }
+}
+
+/* Whether the unflushed deletions free enough space to flush them early. */
+static bool frees_enough(const struct storage_watch *watch,
+                         uint64_t freed,
+                         struct reclaim_order order,
+                         bool needs_space)
+{
+    if (!order.is_eager && !order.stays_small) {
+        return watch->deleted_size >= BUSY_FREED_MIN ||
+               freed >= max_u64(BUSY_FREED_MIN, watch->rocks.size / FREED_PART);
+    }
+    if (order.is_eager) {
+        return watch->deleted_size > 0 || freed >= (needs_space ? 1 : FREED_MIN);
+    }
+    return watch->deleted_size >= FREED_MIN ||
+           freed >= max_u64(FREED_MIN, watch->rocks.size / FREED_PART);
+}
+
 void storage_watch_reclaim(struct server *server)
 {
     struct storage_watch *watch = &server->storage;
@@ -196,18 +230,8 @@ void storage_watch_reclaim(struct server *server)
     }
     const struct write_cache_stats table = write_cache_stats(server->table);
     const uint64_t now_ms = clock_monotonic_ms();
-    const uint64_t freed_min = needs_space ? 1
-                               : is_eager  ? FREED_MIN
-                                           : max_u64(FREED_MIN, watch->rocks.size / FREED_PART);
     if (!is_short) {
         watch->thorough_at_ms = now_ms + THOROUGH_AFTER_MS;
-    }
-    const bool frees =
-        (is_eager || stays_small) && table.freed >= freed_min && now_ms >= watch->flush_at_ms;
-    if (status.usage.free > status.usage.compacting &&
-        (frees || is_forced_flush_due(watch, is_short && table.unflushed > 0, now_ms))) {
-        watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
-        (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
     }
     const bool has_space_to_spare = !is_eager && !stays_small;
     const bool are_reads_rare = file_reads_are_rare(&watch->file_reads, table, now_ms);
@@ -224,6 +248,14 @@ void storage_watch_reclaim(struct server *server)
                                         .need = compaction_need(server, watch->rocks.size),
                                         .need_max = compaction_need(server, UINT64_MAX),
                                         .reserve = status.usage.reserve};
+    measure_deleted_ranges(server, table);
+    const bool frees =
+        frees_enough(watch, table.freed, order, needs_space) && now_ms >= watch->flush_at_ms;
+    if (status.usage.free > status.usage.compacting &&
+        (frees || is_forced_flush_due(watch, is_short && table.unflushed > 0, now_ms))) {
+        watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
+        (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
+    }
     if (watch->total > 0) {
         rocks_reclaim(server->rocks, order);
     }
@@ -261,6 +293,9 @@ void storage_watch_print(const struct server *server, struct buf *out)
 {
     const struct storage_watch *watch = &server->storage;
     const struct disk_status status = node_disk_status(server->node->groups);
+    const uint64_t unflushed_garbage =
+        min_u64(watch->deleted_size + write_cache_stats(server->table).freed,
+                minus_u64(watch->rocks.size, watch->rocks.garbage));
     metrics_number(out, "quorate_disk_size_bytes", "gauge",
                    "Size of the file system of the data directory.", (double)watch->total);
     metrics_number(out, "quorate_disk_free_bytes", "gauge",
@@ -285,8 +320,8 @@ void storage_watch_print(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_data_bytes", "gauge", "Size of the table files in db/.",
                    (double)watch->rocks.size);
     metrics_number(out, "quorate_data_garbage_bytes", "gauge",
-                   "Estimate of the deleted data in them, before compression.",
-                   (double)watch->rocks.garbage);
+                   "Estimate of the deleted data in them.",
+                   (double)(watch->rocks.garbage + unflushed_garbage));
     metrics_number(out, "quorate_data_reclaims_total", "counter",
                    "Compactions that were run to give that space back.",
                    (double)watch->rocks.reclaims);

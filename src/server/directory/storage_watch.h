@@ -27,6 +27,8 @@ struct storage_watch {
     uint64_t forced_flush_wait_ms;
     uint64_t reclaims; /* rocks.reclaims when that wait was last reset. */
     struct file_reads file_reads;
+    uint64_t deleted_size;       /* Stored bytes of the ranges whose deletion is not flushed yet. */
+    uint64_t measured_deletions; /* The cache's ranges plus flushes when that was measured. */
 };
 
 /* Before the engine is opened: whether some compaction might not fit. */

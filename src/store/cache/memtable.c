@@ -7,6 +7,8 @@
 /* Rows of a range whose sizes are looked at. */
 #define SAMPLES_MAX 1024
 
+#define RANGE_SAMPLES_MAX 64
+
 struct memtable {
     struct row_cache *cache;
     struct row_order written;
@@ -211,6 +213,21 @@ Q_NOINLINE void memtable_delete_range(struct memtable *memtable, struct bytes fr
 bool memtable_has_ranges(const struct memtable *memtable)
 {
     return memtable->ranges.count > 0;
+}
+
+uint64_t memtable_ranges_size(const struct memtable *memtable, range_size_fn size_of, void *context)
+{
+    const struct row_order *ranges = &memtable->ranges;
+    const size_t stride = (ranges->count / RANGE_SAMPLES_MAX + 1) | 1; /* FLUSHDB makes pairs. */
+    uint64_t size = ranges->count;
+    struct order_position at = {0};
+    for (size_t i = 0; i < ranges->count; i++, at = row_order_next(ranges, at)) {
+        if (i % stride == 0) {
+            const struct row *range = row_order_at(ranges, at);
+            size += stride * size_of(context, row_value(range), row_key(range));
+        }
+    }
+    return size;
 }
 
 bool memtable_hides(const struct memtable *memtable, const struct row *row)

@@ -47,6 +47,13 @@ void memtable_retire(struct memtable *memtable, struct row *row);
 void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to);
 
 bool memtable_has_ranges(const struct memtable *memtable);
+/* Returns a size for the keys [from, to). */
+typedef uint64_t (*range_size_fn)(void *context, struct bytes from, struct bytes to);
+/* The sum of `size_of` over its deleted ranges, plus one for each; from a sample if they are many.
+ */
+uint64_t memtable_ranges_size(const struct memtable *memtable,
+                              range_size_fn size_of,
+                              void *context);
 /* A range that was deleted here makes the row obsolete. */
 bool memtable_hides(const struct memtable *memtable, const struct row *row);
 /* The end of a deleted range that hides the key in what lies below, as of an epoch; empty = none.

@@ -23,9 +23,8 @@
 #define EVICTABLE_PART 32
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
 #define PREFETCH_COUNT 16
-/* Taken to be freed by deleting a row that no layer has, and a range. */
-#define UNKNOWN_ROW_SIZE   4096
-#define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
+/* Taken to be freed by deleting a row that no layer has. */
+#define UNKNOWN_ROW_SIZE 4096
 /* After write_cache_is_stalled has returned false, writes of this part of the memory do not wait.
  */
 #define GRACE_PART 16
@@ -361,7 +360,7 @@ Q_FLATTEN static void write_few(struct write_cache *write_cache,
         const struct engine_operation *o = &operations[i];
         write_cache->stats.written += o->key.size + o->value.size;
         if (o->kind == ENGINE_DELETE_RANGE) {
-            write_cache->stats.freed += UNKNOWN_RANGE_SIZE;
+            write_cache->stats.deleted_ranges++;
             write_cache->has_ranges = true;
             memtable_delete_range(write_cache->layers[0], o->key, o->value);
             continue;
@@ -589,5 +588,15 @@ size_t write_cache_unflushed_size(struct engine *engine, struct bytes from, stru
         size += memtable_size_of(write_cache->layers[i], from, to);
     }
     layer_lock_leave(&write_cache->lock);
+    return size;
+}
+
+uint64_t write_cache_deleted_size(struct engine *engine, range_size_fn size_of, void *context)
+{
+    const struct write_cache *write_cache = write_cache_of(engine);
+    uint64_t size = 0;
+    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
+        size += memtable_ranges_size(write_cache->layers[i], size_of, context);
+    }
     return size;
 }

@@ -56,6 +56,7 @@ struct write_cache_stats {
     uint64_t evictions;       /* Times that rows were freed because the memory was full. */
     uint64_t flushes;         /* Of layers. */
     uint64_t stalls;          /* Times that writes had to wait for the flusher. */
+    uint64_t deleted_ranges;  /* Their sizes are not part of `freed`. */
     uint64_t seeks;           /* By scans. */
     uint64_t rows;            /* Live rows of scans, and gets at a snapshot. */
     uint64_t skipped;         /* Deleted rows that scans have stepped over. */
@@ -94,5 +95,10 @@ int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to
 void write_cache_end_vacancy(struct engine *engine);
 /* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
 size_t write_cache_unflushed_size(struct engine *engine, struct bytes from, struct bytes to);
+/* The sum of `size_of` over the ranges whose deletion is not flushed yet. 0 only if there are none.
+ */
+uint64_t write_cache_deleted_size(struct engine *engine,
+                                  uint64_t (*size_of)(void *, struct bytes from, struct bytes to),
+                                  void *context);
 
 #endif

@@ -76,12 +76,7 @@ uint64_t rocks_free_space(const char *directory)
     return is_known ? (uint64_t)status.f_bavail * status.f_frsize : UINT64_MAX;
 }
 
-struct key_range {
-    struct bytes first;
-    struct bytes last;
-};
-
-static struct key_range range_of(const rocksdb_livefiles_t *files, int index)
+struct key_range rocks_layout_keys_of(const rocksdb_livefiles_t *files, int index)
 {
     struct key_range range;
     range.first.data = (const void *)rocksdb_livefiles_smallestkey(files, index, &range.first.size);
@@ -96,12 +91,12 @@ static bool ranges_overlap(struct key_range a, struct key_range b)
 
 static uint64_t size_below(const rocksdb_livefiles_t *files, int index)
 {
-    const struct key_range range = range_of(files, index);
+    const struct key_range range = rocks_layout_keys_of(files, index);
     const int below = rocksdb_livefiles_level(files, index) + 1;
     uint64_t size = 0;
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         if (rocksdb_livefiles_level(files, i) == below &&
-            ranges_overlap(range, range_of(files, i))) {
+            ranges_overlap(range, rocks_layout_keys_of(files, i))) {
             size += rocksdb_livefiles_size(files, i);
         }
     }
@@ -132,7 +127,7 @@ void rocks_layout_split_wide(rocksdb_t *db,
     const rocksdb_livefiles_t *files = rocksdb_livefiles(db);
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         const int level = rocksdb_livefiles_level(files, i);
-        const struct key_range range = range_of(files, i);
+        const struct key_range range = rocks_layout_keys_of(files, i);
         if (level > 0 && level < LEVEL_COUNT - 1 &&
             ranges_overlap(range, (struct key_range){from, to}) &&
             size_below(files, i) > overlap_max) {

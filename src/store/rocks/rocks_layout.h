@@ -26,6 +26,13 @@ struct rocks_layout rocks_layout_of(rocksdb_t *db);
 /* The sizes of up to `count_max` files of level 0, the newest first. Returns their count. */
 size_t rocks_layout_level0_sizes(rocksdb_t *db, size_t count_max, uint64_t *out_sizes);
 
+struct key_range {
+    struct bytes first;
+    struct bytes last;
+};
+/* The bounds of a file, including those of its range deletions. Borrowed from `files`. */
+struct key_range rocks_layout_keys_of(const rocksdb_livefiles_t *files, int index);
+
 /* Free bytes of the file system; UINT64_MAX if it does not say. */
 uint64_t rocks_free_space(const char *directory);
 

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "base/prefetch.h"
 #include "store/rocks/compaction_gate.h"
+#include "store/rocks/rocks_drop.h"
 #include "store/rocks/rocks_ingester.h"
 #include "store/rocks/rocks_layout.h"
 #include "store/rocks/rocks_options.h"
@@ -72,6 +73,8 @@ struct rocks_loader {
     struct compaction_gate gate;
     pthread_mutex_t lock; /* Guards `level0`. Never held during a call of RocksDB. */
     struct level0_view level0;
+    pthread_mutex_t dropping; /* No compaction begins while a flush holds this to drop files. */
+    bool is_scratch;
     _Atomic(rocksdb_t *) db; /* Borrowed; NULL until it is open. */
     char path[];
 };
@@ -172,6 +175,8 @@ static rocksdb_compactionfilter_t *begin_compaction(void *context,
 {
     (void)about;
     struct rocks_loader *loader = context;
+    Q_CHECK(pthread_mutex_lock(&loader->dropping) == 0);
+    Q_CHECK(pthread_mutex_unlock(&loader->dropping) == 0);
     await_space(loader);
     compaction_gate_begin(&loader->gate, estimate_compaction(loader));
     loader->compaction =
@@ -495,6 +500,30 @@ static char *ingest_file(const char *path, rocksdb_t *db, bool does_overlap)
     return error;
 }
 
+/* Ingests the batch's file, and drops the files that its range deletions cover. */
+static char *ingest_batch(struct rocks_loader *loader,
+                          rocksdb_t *db,
+                          const struct engine_operation *operations,
+                          size_t count)
+{
+    const bool does_overlap = batch_overlaps_database(db, operations, count);
+    size_t range_count = 0;
+    while (range_count < count && operations[range_count].kind == ENGINE_DELETE_RANGE) {
+        range_count++;
+    }
+    /* The compactions of a scratch database have no filter, at which they could be held. */
+    if (range_count == 0 || loader->is_scratch) {
+        return ingest_file(loader->path, db, does_overlap);
+    }
+    Q_CHECK(pthread_mutex_lock(&loader->dropping) == 0);
+    char *error = ingest_file(loader->path, db, does_overlap);
+    if (error == NULL) {
+        error = rocks_drop_deleted_files(db, operations, range_count);
+    }
+    Q_CHECK(pthread_mutex_unlock(&loader->dropping) == 0);
+    return error;
+}
+
 struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
                                       const struct rocks_settings *settings)
@@ -507,6 +536,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->small_rows_max = rocks_whole_filter_rows_max(settings->cache_size);
     loader->compression = rocksdb_options_get_compression(options);
     loader->urgency = settings->urgency;
+    loader->is_scratch = settings->is_scratch;
+    Q_CHECK(pthread_mutex_init(&loader->dropping, NULL) == 0);
     loader->pace.process_reasons = settings->process_reasons;
     Q_CHECK(pthread_mutex_init(&loader->lock, NULL) == 0);
     loader->level0.history.row_bytes_max = settings->level0_rows_max;
@@ -540,6 +571,7 @@ void rocks_loader_free(struct rocks_loader *loader)
         rocksdb_options_destroy(loader->small_options);
         rocks_pace_deinit(&loader->pace);
         Q_CHECK(pthread_mutex_destroy(&loader->lock) == 0);
+        Q_CHECK(pthread_mutex_destroy(&loader->dropping) == 0);
         compaction_gate_deinit(&loader->gate);
         heap_free(loader);
     }
@@ -576,7 +608,7 @@ char *rocks_load(struct rocks_loader *loader,
     read_into_cache(&flush);
     note_file(loader, db, (struct level0_file){flush.file_size, largest_row(operations, count)});
     /* A failure leaves the file, for the next open. */
-    return ingest_file(loader->path, db, batch_overlaps_database(db, operations, count));
+    return ingest_batch(loader, db, operations, count);
 }
 
 rocksdb_t *rocks_open_after_failed_load(const char *directory,

@@ -27,6 +27,13 @@ static inline bool rocks_is_compacting(rocksdb_t *db)
     return rocks_number(db, ROCKS_RUNNING_COMPACTIONS) > 0;
 }
 
+/* No snapshot sees the values that were replaced up to this sequence number. */
+static inline uint64_t rocks_freeable_sequence(rocksdb_t *db)
+{
+    const uint64_t latest = rocksdb_get_latest_sequence_number(db);
+    return rocks_number(db, ROCKS_SNAPSHOTS) > 0 ? rocks_number(db, ROCKS_OLDEST_SNAPSHOT) : latest;
+}
+
 struct level0_size {
     uint64_t files;
     uint64_t mib;

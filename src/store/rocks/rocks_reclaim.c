@@ -28,6 +28,9 @@
 #define EAGER_PART     50
 #define SMALL_SIZE_MIN ((uint64_t)1024 * 1024)
 #define SMALL_PART     5
+/* A deletion is large from BUSY_SIZE_MIN and this part of the database on. What is left of it is
+ * compacted at once, without rests. */
+#define LARGE_PART 8
 /* Garbage that is not worth it is looked at again so seldom. */
 #define LOOK_MS 1000
 /* For the files that RocksDB writes besides tables. */
@@ -47,6 +50,8 @@ struct reclaimer {
     pthread_mutex_t compacting;  /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
     struct dead_bytes sampled; /* The flusher's. */
+    struct dead_bytes emptied; /* The flusher's: the prefixes that its batch deletes whole. */
+    uint64_t sampled_size;     /* The flusher's: of the database before its batch. */
     /* The part of `garbage` that a snapshot may have kept through a compaction. It is compacted
      * once more, when no snapshot is older than `pinned_sequence`. All three are under
      * `compacting`. */
@@ -64,7 +69,9 @@ struct reclaimer {
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
     atomic_uint_fast64_t merges;
-    atomic_uint_fast64_t judged_garbage; /* Its size when it was last looked at in vain. */
+    atomic_uint_fast64_t large_deletions;
+    atomic_uint_fast64_t reclaimed_deletions; /* Those of them that have left nothing to do. */
+    atomic_uint_fast64_t judged_garbage;      /* Its size when it was last looked at in vain. */
     uint64_t counted_garbage; /* Its size, and what was free, when the live rows did not fit. */
     uint64_t counted_free;
     atomic_bool is_reclaiming;
@@ -89,6 +96,13 @@ uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from,
                               &error);
     rocksdb_free(error); /* Reads will meet it, too. */
     return size;
+}
+
+static uint64_t stored_in(const struct reclaimer *reclaimer, const struct dead_range *range)
+{
+    const struct dead_bounds bounds = dead_bytes_bounds_of(range);
+    return reclaimer_size_of(reclaimer, bytes_of(bounds.from, sizeof bounds.from),
+                             bytes_of(bounds.to, sizeof bounds.to));
 }
 
 /* ---- estimating ---- */
@@ -143,29 +157,62 @@ static void sample_rows(struct reclaimer *reclaimer,
     rocksdb_readoptions_destroy(read);
 }
 
+static void sample_range(struct reclaimer *reclaimer, struct bytes from, struct bytes to)
+{
+    const struct dead_range range = {dead_bytes_prefix_of(from), dead_bytes_prefix_of(to),
+                                     reclaimer_size_of(reclaimer, from, to)};
+    if (range.size == 0) {
+        return;
+    }
+    if (from.size <= DEAD_PREFIX_SIZE && to.size <= DEAD_PREFIX_SIZE && range.first < range.last) {
+        dead_bytes_add(&reclaimer->emptied,
+                       (struct dead_range){range.first, range.last - 1, range.size});
+    } else {
+        dead_bytes_add(&reclaimer->sampled, range);
+    }
+}
+
 void reclaimer_sample(struct reclaimer *reclaimer,
                       const struct engine_operation *operations,
                       size_t count)
 {
     dead_bytes_deinit(&reclaimer->sampled);
+    dead_bytes_deinit(&reclaimer->emptied);
+    reclaimer->sampled_size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     for (size_t i = 0; i < count && operations[i].kind == ENGINE_DELETE_RANGE; i++) {
-        const struct engine_operation *range = &operations[i];
-        const uint64_t size = reclaimer_size_of(reclaimer, range->key, range->value);
-        if (size > 0) {
-            dead_bytes_add(&reclaimer->sampled,
-                           (struct dead_range){dead_bytes_prefix_of(range->key),
-                                               dead_bytes_prefix_of(range->value), size});
-        }
+        sample_range(reclaimer, operations[i].key, operations[i].value);
     }
     sample_rows(reclaimer, operations, count, ENGINE_DELETE);
     sample_rows(reclaimer, operations, count, ENGINE_PUT);
 }
 
+static bool is_large_deletion(uint64_t size, uint64_t database_size)
+{
+    return size >= max_u64(BUSY_SIZE_MIN, database_size / LARGE_PART);
+}
+
+/* All that was stored under these prefixes is garbage, including what was counted before, but not
+ * the files that the flush has dropped. */
+static void count_emptied(struct reclaimer *reclaimer, struct dead_range range)
+{
+    struct dead_range left = range;
+    left.size = min_u64(range.size, stored_in(reclaimer, &range));
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    (void)dead_bytes_remove(&reclaimer->garbage, range); /* The old sum is not needed. */
+    if (left.size > 0) {
+        dead_bytes_add(&reclaimer->garbage, left);
+    }
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+}
+
 void reclaimer_loaded(struct reclaimer *reclaimer)
 {
     atomic_store(&reclaimer->has_new_file, true);
-    if (reclaimer->sampled.count == 0) {
+    if (reclaimer->sampled.count + reclaimer->emptied.count == 0) {
         return;
+    }
+    for (size_t i = 0; i < reclaimer->emptied.count; i++) {
+        count_emptied(reclaimer, reclaimer->emptied.ranges[i]);
     }
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
     for (size_t i = 0; i < reclaimer->sampled.count; i++) {
@@ -173,6 +220,14 @@ void reclaimer_loaded(struct reclaimer *reclaimer)
     }
     dead_bytes_save(&reclaimer->garbage, reclaimer->path);
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    const uint64_t emptied = dead_bytes_size(&reclaimer->emptied);
+    if (is_large_deletion(emptied + dead_bytes_size(&reclaimer->sampled),
+                          reclaimer->sampled_size)) {
+        atomic_fetch_add(&reclaimer->large_deletions, 1);
+    }
+    if (is_large_deletion(emptied, reclaimer->sampled_size)) {
+        atomic_store(&reclaimer->is_merge_cancelled, true); /* It would write the deleted rows. */
+    }
 }
 
 /* ---- planning ---- */
@@ -221,13 +276,6 @@ static struct level0_plan choose_plan(struct reclaimer *reclaimer, struct rocks_
 
 /* ---- compacting ---- */
 
-static uint64_t stored_in(const struct reclaimer *reclaimer, const struct dead_range *range)
-{
-    const struct dead_bounds bounds = dead_bytes_bounds_of(range);
-    return reclaimer_size_of(reclaimer, bytes_of(bounds.from, sizeof bounds.from),
-                             bytes_of(bounds.to, sizeof bounds.to));
-}
-
 static uint64_t part_of(struct reclaim_order order)
 {
     return order.is_eager ? EAGER_PART : order.stays_small ? SMALL_PART : BUSY_PART;
@@ -272,15 +320,6 @@ static bool compaction_fits(const struct reclaimer *reclaimer, uint64_t garbage)
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
 
-/* A compaction frees the values that were replaced up to this sequence number. */
-static uint64_t freeable_sequence(const struct reclaimer *reclaimer)
-{
-    const uint64_t latest = rocksdb_get_latest_sequence_number(reclaimer->db);
-    return rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0
-               ? rocks_number(reclaimer->db, ROCKS_OLDEST_SNAPSHOT)
-               : latest;
-}
-
 /* Ends a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does not come
  * back to values that a snapshot has kept, so the rest stays garbage. Returns its size. */
 static uint64_t account_freed_garbage(struct reclaimer *reclaimer,
@@ -307,7 +346,7 @@ static bool compact_range(struct reclaimer *reclaimer,
                           const struct merge_limits *limits)
 {
     const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
-    const uint64_t freeable = freeable_sequence(reclaimer);
+    const uint64_t freeable = rocks_freeable_sequence(reclaimer->db);
     const bool is_pinned = freeable < sequence;
     /* RocksDB would skip the output of a running compaction, which may have had older snapshots. */
     const bool is_complete =
@@ -355,9 +394,17 @@ static void merge_level0(struct reclaimer *reclaimer, struct rocks_layout layout
     }
 }
 
-static uint64_t size_min(struct reclaim_order order)
+static bool has_large_deletion(const struct reclaimer *reclaimer)
 {
-    return order.is_eager ? EAGER_SIZE_MIN : order.stays_small ? SMALL_SIZE_MIN : BUSY_SIZE_MIN;
+    return atomic_load(&reclaimer->large_deletions) != atomic_load(&reclaimer->reclaimed_deletions);
+}
+
+static uint64_t size_min(const struct reclaimer *reclaimer, struct reclaim_order order)
+{
+    if (order.is_eager) {
+        return EAGER_SIZE_MIN;
+    }
+    return order.stays_small || has_large_deletion(reclaimer) ? SMALL_SIZE_MIN : BUSY_SIZE_MIN;
 }
 
 /* On a nearly full disk the estimate's margin is more than is free, so the rows are counted. */
@@ -385,7 +432,7 @@ static bool should_compact(struct reclaimer *reclaimer,
                            bool is_full_compaction)
 {
     const struct reclaim_order order = reclaimer->order;
-    const bool has_garbage = range->size >= size_min(order);
+    const bool has_garbage = range->size >= size_min(reclaimer, order);
     if (has_garbage && compaction_fits(reclaimer, range->size)) {
         return true;
     }
@@ -404,8 +451,12 @@ static bool should_compact(struct reclaimer *reclaimer,
 /* Takes what a compaction could not free yet out of `garbage`, and returns its size. */
 static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes *garbage)
 {
-    if (freeable_sequence(reclaimer) >= reclaimer->pinned_sequence) {
-        reclaimer->unpinned_size += dead_bytes_size(&reclaimer->pinned);
+    if (rocks_freeable_sequence(reclaimer->db) >= reclaimer->pinned_sequence) {
+        const uint64_t size = dead_bytes_size(&reclaimer->pinned);
+        reclaimer->unpinned_size += size;
+        if (is_large_deletion(size, rocks_number(reclaimer->db, ROCKS_LIVE_SIZE))) {
+            atomic_fetch_add(&reclaimer->large_deletions, 1);
+        }
         dead_bytes_deinit(&reclaimer->pinned);
     }
     for (size_t i = 0; i < reclaimer->pinned.count; i++) {
@@ -428,6 +479,7 @@ static void *run_compaction(void *context)
     const struct rocks_layout layout = rocks_layout_of(reclaimer->db);
     const struct level0_plan plan = choose_plan(reclaimer, layout);
     follow_plan(reclaimer, plan);
+    const uint64_t large_deletions = atomic_load(&reclaimer->large_deletions);
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
     for (size_t i = 0; i < reclaimer->garbage.count; i++) {
         dead_bytes_add(&garbage, reclaimer->garbage.ranges[i]);
@@ -442,17 +494,22 @@ static void *run_compaction(void *context)
     const uint64_t all_garbage = dead_bytes_size(&garbage);
     dead_bytes_deinit(&garbage);
     const uint64_t began_ms = clock_monotonic_ms();
-    const bool is_full_compaction = reclaimer->order.is_full_compaction &&
-                                    full_compaction_backoff_is_over(&reclaimer->pause, began_ms) &&
-                                    freeable_sequence(reclaimer) > reclaimer->clean_sequence;
+    const bool is_full_compaction =
+        reclaimer->order.is_full_compaction &&
+        full_compaction_backoff_is_over(&reclaimer->pause, began_ms) &&
+        rocks_freeable_sequence(reclaimer->db) > reclaimer->clean_sequence;
     const uint64_t size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     if (should_compact(reclaimer, &best, all_garbage, is_full_compaction)) {
         atomic_store(&reclaimer->is_reclaiming, true);
         reclaim_range(reclaimer, best);
         atomic_store(&reclaimer->judged_garbage, 0);
         atomic_store(&reclaimer->is_reclaiming, false);
+        if (best.size < BUSY_SIZE_MIN) { /* Steady deletions always leave a little more. */
+            atomic_store(&reclaimer->reclaimed_deletions, large_deletions);
+        }
     } else {
         atomic_store(&reclaimer->judged_garbage, all_garbage + pinned);
+        atomic_store(&reclaimer->reclaimed_deletions, large_deletions);
         if (rocks_level0_is_merge_due(plan, layout)) {
             merge_level0(reclaimer, layout, all_garbage);
         }
@@ -506,6 +563,7 @@ void reclaimer_free(struct reclaimer *reclaimer)
     }
     dead_bytes_deinit(&reclaimer->garbage);
     dead_bytes_deinit(&reclaimer->sampled);
+    dead_bytes_deinit(&reclaimer->emptied);
     dead_bytes_deinit(&reclaimer->pinned);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->configuring) == 0);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
@@ -578,7 +636,8 @@ static bool may_change_plan(struct reclaimer *reclaimer,
 
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
 {
-    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_SPACE, order.needs_space);
+    const bool is_urgent = has_large_deletion(reclaimer);
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_SPACE, order.needs_space || is_urgent);
     if (reclaimer->has_thread && atomic_load(&reclaimer->is_done)) {
         join_thread(reclaimer);
     }
@@ -594,11 +653,11 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
         set_options(reclaimer);
         Q_CHECK(pthread_mutex_unlock(&reclaimer->configuring) == 0);
     }
-    const bool has_work = usage.garbage >= size_min(order) || order.stays_small ||
-                          may_change_plan(reclaimer, order, usage.level0_policy);
+    const bool has_work = usage.garbage >= size_min(reclaimer, order) || order.stays_small ||
+                          is_urgent || may_change_plan(reclaimer, order, usage.level0_policy);
     /* A deferred level 0 has no other trigger, so each flush is followed by a look. */
     const bool is_due =
-        clock_monotonic_ms() >= reclaimer->next_at_ms ||
+        is_urgent || clock_monotonic_ms() >= reclaimer->next_at_ms ||
         (usage.level0_policy == LEVEL0_DEFERRED && atomic_load(&reclaimer->has_new_file));
     if (!has_work || !is_due || reclaimer->has_thread || (is_short && usage.is_compacting)) {
         return;

@@ -136,6 +136,11 @@ TEST(deleted_rows_are_garbage_also_after_a_restart)
     expect_space_back(&bench, (struct reclaim_order){.is_eager = true, .free = AMPLE});
 }
 
+static uint64_t stored_size_of(void *rocks, struct bytes from, struct bytes to)
+{
+    return rocks_size_of(rocks, from, to);
+}
+
 TEST(a_deleted_range_is_garbage)
 {
     struct bench bench;
@@ -143,7 +148,9 @@ TEST(a_deleted_range_is_garbage)
     const struct engine_operation range = {ENGINE_DELETE_RANGE, bytes_of(BOUNDS[1], 4),
                                            bytes_of(BOUNDS[2], 4)};
     REQUIRE(bench.table->ops->write(bench.table, &range, 1) == Q_OK);
+    EXPECT(is_about(write_cache_deleted_size(bench.table, stored_size_of, bench.rocks), ALL));
     flush(&bench);
+    EXPECT(write_cache_deleted_size(bench.table, stored_size_of, bench.rocks) == 0);
     EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
     expect_space_back(&bench, (struct reclaim_order){.is_eager = true, .free = AMPLE});
 }

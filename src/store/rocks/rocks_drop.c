@@ -1,0 +1,53 @@
+#include "store/rocks/rocks_drop.h"
+
+#include "base/os/heap.h"
+#include "store/rocks/rocks_layout.h"
+#include "store/rocks/rocks_properties.h"
+
+/* The index of the first range that ends above `key`, or `count`. */
+static size_t find_range(const struct engine_operation *ranges, size_t count, struct bytes key)
+{
+    size_t low = 0;
+    size_t high = count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (bytes_compare(ranges[middle].value, key) > 0) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return low;
+}
+
+char *rocks_drop_deleted_files(rocksdb_t *db, const struct engine_operation *ranges, size_t count)
+{
+    const uint64_t sequence = rocksdb_get_latest_sequence_number(db);
+    if (rocks_freeable_sequence(db) < sequence) {
+        return NULL;
+    }
+    /* RocksDB includes the last key that it is given. That must be below the end of the range, or
+     * it could drop the batch's own file, whose bounds reach that end. */
+    struct bytes *last_keys = heap_alloc(count * sizeof *last_keys);
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(db);
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        const struct key_range keys = rocks_layout_keys_of(files, i);
+        const size_t at = find_range(ranges, count, keys.last);
+        if (rocksdb_livefiles_level(files, i) > 0 && at < count &&
+            bytes_compare(ranges[at].key, keys.first) <= 0 &&
+            bytes_compare(last_keys[at], keys.last) < 0) {
+            last_keys[at] = keys.last;
+        }
+    }
+    char *error = NULL;
+    for (size_t i = 0; i < count && error == NULL; i++) {
+        if (last_keys[i].size > 0) {
+            rocksdb_delete_file_in_range(db, (const char *)ranges[i].key.data, ranges[i].key.size,
+                                         (const char *)last_keys[i].data, last_keys[i].size,
+                                         &error);
+        }
+    }
+    rocksdb_livefiles_destroy(files);
+    heap_free(last_keys);
+    return error;
+}

@@ -1,0 +1,18 @@
+/* Frees the table files that a range deletion covers, without reading them. Internal to
+ * store/rocks* (docs/decisions/0180-dropping-deleted-files.md). */
+#ifndef Q_STORE_ROCKS_ROCKS_DROP_H
+#define Q_STORE_ROCKS_ROCKS_DROP_H
+
+#include "store/engine.h"
+
+#include <rocksdb/c.h>
+
+/* Drops the files below level 0 that lie within one of the ranges, unless a snapshot is older than
+ * the deletion. Files that are being compacted stay. `ranges` are disjoint and ascending.
+ *
+ * The ranges must be those of the last batch, which is durable. No compaction may have begun since
+ * that was ingested: its output could lie within a range, and hold rows of the batch.
+ * Returns NULL, or RocksDB's text of the error, which the caller frees. */
+char *rocks_drop_deleted_files(rocksdb_t *db, const struct engine_operation *ranges, size_t count);
+
+#endif
