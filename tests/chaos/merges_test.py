@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 20 s
+# takes: 30 s
 """Deferred merges of level 0 on a real file system, and the ways in which they end."""
 import contextlib
 import os
@@ -8,7 +8,7 @@ import re
 
 from chaos import (Cluster, Resp, case, equal, expect, main, mount, private_mounts, run,
                    scratch_directory, wait_until)
-from harness import http_get
+from harness import QUORATE, http_get
 
 LIMIT_S = 120
 MIB = 1 << 20
@@ -79,6 +79,15 @@ def fitting():
         node.expect_all_keys()
         node.collect_files()
         node.write(range(KEYS, 3 * KEYS))
+        node.write_until(lambda: node.metric("data_merges_deferred") == 0, "the deferral ends")
+
+
+@case("merges are not deferred while a keyspace stores half of its quota")
+def quota():
+    with filled_node() as node:
+        node.collect_files()
+        equal(run([QUORATE, "keyspace", "alter", "default", "--quota", "150M",
+                   "--http", f"127.0.0.1:{node.http(1)}"])[0], 0)
         node.write_until(lambda: node.metric("data_merges_deferred") == 0, "the deferral ends")
 
 

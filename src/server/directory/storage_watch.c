@@ -178,6 +178,20 @@ static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint
     return !restarts;
 }
 
+/* A quota limits the stored size, which includes the overwritten values that level 0 collects. */
+static bool is_near_quota(const struct server *server)
+{
+    const struct cluster_map *map = node_map(server->node->ctx);
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        const uint64_t quota = map->keyspaces[i].quota;
+        if (quota > 0 &&
+            node_keyspace_size(server->node->groups, map->keyspaces[i].id) >= quota / 2) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static uint64_t stored_size_of(void *rocks, struct bytes from, struct bytes to)
 {
     return rocks_size_of(rocks, from, to);
@@ -235,19 +249,19 @@ void storage_watch_reclaim(struct server *server)
     }
     const bool has_space_to_spare = !is_eager && !stays_small;
     const bool are_reads_rare = file_reads_are_rare(&watch->file_reads, table, now_ms);
-    const struct reclaim_order order = {.is_eager = is_eager,
-                                        .needs_space = needs_space || is_tight,
-                                        .may_batch = has_space_to_spare &&
-                                                     watch->rocks.size >= BATCHING_SIZE_MIN,
-                                        .may_defer = has_space_to_spare && are_reads_rare &&
-                                                     watch->rocks.size >= DEFERRING_SIZE_MIN,
-                                        .stays_small = stays_small,
-                                        .is_full_compaction = now_ms >= watch->thorough_at_ms,
-                                        .has_shortage = is_short_here || has_short_peer,
-                                        .free = status.usage.free,
-                                        .need = compaction_need(server, watch->rocks.size),
-                                        .need_max = compaction_need(server, UINT64_MAX),
-                                        .reserve = status.usage.reserve};
+    const struct reclaim_order order = {
+        .is_eager = is_eager,
+        .needs_space = needs_space || is_tight,
+        .may_batch = has_space_to_spare && watch->rocks.size >= BATCHING_SIZE_MIN,
+        .may_defer = has_space_to_spare && are_reads_rare &&
+                     watch->rocks.size >= DEFERRING_SIZE_MIN && !is_near_quota(server),
+        .stays_small = stays_small,
+        .is_full_compaction = now_ms >= watch->thorough_at_ms,
+        .has_shortage = is_short_here || has_short_peer,
+        .free = status.usage.free,
+        .need = compaction_need(server, watch->rocks.size),
+        .need_max = compaction_need(server, UINT64_MAX),
+        .reserve = status.usage.reserve};
     measure_deleted_ranges(server, table);
     const bool frees =
         frees_enough(watch, table.freed, order, needs_space) && now_ms >= watch->flush_at_ms;
