@@ -44,7 +44,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/router/request/request_state.c node/router/request/requests.c node/router/routing.c
     node/router/scan/key_count.c node/router/scripts/scripting.c
     store/cache/memtable.c store/cache/row_*.c store/cache/write_cache.c
-    store/cache/write_cache_get.c store/wal/format.c store/wal/index.c store/wal/wal.c
+    store/cache/write_cache_get.c store/cache/write_cache_memory.c
+    store/wal/format.c store/wal/index.c store/wal/wal.c
     wire/resp.c
     # A turn of the loop, and the messages of Raft.
     core/raft/collect.c core/raft/configuration.c core/raft/membership.c core/raft/message.c

@@ -173,16 +173,14 @@ void memtable_put(struct memtable *memtable,
     memtable->written_size += key.size + value.size;
     memtable->written_size -= is_again ? old->key_size + old->value_size : 0;
     memtable->rewritten_count += is_again && !old->is_rewritten;
-    const bool fits =
-        old != NULL && old->pin_count == 0 &&
-        (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
-        (old->value_size == value.size || slot->size == row_size_for(key.size, value.size));
+    const bool fits = old != NULL && (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
+                      row_cache_can_reuse(memtable->cache, old, value.size);
     struct row *row = fits ? old : row_cache_new_row(memtable->cache, key, value.size);
     row_set(row, is_put ? ROW_VALUE : ROW_TOMBSTONE, value, memtable->epoch);
     row->is_rewritten = is_again;
     row->is_used = old != NULL && old->kind != ROW_ABSENT;
+    row_cache_put(memtable->cache, slot, hash, row);
     if (!fits) {
-        row_cache_put(memtable->cache, slot, hash, row);
         replace(memtable, row, old, owner);
     } else if (!is_again) {
         row->older = NULL;

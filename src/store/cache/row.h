@@ -1,4 +1,4 @@
-/* One version of a key in the table (store/cache/write_cache.h). */
+/* One version of a key in the write-back cache (store/cache/write_cache.h). */
 #ifndef Q_STORE_CACHE_ROW_H
 #define Q_STORE_CACHE_ROW_H
 
@@ -7,30 +7,38 @@
 enum row_kind {
     ROW_VALUE,
     ROW_TOMBSTONE,
-    /* What the engine below said: never flushed, never in a layer. */
+    /* The results of reads from the engine below. Such rows are in no layer, and never flushed. */
     ROW_CACHED,
     ROW_ABSENT
 };
 
-/* The flusher reads the rows of a sealed layer, but for their last byte, which the owner changes.
- */
+/* The flusher's thread reads the rows of a sealed layer, except for the last byte of the header,
+ * which the cache's thread keeps changing. */
 struct row {
-    const struct row *older; /* The version before in its layer, if a reader may want it. */
+    union {
+        const struct row *older; /* The previous version in its layer, if a reader may want it. */
+        struct row *next_free;   /* In a free slot of a slab. */
+    };
     uint16_t key_size;
     uint16_t queued_at; /* Its index in the queue of store/cache/row_order.h, if it is there. */
     uint32_t value_size;
-    uint32_t epoch_low; /* When it was written or cached: 48 bits. */
+    uint32_t epoch_low; /* The epoch in which it was written or cached has 48 bits. */
     uint16_t epoch_high;
-    uint8_t kind;             /* enum row_kind. */
-    uint8_t is_used : 1;      /* Since eviction last passed it. */
+    uint8_t kind : 2;          /* enum row_kind. */
+    uint8_t slab_position : 6; /* Locates its slab (store/cache/row_slabs.h); 0 = from malloc. */
+    uint8_t : 0;
+    uint8_t is_used : 1;      /* It was read or overwritten since eviction last passed it. */
     uint8_t is_rewritten : 1; /* Its key was written more than once in its layer. */
-    uint8_t is_orphan : 1;    /* Only pins keep it. */
+    uint8_t is_orphan : 1;    /* It has been freed, or only pins keep it. */
     uint8_t pin_count : 5;
     uint8_t data[]; /* Key, then value. */
 };
 
-#define ROW_PINS_MAX     31
-#define ROW_KEY_SIZE_MAX UINT16_MAX
+#define ROW_PINS_MAX          31
+#define ROW_SLAB_POSITION_MAX 63
+#define ROW_KEY_SIZE_MAX      UINT16_MAX
+/* Up to this size, the size classes of slabs are 16 bytes apart. */
+#define ROW_SLAB_FINE_MAX 512
 
 static inline struct bytes row_key(const struct row *row)
 {
@@ -52,18 +60,31 @@ static inline bool row_was_written(const struct row *row)
     return row->kind == ROW_VALUE || row->kind == ROW_TOMBSTONE;
 }
 
-/* Bytes that such a row takes: rounded up as the allocator does, to four sizes for each doubling.
- */
-static inline size_t row_size_for(size_t key_size, size_t value_size)
+/* Rounds up as jemalloc does, to one of four sizes for each doubling. */
+static inline size_t row_malloc_size_for(size_t size)
 {
-    const size_t size = sizeof(struct row) + key_size + value_size;
     const size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
     return (size + step - 1) & ~(step - 1);
 }
 
+/* Rounds up to a size class of the slabs, which have eight or more for each doubling. */
+static inline size_t row_slab_size_for(size_t size)
+{
+    const size_t step =
+        size <= ROW_SLAB_FINE_MAX ? 16 : (size_t)1 << (60 - __builtin_clzll(size - 1));
+    return (size + step - 1) & ~(step - 1);
+}
+
+/* The bytes that the row would take with a value of this size, from the same allocator. */
+static inline size_t row_size_with(const struct row *row, size_t value_size)
+{
+    const size_t size = sizeof *row + row->key_size + value_size;
+    return row->slab_position != 0 ? row_slab_size_for(size) : row_malloc_size_for(size);
+}
+
 static inline size_t row_size(const struct row *row)
 {
-    return row_size_for(row->key_size, row->value_size);
+    return row_size_with(row, row->value_size);
 }
 
 #endif

@@ -7,7 +7,6 @@
 #include "base/prefetch.h"
 #include "base/short_bytes.h"
 
-#define SLOTS_MIN 16
 /* The hand jumps between groups of slots. In sequence it would leave all free slots behind itself,
  * and long runs of full ones before it. */
 #define HAND_SLOTS  16
@@ -18,16 +17,12 @@
 #define LARGE_PART       32
 #define LARGE_ROW_SIZE   2048
 #define LARGE_HAND_SPEED 16
-#define SWEEP_SLOTS      1024
 #define DEAD_ROWS        128
+/* Rows of a draining slab whose slots are fetched from memory together. */
+#define DRAIN_BATCH 16
 
 #define ROW_PREFETCH_MIN 256  /* For a read that follows at once. */
 #define ROW_PREFETCH_MAX 1280 /* A page of a collection. */
-
-static struct row_slot *slot_at(const struct row_cache *cache, uint64_t at)
-{
-    return &cache->slots[at & (cache->slot_count - 1)];
-}
 
 static bool is_large(const struct row_slot *slot)
 {
@@ -39,22 +34,12 @@ static size_t large_size_of(const struct row_slot *slot)
     return is_large(slot) ? slot->size : 0;
 }
 
-/* Empties a slot, and closes the gap with later rows of its run. */
-static void remove_at(struct row_cache *cache, size_t gap)
+static void remove_at(struct row_cache *cache, struct row_segment *segment, size_t at)
 {
-    const size_t mask = cache->slot_count - 1;
     cache->key_count--;
-    cache->large_size -= large_size_of(&cache->slots[gap]);
-    for (size_t at = (gap + 1) & mask; cache->slots[at].row != NULL; at = (at + 1) & mask) {
-        if (((at - cache->slots[at].hash) & mask) >= ((at - gap) & mask)) {
-            cache->slots[gap] = cache->slots[at];
-            if (gap < cache->sweep_at && at >= cache->sweep_at) {
-                cache->sweep_at = gap;
-            }
-            gap = at;
-        }
-    }
-    cache->slots[gap] = (struct row_slot){0};
+    cache->disposable_count -= segment->slots[at].is_disposable;
+    cache->large_size -= large_size_of(&segment->slots[at]);
+    row_directory_remove(&cache->directory, segment, at);
 }
 
 static void prefetch_row(const struct row_slot *slot)
@@ -62,20 +47,20 @@ static void prefetch_row(const struct row_slot *slot)
     prefetch_memory(slot->row, slot->size < ROW_PREFETCH_MAX ? slot->size : ROW_PREFETCH_MAX);
 }
 
-static void prefetch_heads(const struct row_cache *cache, size_t from, size_t to)
+static void prefetch_heads(const struct row_slot *slots, size_t from, size_t to)
 {
     for (size_t at = from; at < to; at++) {
-        if (cache->slots[at].row != NULL) {
-            prefetch_memory(cache->slots[at].row, 1);
+        if (slots[at].row != NULL) {
+            prefetch_memory(slots[at].row, 1);
         }
     }
 }
 
-void row_cache_init(struct row_cache *cache, uint64_t hash_seed)
+void row_cache_init(struct row_cache *cache, struct row_cache_options options)
 {
-    *cache = (struct row_cache){.slots = heap_alloc(SLOTS_MIN * sizeof *cache->slots),
-                                .slot_count = SLOTS_MIN,
-                                .hash_seed = hash_seed};
+    *cache = (struct row_cache){.options = options};
+    row_directory_init(&cache->directory);
+    row_slabs_init(&cache->slabs);
 }
 
 void row_cache_deinit(struct row_cache *cache)
@@ -83,35 +68,69 @@ void row_cache_deinit(struct row_cache *cache)
     while (cache->dead_size > 0) {
         row_cache_free_dead(cache);
     }
-    for (size_t i = 0; i < cache->slot_count; i++) {
-        if (cache->slots[i].row != NULL) {
-            row_cache_free(cache, cache->slots[i].row);
+    const struct row_directory *directory = &cache->directory;
+    for (size_t i = 0; i < (size_t)1 << directory->depth; i++) {
+        const struct row_segment *segment = &directory->entries[i];
+        if (segment != row_directory_segment(directory, i)) {
+            continue;
+        }
+        prefetch_heads(segment->slots, 0, directory->slot_mask + 1);
+        for (size_t at = 0; at <= directory->slot_mask; at++) {
+            if (segment->slots[at].row != NULL) {
+                row_cache_free(cache, segment->slots[at].row);
+            }
         }
     }
     Q_CHECK(cache->rows_size == 0);
     buf_deinit(&cache->dead);
-    heap_free(cache->slots);
+    row_directory_deinit(&cache->directory);
+    row_slabs_deinit(&cache->slabs);
 }
 
 struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size)
 {
-    Q_CHECK(key.size <= ROW_KEY_SIZE_MAX && key.size + value_size <= INT32_MAX);
-    const size_t size = row_size_for(key.size, value_size);
-    struct row *row = heap_alloc_raw(size);
-    *row = (struct row){.key_size = (uint16_t)key.size, .value_size = (uint32_t)value_size};
+    Q_CHECK(key.size <= ROW_KEY_SIZE_MAX && key.size + value_size < INT32_MAX / 4 * 3);
+    const size_t size = sizeof(struct row) + key.size + value_size;
+    struct row *row = NULL;
+    if (cache->options.uses_slabs && size <= ROW_SLAB_ROW_MAX) {
+        row = row_slabs_allocate(&cache->slabs, row_slab_size_for(size));
+    } else {
+        row = heap_alloc_raw(row_malloc_size_for(size));
+        *row = (struct row){0};
+    }
+    row->key_size = (uint16_t)key.size;
+    row->value_size = (uint32_t)value_size;
     (void)short_bytes_copy(row->data, key);
-    cache->rows_size += size;
+    cache->rows_size += row_size(row);
     return row;
+}
+
+bool row_cache_can_reuse(const struct row_cache *cache, const struct row *row, size_t value_size)
+{
+    /* A row that is overwritten where it lies could keep its slab draining for ever. */
+    const bool must_move =
+        cache->slabs.draining_size > 0 && row->slab_position != 0 && row_slab_is_draining(row);
+    return row->pin_count == 0 && !must_move &&
+           (row->value_size == value_size || row_size(row) == row_size_with(row, value_size));
 }
 
 void row_set(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch)
 {
     row->epoch_low = (uint32_t)epoch;
     row->epoch_high = (uint16_t)(epoch >> 32);
-    row->kind = (uint8_t)kind;
+    row->kind = (unsigned)kind & 3;
     row->value_size = (uint32_t)value.size;
     if (value.size > 0) {
         memcpy(row->data + row->key_size, value.data, value.size);
+    }
+}
+
+static void release_memory(struct row *row)
+{
+    if (row->slab_position != 0) {
+        row_slab_free_row(row);
+    } else {
+        heap_free(row);
     }
 }
 
@@ -120,7 +139,7 @@ void row_cache_free(struct row_cache *cache, struct row *row)
     cache->rows_size -= row_size(row);
     row->is_orphan = true;
     if (row->pin_count == 0) {
-        heap_free(row);
+        release_memory(row);
     }
 }
 
@@ -158,19 +177,20 @@ void row_unpin(struct row *row)
     Q_CHECK(row->pin_count > 0);
     row->pin_count--;
     if (row->pin_count == 0 && row->is_orphan) {
-        heap_free(row);
+        release_memory(row);
     }
 }
 
 uint64_t row_cache_hash(const struct row_cache *cache, struct bytes key)
 {
-    return hash_bytes_seeded(key, cache->hash_seed);
+    return hash_bytes_seeded(key, cache->options.hash_seed);
 }
 
 struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, struct bytes key)
 {
+    struct row_slot *slots = row_directory_slots(&cache->directory, hash);
     for (uint64_t at = hash;; at++) {
-        struct row_slot *slot = slot_at(cache, at);
+        struct row_slot *slot = &slots[at & cache->directory.slot_mask];
         if (slot->row == NULL ||
             (slot->hash == (uint32_t)hash && short_bytes_equal(row_key(slot->row), key))) {
             return slot;
@@ -180,8 +200,10 @@ struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, st
 
 struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash, struct bytes key)
 {
-    for (uint64_t at = hash; slot_at(cache, at)->row != NULL; at++) {
-        const struct row_slot *slot = slot_at(cache, at);
+    const struct row_slot *slots = row_directory_slots(&cache->directory, hash);
+    const size_t mask = cache->directory.slot_mask;
+    for (uint64_t at = hash; slots[at & mask].row != NULL; at++) {
+        const struct row_slot *slot = &slots[at & mask];
         if (slot->hash != (uint32_t)hash) {
             continue;
         }
@@ -195,53 +217,44 @@ struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash,
     return NULL;
 }
 
-bool row_cache_is_crowded(const struct row_cache *cache, size_t more)
+static bool is_disposable(const struct row_cache *cache, const struct row *row)
 {
-    return cache->key_count + more > cache->slot_count / 4 * 3;
-}
-
-Q_NOINLINE void row_cache_reserve(struct row_cache *cache, size_t more)
-{
-    while (row_cache_is_crowded(cache, more)) {
-        struct row_slot *old = cache->slots;
-        cache->slot_count *= 2;
-        cache->slots = heap_alloc(cache->slot_count * sizeof *old);
-        cache->sweep_at = 0;
-        for (size_t i = 0; i < cache->slot_count / 2; i++) {
-            uint64_t at = old[i].hash;
-            while (old[i].row != NULL && slot_at(cache, at)->row != NULL) {
-                at++;
-            }
-            if (old[i].row != NULL) {
-                *slot_at(cache, at) = old[i];
-            }
-        }
-        heap_free(old);
-    }
+    return row->kind == ROW_TOMBSTONE || row->kind == ROW_ABSENT ||
+           (cache->options.is_scan_only != NULL && cache->options.is_scan_only(row_key(row)));
 }
 
 void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash, struct row *row)
 {
-    cache->key_count += slot->row == NULL;
-    Q_CHECK(!row_cache_is_crowded(cache, 0));
+    const bool is_new = slot->row == NULL;
     cache->large_size -= large_size_of(slot);
-    *slot = (struct row_slot){.hash = (uint32_t)hash, .size = (uint32_t)row_size(row), .row = row};
+    cache->disposable_count -= slot->is_disposable;
+    *slot = (struct row_slot){.hash = (uint32_t)hash,
+                              .size = row_size(row) & INT32_MAX,
+                              .is_disposable = is_disposable(cache, row),
+                              .row = row};
     cache->large_size += large_size_of(slot);
+    cache->disposable_count += slot->is_disposable;
+    if (is_new) {
+        cache->key_count++;
+        row_directory_note_added(&cache->directory, hash);
+    }
 }
 
 uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
 {
+    const size_t mask = cache->directory.slot_mask;
     for (size_t i = 0; i < count; i++) {
-        __builtin_prefetch(slot_at(cache, hashes[i]));
+        __builtin_prefetch(&row_directory_slots(&cache->directory, hashes[i])[hashes[i] & mask]);
     }
     uint32_t missing = 0;
     for (size_t i = 0; i < count; i++) {
-        uint64_t at = hashes[i];
-        while (slot_at(cache, at)->row != NULL && slot_at(cache, at)->hash != (uint32_t)hashes[i]) {
-            at++;
+        const struct row_slot *slots = row_directory_slots(&cache->directory, hashes[i]);
+        size_t at = hashes[i] & mask;
+        while (slots[at].row != NULL && slots[at].hash != (uint32_t)hashes[i]) {
+            at = (at + 1) & mask;
         }
-        if (slot_at(cache, at)->row != NULL) {
-            prefetch_row(slot_at(cache, at));
+        if (slots[at].row != NULL) {
+            prefetch_row(&slots[at]);
         } else {
             missing |= UINT32_C(1) << i;
         }
@@ -249,33 +262,49 @@ uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashe
     return missing;
 }
 
-size_t row_cache_hash_size(const struct row_cache *cache)
+/* HAND_SLOTS adjacent slots. */
+struct slot_group {
+    struct row_segment *segment;
+    size_t from;
+};
+
+/* The stride is odd, so each group has its turn. A segment is visited only through its first entry,
+ * or one with several entries would be visited more often than the others. */
+static struct slot_group advance_hand(const struct row_directory *directory, size_t *hand)
 {
-    return cache->slot_count * sizeof *cache->slots;
+    for (;;) {
+        *hand += HAND_STRIDE * HAND_SLOTS;
+        const size_t index = *hand / ROW_SEGMENT_SLOTS & (((size_t)1 << directory->depth) - 1);
+        struct row_segment *segment = row_directory_segment(directory, index);
+        if (segment == &directory->entries[index]) {
+            return (struct slot_group){segment, *hand & directory->slot_mask};
+        }
+    }
 }
 
 /* Moves the hand of the large rows, or that of the small ones, over one group. */
 static void move_hand(struct row_cache *cache, bool of_large, row_test_fn must_stay, void *context)
 {
-    size_t *hand = of_large ? &cache->large_hand : &cache->hand;
-    *hand += HAND_STRIDE * HAND_SLOTS; /* The stride is odd, so each group has its turn. */
-    const size_t from = *hand & (cache->slot_count - 1);
+    const struct slot_group group =
+        advance_hand(&cache->directory, of_large ? &cache->large_hand : &cache->hand);
+    const struct row_slot *slots = group.segment->slots;
     if (!of_large) {
-        prefetch_heads(cache, from, from + HAND_SLOTS);
+        prefetch_heads(slots, group.from, group.from + HAND_SLOTS);
     }
     /* Backwards, because a removal moves later rows. */
-    for (size_t at = from + HAND_SLOTS; at > from; at--) {
-        struct row *row = cache->slots[at - 1].row;
-        if (is_large(&cache->slots[at - 1]) != of_large || row == NULL || must_stay(context, row)) {
+    for (size_t at = group.from + HAND_SLOTS; at > group.from; at--) {
+        struct row *row = slots[at - 1].row;
+        if (is_large(&slots[at - 1]) != of_large || row == NULL || must_stay(context, row)) {
             continue;
         }
         if (row->is_used) {
             row->is_used = false;
         } else {
             row_cache_free(cache, row);
-            remove_at(cache, at - 1);
+            remove_at(cache, group.segment, at - 1);
         }
     }
+    row_directory_merge(&cache->directory, group.segment);
 }
 
 void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context)
@@ -288,18 +317,74 @@ void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *conte
     move_hand(cache, false, must_stay, context);
 }
 
-bool row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context)
+void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, void *context)
 {
-    const size_t left = cache->slot_count - cache->sweep_at;
-    const size_t to = cache->sweep_at + (left < SWEEP_SLOTS ? left : SWEEP_SLOTS);
-    prefetch_heads(cache, cache->sweep_at, to);
-    while (cache->sweep_at < to) {
-        struct row *row = cache->slots[cache->sweep_at].row;
-        if (row != NULL && takes(context, row)) {
-            remove_at(cache, cache->sweep_at);
-        } else {
-            cache->sweep_at++;
+    const struct slot_group group = advance_hand(&cache->directory, &cache->disposable_hand);
+    const struct row_slot *slots = group.segment->slots;
+    for (size_t at = group.from; at < group.from + HAND_SLOTS; at++) {
+        if (slots[at].is_disposable) {
+            prefetch_memory(slots[at].row, 1);
         }
     }
-    return cache->sweep_at == cache->slot_count;
+    for (size_t at = group.from + HAND_SLOTS; at > group.from; at--) {
+        if (slots[at - 1].is_disposable && !must_stay(context, slots[at - 1].row)) {
+            row_cache_free(cache, slots[at - 1].row);
+            remove_at(cache, group.segment, at - 1);
+        }
+    }
+    row_directory_merge(&cache->directory, group.segment);
+}
+
+/* A row that is not in the hash table is left alone, because its layer will free it. */
+static void move_row(struct row_cache *cache, struct row *row, uint64_t hash)
+{
+    struct row_slot *slot = row_cache_find(cache, hash, row_key(row));
+    if (slot->row == row) {
+        slot->row = row_cache_new_row(cache, row_key(row), row->value_size);
+        row_set(slot->row, row->kind, row_value(row), row_epoch(row));
+        slot->row->is_used = row->is_used;
+        row_cache_free(cache, row);
+    }
+}
+
+void row_cache_drain(struct row_cache *cache,
+                     struct row_slab *slab,
+                     row_test_fn must_stay,
+                     void *context)
+{
+    size_t index = 0;
+    for (struct row *row = row_slab_row_at(slab, 0); row != NULL;) {
+        struct row *rows[DRAIN_BATCH];
+        uint64_t hashes[DRAIN_BATCH];
+        size_t count = 0;
+        for (; row != NULL && count < DRAIN_BATCH; row = row_slab_row_at(slab, ++index)) {
+            if (!row->is_orphan && !must_stay(context, row)) {
+                rows[count] = row;
+                hashes[count++] = row_cache_hash(cache, row_key(row));
+            }
+        }
+        (void)row_cache_prefetch(cache, hashes, count);
+        for (size_t i = 0; i < count; i++) {
+            move_row(cache, rows[i], hashes[i]);
+        }
+    }
+    row_slab_end_attempt(slab);
+}
+
+void row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context)
+{
+    struct row_directory *directory = &cache->directory;
+    struct row_segment *segment =
+        row_directory_segment(directory, row_directory_index(directory, cache->sweep_position));
+    cache->sweep_position = (cache->sweep_position | ((ROW_SWEEP_CYCLE >> segment->depth) - 1)) + 1;
+    prefetch_heads(segment->slots, 0, directory->slot_mask + 1);
+    for (size_t at = 0; at <= directory->slot_mask;) {
+        struct row *row = segment->slots[at].row;
+        if (row != NULL && takes(context, row)) {
+            remove_at(cache, segment, at);
+        } else {
+            at++;
+        }
+    }
+    row_directory_merge(directory, segment);
 }

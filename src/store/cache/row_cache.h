@@ -1,78 +1,104 @@
-/* The rows of the table (store/cache/write_cache.h): their memory, and a hash of the newest one of
- * each key.
+/* The rows of the write-back cache (store/cache/write_cache.h): their memory, and a hash table of
+ * the newest row of each key.
  *
- * A row leaves in one of three ways. One that no layer has is freed when it is replaced, or
- * evicted: a hand visits the hash, and takes what was not used since its last visit. One that a
- * layer has is freed some time after that layer. A pin keeps a row as it is, whatever becomes of
- * it.
+ * A row that belongs to no layer is freed when it is replaced or evicted. Eviction uses the CLOCK
+ * algorithm: a hand visits the hash table, and takes the rows that were not used since its last
+ * visit. A row of a layer is freed some time after that layer. A pinned row stays readable and
+ * unchanged until its last pin ends, even if it has been freed.
+ *
+ * No function here takes longer as the cache grows, except row_cache_deinit.
  */
 #ifndef Q_STORE_CACHE_ROW_CACHE_H
 #define Q_STORE_CACHE_ROW_CACHE_H
 
 #include "base/os/buf.h"
-#include "store/cache/row.h"
+#include "store/cache/row_directory.h"
+#include "store/cache/row_slabs.h"
 
-struct row_slot {
-    uint32_t hash;   /* Its low bits. */
-    uint32_t size;   /* Of the row, which saves a look at it. */
-    struct row *row; /* NULL = free; all is 0 then. */
+/* The distance that `sweep_position` covers in one pass over all rows. */
+#define ROW_SWEEP_CYCLE (UINT64_C(1) << ROW_HASH_BITS)
+
+struct row_cache_options {
+    uint64_t hash_seed;
+    bool uses_slabs;
+    /* Whether a key is read only by scans, which do not use the hash table. May be NULL. */
+    bool (*is_scan_only)(struct bytes key);
 };
 
 struct row_cache {
-    struct row_slot *slots; /* Owned: open addressing, at most three quarters full. */
-    size_t slot_count;      /* A power of two. */
+    struct row_cache_options options;
+    struct row_directory directory;
     size_t key_count;
-    size_t large_size; /* Of those rows in the hash that are evicted sooner. */
-    uint64_t hash_seed;
-    size_t rows_size; /* Of all rows that are not freed, the dead ones too. */
-    struct buf dead;  /* Owned: pointers to rows that wait to be freed. */
+    size_t disposable_count; /* Slots with `is_disposable`. */
+    size_t large_size;       /* Bytes of the large rows in the hash table, which go sooner. */
+    size_t rows_size;        /* Bytes of all rows that are not freed, including the dead ones. */
+    struct buf dead;         /* Owned: pointers to rows that wait to be freed. */
     size_t dead_size;
-    size_t hand; /* Of eviction. */
+    size_t hand; /* The hands of eviction: for small, large and disposable rows. */
     size_t large_hand;
-    size_t sweep_at; /* The slots below it have been swept. */
+    size_t disposable_hand;
+    uint64_t sweep_position; /* Only grows. Its low 32 bits are the next hash to be swept. */
+    struct row_slabs slabs;
 };
 
 typedef bool (*row_test_fn)(void *context, struct row *row);
 
-void row_cache_init(struct row_cache *cache, uint64_t hash_seed);
+void row_cache_init(struct row_cache *cache, struct row_cache_options options);
 void row_cache_deinit(struct row_cache *cache);
+
+/* Bytes of the rows, the hash table, and the unused parts of slabs. */
+static inline size_t row_cache_size(const struct row_cache *cache)
+{
+    return cache->rows_size + row_directory_size(&cache->directory) + cache->slabs.size -
+           cache->slabs.used_size;
+}
 
 /* ---- rows ---- */
 
-/* A row that is not in the hash yet; row_set completes it. The caller owns it: row_cache_free. */
+/* A row that is not in the hash table yet. Complete it with row_set, and free it with
+ * row_cache_free. */
 struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size);
-/* The row must keep its row_size. */
+/* Whether row_set may give the row a value of this size, instead of a new row taking its place. */
+bool row_cache_can_reuse(const struct row_cache *cache, const struct row *row, size_t value_size);
+/* The new value must leave row_size as it is. */
 void row_set(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch);
 void row_cache_free(struct row_cache *cache, struct row *row);
-/* Takes over an array of pointers to rows, of `size` bytes together, to be freed bit by bit. */
+/* Takes over rows, to be freed in steps. `rows` is an array of pointers, and `size` the sum of
+ * their row_size. */
 void row_cache_bury(struct row_cache *cache, struct bytes rows, size_t size);
-/* Frees a few of those. */
+/* Frees a few of the buried rows. */
 void row_cache_free_dead(struct row_cache *cache);
-/* Ends a pin, which is a count in the row. */
+/* Ends one pin of the row. */
 void row_unpin(struct row *row);
 
-/* ---- the hash ---- */
+/* ---- the hash table ---- */
 
 uint64_t row_cache_hash(const struct row_cache *cache, struct bytes key);
 /* The slot of the key, or the free one where it would be. Valid until a key is added or removed. */
 struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, struct bytes key);
 /* The key's row, or NULL. Its value is prefetched while the key is compared. */
 struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash, struct bytes key);
-/* Whether adding so many keys would make the hash grow, ... */
-bool row_cache_is_crowded(const struct row_cache *cache, size_t more);
-/* ... which this does. */
-void row_cache_reserve(struct row_cache *cache, size_t more);
-/* Puts the row into the slot of its key, for which there is room. The caller has the old row. */
+/* Puts a complete row into the slot of its key; also call it when the kind of the slot's row has
+ * changed. The caller disposes of the row that was there. */
 void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash, struct row *row);
 /* Starts fetching the slots of these hashes from memory, and then their rows. Returns a bit for
  * each of the hashes, at most 32, that has no row. */
 uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count);
-size_t row_cache_hash_size(const struct row_cache *cache);
 
-/* Moves the hand over a few slots. Rows for which `must_stay` is true are passed over. */
+/* ---- freeing memory; rows for which `must_stay` is true are left alone ---- */
+
+/* Moves the hands of eviction over a few slots. */
 void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context);
-/* Goes on over some slots from `sweep_at`, and removes the rows that `takes` has taken over. True
- * at the end: then every row that was there when `sweep_at` was set to 0 has been tested. */
-bool row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context);
+/* Frees the disposable rows of a few slots: those of deleted, absent and scan-only keys. */
+void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, void *context);
+/* Moves the rows of a draining slab to other slabs, and ends the attempt on it. */
+void row_cache_drain(struct row_cache *cache,
+                     struct row_slab *slab,
+                     row_test_fn must_stay,
+                     void *context);
+/* Tests the rows of one segment, removes those that `takes` has taken over, and advances
+ * `sweep_position`. Once that has grown by ROW_SWEEP_CYCLE, every row that stayed in the hash table
+ * meanwhile has been tested. */
+void row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context);
 
 #endif

@@ -15,12 +15,6 @@
 #define HOT_PART        8
 /* With less a layer would be full before its first row. */
 #define SHARE_MIN 4096
-/* The hash grows beyond this part of the memory only if nothing can be evicted. */
-#define HASH_PART 4
-/* Nor beyond this size, or 12 million keys: the event loop waits while it grows or is swept. */
-#define HASH_SIZE_MAX ((size_t)256 * 1024 * 1024)
-/* Eviction would search long for rows that take less than this part of the memory. */
-#define EVICTABLE_PART 32
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
 #define PREFETCH_COUNT 16
 /* Taken to be freed by deleting a row that no layer has. */
@@ -29,7 +23,7 @@
  */
 #define GRACE_PART 16
 /* Steps of a sweep in each call of write_cache_vacate. */
-#define VACATE_SWEEPS 16
+#define VACATE_SWEEPS 4
 
 _Static_assert(SHARES <= WRITE_CACHE_LAYERS_MAX, "a snapshot holds all unflushed layers");
 
@@ -38,14 +32,14 @@ _Static_assert(SHARES <= WRITE_CACHE_LAYERS_MAX, "a snapshot holds all unflushed
 size_t write_cache_share(const struct write_cache *write_cache)
 {
     const size_t max = write_cache->options.memory_max;
-    const size_t taken = write_cache->pinned_size + row_cache_hash_size(&write_cache->cache);
+    const size_t taken =
+        write_cache->pinned_size + row_directory_size(&write_cache->cache.directory);
     const size_t left = taken < max - max / 4 ? max - taken : max / 4;
     const size_t share = min_u64(left, write_cache->options.unflushed_max) / SHARES;
     return share > SHARE_MIN ? share : SHARE_MIN;
 }
 
-/* The layer that has the row; NULL = none: the engine below has the same. */
-static struct memtable *owner_of(const struct write_cache *write_cache, const struct row *row)
+struct memtable *write_cache_owner_of(const struct write_cache *write_cache, const struct row *row)
 {
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         if (memtable_has(write_cache->layers[i], row)) {
@@ -60,10 +54,17 @@ static struct memtable *owner_of(const struct write_cache *write_cache, const st
     return NULL;
 }
 
+/* The rows of the layer can be evicted and moved from now on. */
+static void release_layer(struct write_cache *write_cache, struct memtable *layer)
+{
+    memtable_release(layer);
+    write_cache->cache.slabs.round++;
+}
+
 static void drop_layer(struct write_cache *write_cache, struct memtable *layer)
 {
     if (!memtable_is_shared(layer)) {
-        memtable_release(layer);
+        release_layer(write_cache, layer);
         return;
     }
     write_cache->pinned = heap_realloc(write_cache->pinned,
@@ -81,50 +82,7 @@ static void release_pinned(struct write_cache *write_cache)
             write_cache->pinned_size += memtable_size(layer);
         } else {
             write_cache->pinned[i - 1] = write_cache->pinned[--write_cache->pinned_count];
-            memtable_release(layer);
-        }
-    }
-}
-
-/* True when the row leaves the hash. One that a snapshot may read goes with its layer. */
-static bool sweep_row(void *context, struct row *row)
-{
-    struct write_cache *write_cache = context;
-    const bool is_vacated = write_cache->sweeping == write_cache->vacating &&
-                            write_cache_is_vacant(write_cache, row_key(row));
-    if (!is_vacated && !memtable_hides(write_cache->sweeping, row)) {
-        return false;
-    }
-    struct memtable *owner = owner_of(write_cache, row);
-    if (owner != NULL) {
-        memtable_retire(owner, row);
-    } else {
-        row_cache_free(&write_cache->cache, row);
-    }
-    return true;
-}
-
-static bool layers_have_ranges(const struct write_cache *write_cache)
-{
-    bool has_ranges = false;
-    for (size_t i = 0; i <= write_cache->sealed_count; i++) {
-        has_ranges |= memtable_has_ranges(write_cache->layers[i]);
-    }
-    return has_ranges;
-}
-
-/* Goes on removing the rows that flushed ranges have deleted. */
-static void sweep_deleted_rows(struct write_cache *write_cache, bool to_the_end)
-{
-    while (write_cache->sweeping != NULL) {
-        if (row_cache_sweep(&write_cache->cache, sweep_row, write_cache)) {
-            write_cache->vacating =
-                write_cache->vacating == write_cache->sweeping ? NULL : write_cache->vacating;
-            memtable_release(write_cache->sweeping);
-            write_cache->sweeping = NULL;
-            write_cache->has_ranges = layers_have_ranges(write_cache);
-        } else if (!to_the_end) {
-            return;
+            release_layer(write_cache, layer);
         }
     }
 }
@@ -133,10 +91,7 @@ static void note_flushed(struct write_cache *write_cache)
 {
     struct memtable *layer = write_cache->layers[write_cache->sealed_count];
     if (memtable_has_ranges(layer)) {
-        sweep_deleted_rows(write_cache, true);
-        (void)memtable_hold(layer);
-        write_cache->sweeping = layer;
-        write_cache->cache.sweep_at = 0;
+        write_cache_begin_sweep(write_cache, layer);
     }
     write_cache_scans_note_flush(&write_cache->scans, layer);
     atomic_fetch_add(&write_cache->below_version, 1);
@@ -151,53 +106,6 @@ static size_t unflushed_memory(const struct write_cache *write_cache)
         size += memtable_size(write_cache->layers[i]);
     }
     return size;
-}
-
-static bool is_in_layer(void *context, struct row *row)
-{
-    return owner_of(context, row) != NULL;
-}
-
-/* Bytes of the rows that layers have, and of all else that those take. */
-struct layer_sizes {
-    size_t rows;
-    size_t rest;
-};
-
-static struct layer_sizes layer_sizes_of(const struct write_cache *write_cache)
-{
-    struct layer_sizes sizes = {0};
-    for (size_t i = 0; i <= write_cache->sealed_count + write_cache->pinned_count; i++) {
-        const struct memtable *layer = i <= write_cache->sealed_count
-                                           ? write_cache->layers[i]
-                                           : write_cache->pinned[i - write_cache->sealed_count - 1];
-        sizes.rows += memtable_rows_size(layer);
-        sizes.rest += memtable_size(layer) - memtable_rows_size(layer);
-    }
-    return sizes;
-}
-
-Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
-{
-    struct row_cache *cache = &write_cache->cache;
-    const size_t max = write_cache->options.memory_max;
-    const struct layer_sizes layers = layer_sizes_of(write_cache);
-    const size_t hash_size = row_cache_hash_size(cache);
-    const bool hash_may_grow = 2 * hash_size <= min_u64(max / HASH_PART, HASH_SIZE_MAX);
-    row_cache_free_dead(cache);
-    while (cache->rows_size > layers.rows + max / EVICTABLE_PART &&
-           (cache->rows_size + layers.rest + hash_size > max ||
-            (!hash_may_grow && row_cache_is_crowded(cache, more)))) {
-        if (cache->dead_size > 0) {
-            row_cache_free_dead(cache);
-        } else {
-            const bool is_at_key_limit = hash_size >= HASH_SIZE_MAX &&
-                                         row_cache_is_crowded(cache, cache->key_count / FULL_PART);
-            write_cache->full_key_count = is_at_key_limit ? 0 : cache->key_count;
-            write_cache->stats.evictions++;
-            row_cache_evict(cache, is_in_layer, write_cache);
-        }
-    }
 }
 
 static bool may_seal(const struct write_cache *write_cache)
@@ -275,7 +183,9 @@ int write_cache_advance(struct write_cache *write_cache, bool wait)
     if (write_cache->failure != Q_OK) {
         return write_cache->failure;
     }
-    sweep_deleted_rows(write_cache, write_cache->sweeping != NULL && is_due(write_cache));
+    if (write_cache->sweep_count > 0 && write_cache->stats.written >= write_cache->sweep_due_at) {
+        write_cache_sweep(write_cache);
+    }
     release_pinned(write_cache);
     if ((is_due(write_cache) && may_seal(write_cache)) ||
         (write_cache->wants_flush && write_cache->sealed_count == 0)) {
@@ -307,6 +217,10 @@ static size_t freed_by(const struct write_cache *write_cache,
     const bool is_put = operation->kind == ENGINE_PUT;
     if (is_put && (!write_cache->has_read_large || operation->value.size >= LARGE_SIZE / 4)) {
         return 0;
+    }
+    const struct write_cache_options *options = &write_cache->options;
+    if (old == NULL && options->is_scan_only != NULL && options->is_scan_only(operation->key)) {
+        return is_put ? 0 : operation->key.size;
     }
     if (old == NULL) {
         return is_put || write_cache_hides(write_cache, operation->key, NULL) ? 0
@@ -349,7 +263,6 @@ Q_FLATTEN static void write_few(struct write_cache *write_cache,
         update_gaps(&write_cache->scans, operations, count);
     }
     write_cache_evict(write_cache, count);
-    row_cache_reserve(&write_cache->cache, count);
     uint64_t hashes[PREFETCH_COUNT];
     for (size_t i = 0; i < count; i++) {
         hashes[i] = row_cache_hash(&write_cache->cache, operations[i].key);
@@ -368,7 +281,7 @@ Q_FLATTEN static void write_few(struct write_cache *write_cache,
         struct row_slot *slot = row_cache_find(&write_cache->cache, hashes[i], o->key);
         write_cache->stats.freed += freed_by(write_cache, o, slot->row);
         memtable_put(write_cache->layers[0], o, hashes[i], slot,
-                     slot->row != NULL ? owner_of(write_cache, slot->row) : NULL);
+                     slot->row != NULL ? write_cache_owner_of(write_cache, slot->row) : NULL);
     }
     layer_lock_leave(&write_cache->lock);
 }
@@ -452,9 +365,7 @@ static void write_cache_close(struct engine *engine)
     if (write_cache->flushing != NULL) {
         (void)flusher->finish(flusher->context, FLUSHER_NOW, &write_cache->failure);
     }
-    if (write_cache->sweeping != NULL) {
-        memtable_release(write_cache->sweeping);
-    }
+    write_cache_end_sweeps(write_cache);
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         memtable_release(write_cache->layers[i]);
     }
@@ -500,7 +411,10 @@ struct engine *write_cache_new(struct engine *below, const struct write_cache_op
         min_u64(options->memory_max, write_cache->options.unflushed_max) / GRACE_PART;
     write_cache->scans.gaps.rows_min = options->gap_rows_min;
     write_cache->scans.gaps_below.rows_min = options->gap_rows_min;
-    row_cache_init(&write_cache->cache, options->hash_seed);
+    row_cache_init(&write_cache->cache,
+                   (struct row_cache_options){.hash_seed = options->hash_seed,
+                                              .uses_slabs = options->uses_slabs,
+                                              .is_scan_only = options->is_scan_only});
     write_cache->layers[0] = memtable_new(&write_cache->cache, NULL);
     return &write_cache->engine;
 }
@@ -512,8 +426,8 @@ struct write_cache_stats write_cache_stats(const struct engine *engine)
     stats.seeks = write_cache->scans.seeks;
     stats.rows = write_cache->scans.rows;
     stats.skipped = write_cache->scans.skipped;
-    stats.memory = write_cache->cache.rows_size + row_cache_hash_size(&write_cache->cache) +
-                   layer_sizes_of(write_cache).rest;
+    stats.memory = write_cache_memory(write_cache);
+    stats.is_moving_rows = row_slabs_can_retry(&write_cache->cache.slabs);
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         stats.unflushed += memtable_written_size(write_cache->layers[i]);
     }
@@ -521,19 +435,6 @@ struct write_cache_stats write_cache_stats(const struct engine *engine)
         stats.dirty_layers = write_cache->sealed_count + memtable_is_dirty(write_cache->layers[0]);
     }
     return stats;
-}
-
-void write_cache_poll(struct engine *engine)
-{
-    (void)write_cache_advance(write_cache_of(engine),
-                              false); /* A failure stays, for the next write. */
-    write_cache_evict(write_cache_of(engine), 0);
-}
-
-void write_cache_resize(struct engine *engine, size_t memory_max)
-{
-    write_cache_of(engine)->options.memory_max = memory_max;
-    write_cache_poll(engine);
 }
 
 bool write_cache_is_stalled(struct engine *engine)
@@ -564,6 +465,7 @@ int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to
     int err = write_cache_advance(write_cache, false);
     for (size_t i = 0; err == Q_OK && write_cache->vacating != NULL && (wait || i < VACATE_SWEEPS);
          i++) {
+        write_cache_sweep(write_cache);
         err = write_cache_advance(write_cache, wait);
     }
     return err == Q_OK && write_cache->vacating != NULL ? Q_EAGAIN : err;

@@ -42,6 +42,12 @@ struct write_cache_options {
     size_t memory_max;
     size_t unflushed_max; /* Unless 0, the layers together get no more than this part of that. */
     uint64_t hash_seed;   /* Secret, so that no client can choose keys that collide. */
+    /* Allocate rows from slabs (store/cache/row_slabs.h), so that eviction frees whole pages. They
+     * take a few MiB however few rows there are. */
+    bool uses_slabs;
+    /* Whether a key is read only by scans, so that its flushed row is not worth keeping. May be
+     * NULL. */
+    bool (*is_scan_only)(struct bytes key);
     struct flusher flusher;
     uint64_t gap_rows_min; /* For tests: replaces GAP_ROWS_MIN (store/cache/gaps.h) unless 0. */
 };
@@ -62,6 +68,7 @@ struct write_cache_stats {
     uint64_t skipped;         /* Deleted rows that scans have stepped over. */
     size_t unflushed;         /* Bytes of keys and values. */
     size_t dirty_layers;      /* The flushes that those need; 0 after one has failed. */
+    bool is_moving_rows; /* write_cache_maintain can free slabs that had to wait for a flush. */
     size_t freed; /* A guess of the bytes that the writes to the active layer make obsolete. */
 };
 
@@ -82,6 +89,8 @@ uint64_t write_cache_below_version(struct engine *engine);
 void write_cache_offer(struct engine *engine, struct write_cache_offer row);
 /* Takes note of a flush that has ended and starts the next, as a write would. */
 void write_cache_poll(struct engine *engine);
+/* Makes one short step of the work that returns memory after deletions. True if more is left. */
+bool write_cache_maintain(struct engine *engine);
 /* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */
 void write_cache_resize(struct engine *engine, size_t memory_max);
 /* True when a write would wait for the flusher, which is hurried then. After false, several

@@ -16,8 +16,12 @@ Q_NOINLINE bool write_cache_ranges_hide(const struct write_cache *write_cache,
             return true;
         }
     }
-    return row != NULL && write_cache->sweeping != NULL &&
-           memtable_hides(write_cache->sweeping, row);
+    for (size_t i = 0; row != NULL && i < write_cache->sweep_count; i++) {
+        if (memtable_hides(write_cache->sweeps[i].layer, row)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static struct engine_value pin(struct row *row)
@@ -45,7 +49,6 @@ static struct row *cache_row(struct write_cache *write_cache,
 {
     struct row_cache *cache = &write_cache->cache;
     write_cache_evict(write_cache, 1);
-    row_cache_reserve(cache, 1);
     struct row *row = row_cache_new_row(cache, key, value.size);
     row_set(row, kind, value, memtable_epoch(write_cache->layers[0]));
     row_cache_put(cache, row_cache_find(cache, hash, key), hash, row);

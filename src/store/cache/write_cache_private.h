@@ -1,5 +1,4 @@
-/* The state of the table (store/cache/write_cache.h), shared by write_cache.c and
- * write_cache_get.c. */
+/* The state of the write-back cache (store/cache/write_cache.h), shared by its source files. */
 #ifndef Q_STORE_CACHE_WRITE_CACHE_PRIVATE_H
 #define Q_STORE_CACHE_WRITE_CACHE_PRIVATE_H
 
@@ -13,6 +12,12 @@
 /* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
 #define LARGE_SIZE 1024
 
+/* A flushed layer whose deleted ranges may still hide rows of the cache. */
+struct layer_sweep {
+    struct memtable *layer; /* Held, and so among the pinned layers. */
+    uint64_t end_position;  /* The row cache's sweep_position at which no such row is left. */
+};
+
 struct write_cache {
     struct engine engine; /* First, so that a struct engine is a struct write_cache. */
     struct engine *below;
@@ -24,18 +29,19 @@ struct write_cache {
     struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
     struct memtable **pinned;  /* Owned array, each held: flushed, but a snapshot reads it. */
     size_t pinned_count;
-    size_t pinned_size; /* Their bytes. */
-    /* Held, and pinned: flushed, but the cache may still have rows that its ranges hide. */
-    struct memtable *sweeping;
-    struct buf vacant_from;          /* Owned, like the next: the range of write_cache_vacate. */
-    struct buf vacant_to;            /* Empty = there is none. */
+    size_t pinned_size;         /* Their bytes. */
+    struct layer_sweep *sweeps; /* Owned array, oldest first. */
+    size_t sweep_count;
+    uint64_t sweep_due_at;  /* The value of stats.written at which writes advance the sweep. */
+    struct buf vacant_from; /* Owned, like the next: the range of write_cache_vacate. */
+    struct buf vacant_to;   /* Empty = there is none. */
     const struct memtable *vacating; /* The layer with its deletion, until that is swept. */
     bool wants_flush;                /* Of the active one, as soon as the flusher is free. */
     bool is_stalled;
-    bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
+    bool has_ranges;     /* False only if no unflushed or unswept layer has a range. */
     bool has_read_large; /* Since the last write. */
     int failure;
-    size_t full_key_count; /* At the last eviction, if more memory would have avoided it; else 0. */
+    size_t full_key_count; /* The number of keys at the last eviction; 0 = there was none. */
     size_t grace_size;
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
     _Atomic uint64_t below_version;
@@ -54,12 +60,28 @@ static inline struct write_cache *write_cache_of(struct engine *engine)
 /* The size at which a layer is sealed. The hash, and what snapshots keep alive, make the layers
  * smaller, down to a quarter. */
 size_t write_cache_share(const struct write_cache *write_cache);
-/* Frees rows that no layer has until the memory is within its bound, and the hash takes `more` keys
- * without growing beyond its part. */
-void write_cache_evict(struct write_cache *write_cache, size_t more);
+/* The layer that has the row. NULL = none has, so the engine below has the same value. */
+struct memtable *write_cache_owner_of(const struct write_cache *write_cache, const struct row *row);
 /* Takes note of a job that has ended (`wait` until it has), seals what is due and may be, and
  * starts the next job. Returns the failure of any flush so far. */
 int write_cache_advance(struct write_cache *write_cache, bool wait);
+
+/* ---- write_cache_memory.c ---- */
+
+/* Frees rows that no layer has until the memory is within its limit. `more` is the number of rows
+ * that the caller is about to add. */
+void write_cache_evict(struct write_cache *write_cache, size_t more);
+/* Bytes of the rows, the hash table and the layers. */
+size_t write_cache_memory(const struct write_cache *write_cache);
+
+/* ---- write_cache_sweep.c ---- */
+
+/* Queues a layer with deleted ranges that has just been flushed. */
+void write_cache_begin_sweep(struct write_cache *write_cache, struct memtable *layer);
+/* Makes one step, if a layer is queued. */
+void write_cache_sweep(struct write_cache *write_cache);
+/* Releases the queued layers, when the cache is closed. */
+void write_cache_end_sweeps(struct write_cache *write_cache);
 
 /* ---- write_cache_get.c ---- */
 

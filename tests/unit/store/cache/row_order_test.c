@@ -22,7 +22,6 @@ static struct row *draw_row(struct row_cache *cache, struct prng *prng)
 /* The cache owns the newest row of each key. */
 static void put_row(struct row_order *order, struct row_cache *cache, struct row *row)
 {
-    row_cache_reserve(cache, 1);
     const uint64_t hash = row_cache_hash(cache, row_key(row));
     struct row_slot *slot = row_cache_find(cache, hash, row_key(row));
     if (slot->row == NULL) {
@@ -34,6 +33,12 @@ static void put_row(struct row_order *order, struct row_cache *cache, struct row
     row_cache_put(cache, slot, hash, row);
 }
 
+static bool require_in_order(void *order, struct row *row)
+{
+    REQUIRE(row_order_at(order, row_order_seek(order, row_key(row))) == row);
+    return false;
+}
+
 TEST(rows_come_in_the_order_of_their_keys_and_each_is_found_however_often_they_are_merged)
 {
     for (uint32_t period = 1; period <= 10 * ROW_COUNT; period *= 30) {
@@ -41,7 +46,7 @@ TEST(rows_come_in_the_order_of_their_keys_and_each_is_found_however_often_they_a
         struct row_cache cache;
         struct row_order order = {0};
         prng_init(&prng, period);
-        row_cache_init(&cache, period);
+        row_cache_init(&cache, (struct row_cache_options){.hash_seed = period});
         for (size_t i = 0; i < ROW_COUNT; i++) {
             put_row(&order, &cache, draw_row(&cache, &prng));
             if (i % period == 0) {
@@ -57,10 +62,8 @@ TEST(rows_come_in_the_order_of_their_keys_and_each_is_found_however_often_they_a
             at = row_order_next(&order, at);
             EXPECT(bytes_compare(before, row_key(row_order_at(&order, at))) < 0);
         }
-        for (size_t i = 0; i < cache.slot_count; i++) {
-            const struct row *row = cache.slots[i].row;
-            REQUIRE(row == NULL ||
-                    row_order_at(&order, row_order_seek(&order, row_key(row))) == row);
+        for (uint64_t end = cache.sweep_position + ROW_SWEEP_CYCLE; cache.sweep_position < end;) {
+            row_cache_sweep(&cache, require_in_order, &order);
         }
         row_order_deinit(&order);
         row_cache_deinit(&cache);
