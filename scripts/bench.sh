@@ -52,6 +52,8 @@ refill        CPU time, memory and disk for sending and receiving one snapshot
     tests/bench/refill.py test-all quorate
 replicas      the replica manager with full replication and consistent hashing, with a chart
     tests/bench/replicas.py chart quorate
+resident      data in and beyond memory: rates, bytes for a key and pauses, beside peers
+    tests/bench/resident.py bench quorate loadgen template_load delay_relay
 restart       start-up time with 1,000,000 keys, and when lagging in 300 shards
     tests/bench/restart.py test-all quorate tools
 rolling       longest wait of the other nodes' clients in 20 restarts under expensive writes
