@@ -1,5 +1,6 @@
 #include "front/memory_limit.h"
 
+#include "base/min_max.h"
 #include "front/session/session.h"
 #include "front/stats/metrics.h"
 
@@ -14,7 +15,10 @@ bool memory_limit_is_reached(struct front *front)
     }
     const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
     if (now_ms >= settings->measure_at_ms) {
-        settings->memory_used = front->metrics->process_usage().allocated_bytes;
+        const struct metrics *metrics = front->metrics;
+        const uint64_t shrinkable =
+            metrics->shrinkable_memory != NULL ? metrics->shrinkable_memory(metrics->context) : 0;
+        settings->memory_used = minus_u64(metrics->process_usage().allocated_bytes, shrinkable);
         settings->measure_at_ms = now_ms + MEASURE_EVERY_MS;
     }
     return settings->memory_used > settings->memory_max;

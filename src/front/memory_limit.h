@@ -1,5 +1,6 @@
-/* CONFIG SET maxmemory, with the policy noeviction: while the `used_memory` of INFO is above it,
- * this node refuses its RESP clients' commands that add data. */
+/* CONFIG SET maxmemory, with the policy noeviction. The server shrinks its caches to stay below the
+ * limit. While the `used_memory` of INFO would exceed it even without them, this node refuses its
+ * RESP clients' commands that add data. */
 #ifndef Q_FRONT_MEMORY_LIMIT_H
 #define Q_FRONT_MEMORY_LIMIT_H
 

@@ -8,6 +8,7 @@
 #include "node/context/identity.h"
 #include "server/config/cell_config.h"
 #include "server/memory/allocator.h"
+#include "server/memory/row_limit.h"
 #include "server/probe.h"
 #include "server/server_private.h"
 #include "server/standby.h"
@@ -23,6 +24,7 @@ struct process {
     struct server *cells[PROCESS_CELLS_MAX]; /* Owned, until a thread has it; NULL = it has left. */
     uint64_t nonces[PROCESS_CELLS_MAX];      /* read_nonce, also of cells that are not started. */
     atomic_uint compaction_reasons;
+    struct process_memory memory;
 };
 
 static void log_as(const struct config *config, size_t cell)
@@ -157,7 +159,8 @@ static int open_cell(struct process *process, size_t cell, char *error, size_t e
                                        .exchange = process->exchange,
                                        .cell = cell,
                                        .nonces = process->nonces,
-                                       .compaction_reasons = &process->compaction_reasons};
+                                       .compaction_reasons = &process->compaction_reasons,
+                                       .memory = &process->memory};
     if (cell > 0 && process->nonces[0] == 0) {
         (void)snprintf(error, error_size, "the identity file of the first cell cannot be read");
         return Q_EIO;
@@ -258,7 +261,7 @@ static void *run_cell(void *context)
     struct server *server = context;
     log_as(&server->config, server->place.cell);
     struct allocator_trimmer *trimmer = NULL; /* With a budget, the first cell's serves all. */
-    if (server->place.process->memory.trim_size == 0) {
+    if (server->place.process->memory.size == 0) {
         allocator_take_own_arena();
         trimmer = allocator_trimmer_new(server->loop, 0);
     }
@@ -286,7 +289,7 @@ void process_run(struct process *process, const struct server_hooks *hooks)
     struct probe *may_stop =
         probe_new_may_stop(first->loop, process->config.probe_socket, first->node);
     struct allocator_trimmer *trimmer =
-        allocator_trimmer_new(first->loop, process->config.memory.trim_size);
+        allocator_trimmer_new(first->loop, process->config.memory.size);
     log_as(&process->config, 0);
     server_run(first);
     allocator_trimmer_free(trimmer);

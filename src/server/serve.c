@@ -223,10 +223,9 @@ static void log_memory(const struct config *config)
               memory->block_cache, memory->log, (unsigned long long)config->node.log_keep_bytes,
               config->client_memory_max, memory->requests, memory->log_pending, memory->peer_queue,
               memory->changes, (unsigned long long)config->node.value_size_max,
-              config->connections_max, memory->read_cache);
+              config->connections_max, memory->rows - config->table_memory);
     const uint64_t parts = (uint64_t)config->table_memory + memory->block_cache + memory->log +
-                           config->client_memory_max + memory->requests + memory->log_pending +
-                           memory->read_cache;
+                           config->client_memory_max + memory->requests + memory->log_pending;
     if (parts > memory->size) {
         log_event(LOG_WARN, "memory_overcommitted", "bytes=%llu parts=%llu reason=\"%s\"",
                   (unsigned long long)memory->size, (unsigned long long)parts,
@@ -263,7 +262,7 @@ static int run(struct invocation *invocation, const struct config *config)
         log_event(LOG_WARN, "insecure", "reason=\"%s\"",
                   "--insecure: ports may be reachable without TLS or without a password");
     }
-    allocator_configure(config->memory.trim_size);
+    allocator_configure(config->memory.size);
     struct process *process = NULL;
     char error[1024];
     const int result = open_process(config, &process, error, sizeof error);

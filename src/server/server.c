@@ -1,6 +1,7 @@
 #include "server/server.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
@@ -9,6 +10,7 @@
 #include "compat/common/node/force_single_node.h"
 #include "compat/common/server/console_profiles.h"
 #include "core/cluster/processes.h"
+#include "db/machine/keys.h"
 #include "db/machine/memory/meter.h"
 #include "front/acl/directory.h"
 #include "front/broadcast_receiver.h"
@@ -153,6 +155,7 @@ static void run_turn(void *context)
     node_turn(server->node);
     front_turn(&server->front);
     memory_host_turn(server);
+    row_limit_turn(server, began_us / 1000);
     if (group_commit_is_on(server->node->groups)) {
         loop_yield(server->loop); /* The clients and peers that it polls for may share its core. */
     }
@@ -199,7 +202,7 @@ static uint64_t next_deadline(void *context)
     const uint64_t node_ms = inner_ms < front_ms ? inner_ms : front_ms;
     const uint64_t stop_ms = server_stop_deadline(server);
     const uint64_t alone_ms = server_alone_deadline(server);
-    const uint64_t own_ms = stop_ms < alone_ms ? stop_ms : alone_ms;
+    const uint64_t own_ms = min_u64(min_u64(stop_ms, alone_ms), row_limit_deadline(server));
     const uint64_t at_ms = node_ms < own_ms ? node_ms : own_ms;
     server_expect_turn(server, at_ms);
     return at_ms;
@@ -254,6 +257,7 @@ static void fill_front(struct server *server)
     server->metrics.print_process = server_print_process;
     server->metrics.process_usage = allocator_process_usage;
     server->metrics.release_memory = allocator_release;
+    server->metrics.shrinkable_memory = row_limit_shrinkable;
     server->metrics.client_traffic = server_client_traffic;
     server->metrics.context = server;
     server->metrics.history = front_history_new(clock_wall_ms(), front->started_at_ms);
@@ -334,11 +338,13 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                             .level0_rows_max = budget->compaction_rows};
     const int result = rocks_open_below_cache(path, &settings, &server->rocks, error, error_size);
     if (result == Q_OK) {
-        const struct write_cache_options options = {
-            .memory_max = server->config.table_memory + budget->read_cache,
-            .unflushed_max = budget->read_cache > 0 ? server->config.table_memory : 0,
-            .hash_seed = hash_seed,
-            .flusher = flush_thread_init(&server->flush_thread)};
+        const struct write_cache_options options = {.memory_max = budget->rows,
+                                                    .unflushed_max = server->config.table_memory,
+                                                    .uses_slabs = budget->rows >= ROW_LIMIT_LARGE,
+                                                    .is_scan_only = storage_key_is_scan_only,
+                                                    .hash_seed = hash_seed,
+                                                    .flusher =
+                                                        flush_thread_init(&server->flush_thread)};
         server->table = write_cache_new(server->rocks, &options);
         server->recent_misses = (struct recent_misses){0};
         server->table->ingester =
@@ -375,6 +381,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     if (result != Q_OK) {
         return result;
     }
+    row_limit_init(server);
     memory_host_init(server);
     server->files = os_files_new(server->config.data_directory);
     server->env = (struct env){

@@ -28,6 +28,7 @@ struct server_place {
     size_t cell;                     /* From 0. */
     const uint64_t *nonces;          /* Borrowed; of each cell's directory. Fixed once they run. */
     atomic_uint *compaction_reasons; /* Borrowed; see struct rocks_settings. */
+    struct process_memory *memory;   /* Borrowed. */
 };
 
 /* Opens the data directory, recovers, and listens to peers. The caller owns the result:

@@ -17,6 +17,7 @@
 #include "server/directory/storage_watch.h"
 #include "server/memory/memory_host.h"
 #include "server/memory/recent_misses.h"
+#include "server/memory/row_limit.h"
 #include "server/server.h"
 #include "server/stats/history_recorder.h"
 #include "server/threads/exchange.h"
@@ -79,6 +80,7 @@ struct server {
     struct recent_misses recent_misses;
     struct storage_watch storage;
     struct memory_host memory;
+    struct row_limit row_limit;
     struct node *node;
     struct env env;
     struct front front;

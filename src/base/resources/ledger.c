@@ -9,10 +9,15 @@
  * that is flushed meanwhile adds to the memory of that compaction. */
 #define SMALL_ROOM_PART 16
 /* An account keeps this part of its size, or the second one while a command wants memory. For that,
- * no account counts as larger than the third part of the capacity. */
+ * no account counts as larger than the third part of the capacity, or than ACCOUNT_MAX. */
 #define FLOOR_PART        4
 #define URGENT_FLOOR_PART 16
 #define ACCOUNT_PART      5
+#define ACCOUNT_MAX       ((uint64_t)48 * 1024 * 1024)
+/* The write-back cache keeps this part of the capacity while a command writes its result there.
+ * With less, the result would be flushed in hundreds of tiny files, and compacted again and again.
+ */
+#define SPILL_PART 10
 /* The limits leave this part of the capacity for growth between two ticks. A compaction of that
  * size may run beside any command. */
 #define SLACK_PART       32
@@ -117,12 +122,27 @@ static void measure_resident(struct memory_ledger *ledger, uint64_t allocated)
     }
 }
 
+static bool has_spilling_grant(const struct memory_ledger *ledger)
+{
+    for (size_t i = 0; i < ledger->claim_count; i++) {
+        if (ledger->claims[i].is_granted && ledger->claims[i].spills) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static uint64_t floor_of(const struct memory_ledger *ledger, size_t id)
 {
     if (id == LEDGER_COMPACTION) {
         return ledger->capacity / SLACK_PART;
     }
-    return min_u64(ledger->accounts[id].max, ledger->capacity / ACCOUNT_PART) /
+    if (id == LEDGER_WRITE_CACHE && has_spilling_grant(ledger)) {
+        return min_u64(ledger->accounts[id].max,
+                       min_u64(ledger->capacity / SPILL_PART, ACCOUNT_MAX));
+    }
+    return min_u64(ledger->accounts[id].max,
+                   min_u64(ledger->capacity / ACCOUNT_PART, ACCOUNT_MAX)) /
            (ledger->terms.is_urgent ? URGENT_FLOOR_PART : FLOOR_PART);
 }
 
@@ -182,7 +202,7 @@ static void rebalance_accounts(struct memory_ledger *ledger, uint64_t beside)
     compaction->is_draining = waiter != NULL && (is_compaction_over(ledger) ||
                                                  ledger->accounts[LEDGER_CLIENTS].is_draining);
     if (compaction->is_draining) {
-        set_limits(ledger, held + ledger->room, LEDGER_COMPACTION + 1);
+        set_limits(ledger, held + ledger->room_min, LEDGER_COMPACTION + 1);
     }
     set_terms(ledger, held, waiter != NULL);
     ledger->host.sync(ledger->host.context);
@@ -248,6 +268,15 @@ static void follow_waiter(struct memory_ledger *ledger,
     ledger->draining_for = is_next ? waiter->id : 0;
 }
 
+/* Commands may take half of the unused memory without a claim, so the room shrinks as caches fill.
+ */
+static void set_room(struct memory_ledger *ledger)
+{
+    const uint64_t used = used_from(ledger, 0) + with_rounding(granted_bytes(ledger));
+    const uint64_t unused = minus_u64(ledger->capacity - ledger->capacity / SLACK_PART, used);
+    ledger->room = max_u64(ledger->room_min, min_u64(unused / 2, ledger->room_max));
+}
+
 void ledger_open(struct memory_ledger *ledger,
                  uint64_t capacity,
                  uint64_t command_max,
@@ -255,6 +284,8 @@ void ledger_open(struct memory_ledger *ledger,
 {
     *ledger = (struct memory_ledger){.capacity = capacity,
                                      .room = command_max / LEDGER_ROOM_PART,
+                                     .room_min = command_max / LEDGER_ROOM_PART,
+                                     .room_max = command_max / LEDGER_ROOM_PART,
                                      .host = host,
                                      .terms = COMPACTION_UNLIMITED};
     for (size_t i = 0; i < LEDGER_ACCOUNT_COUNT; i++) {
@@ -276,7 +307,8 @@ void ledger_tick(struct memory_ledger *ledger, uint64_t now_ms)
         measure_resident(ledger, 0);
     }
     ledger->taken = 0;
-    rebalance_accounts(ledger, ledger->room);
+    set_room(ledger);
+    rebalance_accounts(ledger, ledger->room_min);
     if (waiter != NULL) {
         (void)try_grant(ledger, waiter); /* Its owner polls. */
     }
@@ -372,6 +404,14 @@ bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id)
     claim->is_granted = false;
     ledger->compaction_due_ms = max_u64(ledger->tick_at_ms, 1);
     return true;
+}
+
+void ledger_note_spill(struct memory_ledger *ledger, ledger_claim_id id)
+{
+    struct ledger_claim *claim = find_claim(ledger, id);
+    if (claim != NULL) {
+        claim->spills = true;
+    }
 }
 
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id)

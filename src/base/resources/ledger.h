@@ -1,7 +1,7 @@
 /* The memory ledger of a node (docs/decisions/0161-memory-ledger.md). Pure, and for one thread.
  *
  * Caches, buffers and compactions each have an account. Its owner reports what it uses, and keeps
- * to the limit that the ledger gives it. The limits leave `room` bytes for any command.
+ * to the limit that the ledger gives it. The limits leave `room_min` bytes for any command.
  *
  * A larger command makes a claim. The ledger lowers the limits, and grants claims in order: when
  * one fits, or when nothing more can be freed for it. So the ledger delays, and never refuses.
@@ -64,6 +64,7 @@ struct ledger_claim {
     uint64_t bytes;
     uint32_t idle_ticks;
     bool is_granted;
+    bool spills; /* See ledger_note_spill. */
 };
 
 /* What compactions may do. They run in another thread (store/rocks/compaction_gate.h). */
@@ -86,7 +87,9 @@ struct ledger_host {
 /* Zeroed = there is no budget, and every claim is granted. */
 struct memory_ledger {
     uint64_t capacity;
-    uint64_t room;
+    uint64_t room; /* What any command may take now, from `room_min` to `room_max`. */
+    uint64_t room_min;
+    uint64_t room_max;
     struct ledger_host host;
     struct ledger_account accounts[LEDGER_ACCOUNT_COUNT];
     struct compaction_terms terms;
@@ -104,7 +107,8 @@ struct memory_ledger {
     uint64_t waits_total;
 };
 
-/* `command_max` is the most that a command may take. The caller then sets each account's `max`. */
+/* `command_max` is the most that a command may take. The caller then sets each account's `max`, and
+ * may lower `room_min`. */
 void ledger_open(struct memory_ledger *ledger,
                  uint64_t capacity,
                  uint64_t command_max,
@@ -119,7 +123,7 @@ uint64_t ledger_limit(const struct memory_ledger *ledger,
                       uint64_t usual);
 const char *ledger_account_name(enum ledger_account_id id);
 
-/* Any command may take this part of the command limit without a reservation. */
+/* While memory is unused, any command may take this part of the command limit without a claim. */
 #define LEDGER_ROOM_PART 4
 
 /* What the command with this claim, which may be 0, can take without asking. */
@@ -137,6 +141,9 @@ bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id);
 /* For a command that can pause. If its grant holds a compaction back, the claim waits again, behind
  * that compaction, and the result is true. */
 bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id);
+/* The command writes its result to the write-back cache as it builds it, and has claimed less than
+ * its limit so that the cache can keep some memory. An unknown claim is fine. */
+void ledger_note_spill(struct memory_ledger *ledger, ledger_claim_id id);
 /* An unknown claim is fine. */
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id);
 /* Frees what can go at once, for a step that cannot wait. */

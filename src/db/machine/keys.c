@@ -43,6 +43,12 @@ Q_FLATTEN Q_NOINLINE uint64_t key_place(struct bytes key)
     return (uint64_t)slot_of_key(key) << KEY_PLACE_HASH_BITS | hash;
 }
 
+bool storage_key_is_scan_only(struct bytes storage_key)
+{
+    return storage_key.size > sizeof(group_id) &&
+           storage_key.data[sizeof(group_id)] == SPACE_EXPIRY;
+}
+
 void storage_key_space(struct storage_key *out, group_id group, enum space space)
 {
     out->size = 0;

@@ -124,6 +124,8 @@ void storage_key_dependencies(struct storage_key *out, group_id group);
 /* The first possible row of a hash slot in KEY, ELEMENT or ID; SLOT_COUNT for the end of the space.
  */
 void storage_key_slot(struct storage_key *out, group_id group, enum space space, uint16_t slot);
+/* Whether the row is in the EXPIRY index, which only scans read. */
+bool storage_key_is_scan_only(struct bytes storage_key);
 /* The start of a space; SPACE_END for the end of the group. */
 void storage_key_space(struct storage_key *out, group_id group, enum space space);
 /* Takes a KEY storage key apart; the key is borrowed from it. False when malformed. */

@@ -45,6 +45,8 @@ struct metrics {
     struct process_usage (*process_usage)(void); /* NULL = not known. */
     struct client_traffic (*client_traffic)(void *context); /* Likewise. */
     void (*release_memory)(void);                           /* For MEMORY PURGE. May be NULL. */
+    /* Bytes of `allocated_bytes` that caches give back under maxmemory. May be NULL. */
+    uint64_t (*shrinkable_memory)(void *context);
     /* Appends what only the process knows. */
     void (*print_process)(void *context, struct buf *out);
     void *context;

@@ -53,6 +53,7 @@ struct node_context {
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
+    uint64_t log_keep_limit; /* From log_memory_limit_keep. */
     uint64_t log_memory;     /* Of the logs of replicas and copies (log_memory.h). */
     uint64_t log_due_ms;     /* When the last large write of the log should be complete. */
     uint64_t busy_until_ms;  /* See node/raft/stall_keepalive.h. */

@@ -1,5 +1,6 @@
 #include "node/context/log_memory.h"
 
+#include "base/min_max.h"
 #include "node/context/context.h"
 
 /* Smaller rings are not worth shrinking. */
@@ -11,6 +12,16 @@ struct log_memory_stats log_memory_stats(const struct node_context *ctx)
 {
     return (struct log_memory_stats){.size = ctx->log_memory,
                                      .stalls = ctx->counters.log_memory_stalls};
+}
+
+uint64_t log_memory_keep(const struct node_context *ctx)
+{
+    return min_nonzero(ctx->options.log_keep_bytes, ctx->log_keep_limit);
+}
+
+void log_memory_limit_keep(struct node_context *ctx, uint64_t bytes)
+{
+    ctx->log_keep_limit = bytes;
 }
 
 bool log_is_over_memory(const struct node_context *ctx)

@@ -72,6 +72,7 @@ static void divide_budgets(struct config *config)
     memory_budget_divide(&config->memory, count);
     config->client_memory_max /= count;
     config->table_memory = larger(config->table_memory / count, BUDGET_MIN);
+    config->memory.rows = larger(config->memory.rows, config->table_memory);
     config->node.log_retain_min /= count;
     config->node.log_keep_bytes = larger(config->node.log_keep_bytes / count, BUDGET_MIN);
     config->node.parked_max = larger(config->node.parked_max / count, 1);

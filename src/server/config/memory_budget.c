@@ -38,10 +38,15 @@
 #define SHARE_BULK        4
 #define SHARE_CHANGES     1
 #define SHARE_STREAMS     1
-/* With an explicit budget above this size, the table has SHARE_LARGE_TABLE if its flushed rows are
- * included. With more, the ledger's room for commands would evict them under ordinary writes. */
-#define LARGE_BUDGET      GIB
-#define SHARE_LARGE_TABLE 20
+/* The rows may take three quarters of a budget, if that leaves so much for everything else. */
+#define BESIDE_ROWS_MIN (256 * MIB)
+/* The log and the block cache fill up under any load, so they get less than their shares of a large
+ * budget: these parts of it, but at least these sizes. The log needs no more than LOG_MAX. */
+#define LOG_PART          16
+#define LOG_SMALL         (96 * MIB)
+#define LOG_MAX           (384 * MIB)
+#define BLOCK_CACHE_PART  32
+#define BLOCK_CACHE_SMALL (32 * MIB)
 /* Of the whole budget, for the largest value: it is copied about ten times between the client's
  * socket and a compaction. */
 #define VALUE_PART 32
@@ -57,10 +62,10 @@
 #define BYTES_PER_CLIENT  (48 * KIB)
 #define BYTES_PER_REQUEST (24 * KIB)
 
+/* A budget lowers the default of a setting to `value`, and never raises it. */
 struct setting_share {
     const char *name;
     uint64_t value;
-    uint64_t max; /* To which an explicit budget may raise it; 0 = not above its default. */
 };
 
 static bool is_explicit(const struct options *options)
@@ -106,8 +111,7 @@ static bool apply_share(struct options *options,
         return true;
     }
     const uint64_t usual = options_number(options, share.name);
-    const uint64_t value =
-        min_u64(share.value, is_explicit(options) && share.max > 0 ? share.max : usual);
+    const uint64_t value = min_u64(share.value, usual);
     char text[32];
     if (value % MIB == 0) {
         (void)snprintf(text, sizeof text, "%" PRIu64 "M", value / MIB);
@@ -115,6 +119,20 @@ static bool apply_share(struct options *options,
         (void)snprintf(text, sizeof text, "%" PRIu64, value);
     }
     return value == usual || options_offer(options, share.name, text, "memory budget", error);
+}
+
+/* The memory of the write-back cache with its flushed rows. `size` is the budget; 0 = none. Call it
+ * after the offers, which may lower table-memory. */
+static uint64_t plan_rows(const struct options *options, uint64_t size, bool is_table_set)
+{
+    const uint64_t table = options_number(options, "table-memory");
+    const uint64_t of_host =
+        usable_memory(CGROUP_NO_LIMIT) / 2 / options_number(options, "memory-split");
+    const uint64_t of_budget = min_u64(size / 4 * 3, minus_u64(size, BESIDE_ROWS_MIN));
+    const uint64_t rows = size == 0              ? of_host
+                          : is_explicit(options) ? of_budget
+                                                 : min_u64(of_budget, of_host);
+    return is_table_set ? table : max_u64(rows, table);
 }
 
 bool memory_budget_check(const struct options *options,
@@ -160,9 +178,12 @@ bool memory_budget_plan(struct options *options,
 {
     const uint64_t size = budget_size(options, cgroup_limit);
     const uint64_t cells = options_number(options, "cells");
+    const bool is_table_set =
+        !options_is_default(options, options_find(options->table, "table-memory"));
     if (size == 0) {
-        *out_budget =
-            (struct memory_budget){.source = "none", .block_cache = cells * BLOCK_CACHE_DEFAULT};
+        *out_budget = (struct memory_budget){.source = "none",
+                                             .rows = plan_rows(options, 0, is_table_set),
+                                             .block_cache = cells * BLOCK_CACHE_DEFAULT};
         return true;
     }
     if (!memory_budget_check(options, cgroup_limit, error, error_size)) {
@@ -172,20 +193,17 @@ bool memory_budget_plan(struct options *options,
     const uint64_t for_script = size / SCRIPT_PART > SCRIPT_MIN
                                     ? size / SCRIPT_PART
                                     : min_u64(SCRIPT_MIN, meter_limit_of_budget(size));
+    const uint64_t for_log = min_u64(SHARE_LOG * unit, max_u64(size / LOG_PART, LOG_SMALL));
     const struct setting_share settings[] = {
-        {"table-memory", SHARE_TABLE * unit, GIB},
-        {"log-keep-bytes", SHARE_LOG * unit / LOG_PER_KEPT, GIB},
-        {"client-memory-max", SHARE_CLIENTS * unit, 0},
-        {"value-size-max", size / VALUE_PART, 0},
-        {"script-memory-max", options_switch(options, "scripts") ? for_script : UINT64_MAX, 0},
-        {"clients-max", size / BYTES_PER_CLIENT, 0},
-        {"waiting-max", size / BYTES_PER_REQUEST, 0},
+        {"table-memory", SHARE_TABLE * unit},
+        {"log-keep-bytes", for_log / LOG_PER_KEPT},
+        {"client-memory-max", SHARE_CLIENTS * unit},
+        {"value-size-max", size / VALUE_PART},
+        {"script-memory-max", options_switch(options, "scripts") ? for_script : UINT64_MAX},
+        {"clients-max", size / BYTES_PER_CLIENT},
+        {"waiting-max", size / BYTES_PER_REQUEST},
     };
-    const bool has_read_cache =
-        is_explicit(options) && size > LARGE_BUDGET &&
-        options_is_default(options, options_find(options->table, "table-memory"));
-    const bool is_ample = !is_explicit(options) && size >= MEMORY_AMPLE;
-    for (size_t i = 0; !is_ample && i < sizeof settings / sizeof settings[0]; i++) {
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         if (!apply_share(options, settings[i], (struct option_error){error, error_size})) {
             return false;
         }
@@ -193,13 +211,11 @@ bool memory_budget_plan(struct options *options,
     const uint64_t for_kept = LOG_PER_KEPT * options_number(options, "log-keep-bytes");
     *out_budget = (struct memory_budget){
         .size = size,
-        .trim_size = is_ample ? 0 : size,
         .source = is_explicit(options) ? "setting" : "cgroup",
-        .block_cache = min_u64(SHARE_BLOCK_CACHE * unit,
-                               is_explicit(options) ? size : cells * BLOCK_CACHE_DEFAULT),
-        .read_cache =
-            has_read_cache ? SHARE_LARGE_TABLE * unit - options_number(options, "table-memory") : 0,
-        .log = is_ample ? 0 : max_u64(for_kept, SHARE_LOG * unit),
+        .rows = plan_rows(options, size, is_table_set),
+        .block_cache =
+            min_u64(SHARE_BLOCK_CACHE * unit, max_u64(size / BLOCK_CACHE_PART, BLOCK_CACHE_SMALL)),
+        .log = max_u64(for_kept, min_u64(for_log, LOG_MAX)),
         .command = meter_limit_of_budget(size),
         .requests = min_u64(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
         .log_pending = min_u64(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),
@@ -218,7 +234,7 @@ bool memory_budget_plan(struct options *options,
 void memory_budget_divide(struct memory_budget *budget, size_t cell_count)
 {
     budget->block_cache /= cell_count;
-    budget->read_cache /= cell_count;
+    budget->rows /= cell_count;
     budget->log /= cell_count;
     budget->command /= cell_count;
     budget->requests /= cell_count;

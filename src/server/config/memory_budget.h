@@ -1,9 +1,10 @@
 /* One memory budget for a process, and the sizes of the caches and buffers that follow from it.
  *
- * The budget is --memory, as a size or a percentage, or else the cgroup's limit. Each part gets a
- * share as its largest size, which the ledger may lower (base/resources/ledger.h). A part that has
- * a setting of its own gets its share as that setting's default, so an explicit value wins and
- * --print-config shows the result.
+ * The budget is --memory, as a size or a percentage, or else the cgroup's limit. The rows may take
+ * most of it, or half of the host's memory without a budget. Each other part gets a share as its
+ * largest size, and the ledger lowers the rows' limit by what those parts use
+ * (base/resources/ledger.h). A part that has a setting of its own gets its share as that setting's
+ * default, so an explicit value wins and --print-config shows the result.
  */
 #ifndef Q_SERVER_CONFIG_MEMORY_BUDGET_H
 #define Q_SERVER_CONFIG_MEMORY_BUDGET_H
@@ -13,16 +14,13 @@
 /* The least for a process with one cell, and for each further cell. */
 #define MEMORY_MIN      ((uint64_t)80 * 1024 * 1024)
 #define MEMORY_CELL_MIN ((uint64_t)48 * 1024 * 1024)
-/* A cgroup's limit from here on leaves every default as it is, and the allocator too. */
-#define MEMORY_AMPLE ((uint64_t)4 * 1024 * 1024 * 1024)
 
 /* The parts that have no setting, in bytes; 0 = the part's own default. */
 struct memory_budget {
     uint64_t size;      /* Of the whole process; 0 = there is no budget. */
-    uint64_t trim_size; /* The budget for server/memory/allocator.h; 0 under an ample limit. */
     const char *source; /* "setting", "cgroup" or "none". */
     size_t block_cache; /* Never 0. */
-    size_t read_cache;  /* Added to table-memory, for flushed rows only. */
+    size_t rows;        /* The write-back cache with its flushed rows; at least table-memory. */
     size_t log;         /* Hard limit of the logs in memory. */
     size_t requests;    /* In flight. */
     size_t log_pending;

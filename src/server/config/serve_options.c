@@ -50,7 +50,7 @@ static const struct option_spec specs[] = {
     {"memory", OPTION_MEMORY, false, OPTION_AUTO,
      "memory budget: at least 80M, or a share of the host's memory or the cgroup's limit, such as "
      "50%. It sizes the caches and buffers that you do not set. auto uses the cgroup's limit, and "
-     "0 sets no budget",
+     "0 sets no budget. Without one, data may take half of the host's memory",
      0, (uint64_t)1 << 40, NULL},
     {"print-config", OPTION_SWITCH, true, "false", "print every setting with its origin, and exit",
      0, 0, NULL},
@@ -138,14 +138,15 @@ static const struct option_spec specs[] = {
      (uint64_t)512 << 20, NULL},
 
     {"table-memory", OPTION_SIZE, false, "128M",
-     "size of the cache of recently written or read keys", UINT64_C(65536), (uint64_t)1 << 30,
-     NULL},
+     "memory for writes that are not flushed yet; if set, it also limits all data in memory",
+     UINT64_C(65536), (uint64_t)1 << 30, NULL},
     {"client-memory-max", OPTION_SIZE, false, "512M",
      "memory for all clients' unread replies and incomplete commands; above it, the clients that "
      "have gone longest without reading are disconnected",
      UINT64_C(1048576), (uint64_t)1 << 40, NULL},
     {"memory-split", OPTION_NUMBER, false, "1",
-     "number of node processes that share --memory evenly; `quorate dev` and the profile replicas "
+     "number of node processes that share --memory, or the host, evenly; `quorate dev` and the "
+     "profile replicas "
      "set it",
      1, CLUSTER_NODES_MAX, NULL},
     {"log-keep-bytes", OPTION_SIZE, false, "64M",

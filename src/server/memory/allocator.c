@@ -1,5 +1,6 @@
 #include "server/memory/allocator.h"
 
+#include "base/min_max.h"
 #include "base/os/buf.h"
 #include "base/os/heap.h"
 
@@ -18,6 +19,10 @@
 #define LOOK_EVERY_MS 50
 /* An empty buffer of the log or of a peer keeps at most this part of the budget. */
 #define KEPT_BUFFER_PART 256
+/* A process is near its budget within this part of it, or this size, but never below three
+ * quarters. A full cache alone must not bring it there. */
+#define NEAR_PART 16
+#define NEAR_MIN  ((uint64_t)64 * 1024 * 1024)
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -104,10 +109,15 @@ void allocator_configure(uint64_t budget)
     (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
 }
 
+uint64_t allocator_near_size(uint64_t budget)
+{
+    return budget - min_u64(budget / 4, max_u64(budget / NEAR_PART, NEAR_MIN));
+}
+
 struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget)
 {
     struct allocator_trimmer *trimmer = heap_alloc(sizeof *trimmer);
-    trimmer->trim_above = budget / 4 * 3;
+    trimmer->trim_above = allocator_near_size(budget);
     trimmer->arena = ask_for_arena("thread.arena");
     (void)uv_check_init(loop_uv(loop), &trimmer->check); /* Neither can fail. */
     trimmer->check.data = trimmer;

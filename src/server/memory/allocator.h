@@ -24,6 +24,8 @@ void allocator_disable_thread_cache(void);
 /* In the thread of the first event loop, before any other starts. */
 void allocator_configure(uint64_t budget);
 
+/* The resident size from which a process with this budget keeps no free pages. */
+uint64_t allocator_near_size(uint64_t budget);
 /* While the loop is busy and the process is near its budget, returns free pages to the kernel. When
  * `budget` is 0, it returns those that have been kept long enough. The caller owns it. */
 struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget);

@@ -46,34 +46,54 @@ static void close_file(FILE *file)
     }
 }
 
-/* The number on the line that begins with `key`. */
-static uint64_t read_limit(const char *directory, const char *name, const char *key)
+/* The sum of the numbers on the lines that begin with one of the keys, which end with a NULL.
+ * Returns `fallback` if there is no such number. */
+static uint64_t read_number(const char *directory,
+                            const char *name,
+                            const char *const *keys,
+                            uint64_t fallback)
 {
     FILE *file = open_in(directory, name);
     char line[LINE_SIZE];
-    uint64_t limit = CGROUP_NO_LIMIT;
+    uint64_t sum = 0;
     while (read_line(file, line)) {
-        int64_t number = 0;
-        if (strncmp(line, key, strlen(key)) == 0 &&
-            bytes_to_int64(bytes_of_text(line + strlen(key)), &number) && number > 0 &&
-            number < UNLIMITED_FROM) {
-            limit = (uint64_t)number;
+        for (const char *const *key = keys; *key != NULL; key++) {
+            int64_t number = 0;
+            if (strncmp(line, *key, strlen(*key)) == 0 &&
+                bytes_to_int64(bytes_of_text(line + strlen(*key)), &number) && number > 0 &&
+                number < UNLIMITED_FROM) {
+                sum += (uint64_t)number;
+            }
         }
     }
     close_file(file);
-    return limit;
+    return sum > 0 ? sum : fallback;
 }
 
-static uint64_t limit_of_group(const char *directory, bool is_v2)
+static const char *const WHOLE_LINE[] = {"", NULL};
+
+static uint64_t limit_of_group(const char *directory, bool is_v2, bool is_topmost)
 {
     if (is_v2) {
         /* Above memory.high the kernel throttles the process almost to a standstill. */
-        return min_u64(read_limit(directory, "memory.max", ""),
-                       read_limit(directory, "memory.high", ""));
+        return min_u64(read_number(directory, "memory.max", WHOLE_LINE, CGROUP_NO_LIMIT),
+                       read_number(directory, "memory.high", WHOLE_LINE, CGROUP_NO_LIMIT));
     }
-    /* The second one includes ancestors that are not mounted here. */
-    return min_u64(read_limit(directory, "memory.limit_in_bytes", ""),
-                   read_limit(directory, "memory.stat", "hierarchical_memory_limit "));
+    /* This limit includes the ancestors that are not mounted here. */
+    static const char *const INHERITED[] = {"hierarchical_memory_limit ", NULL};
+    return min_u64(read_number(directory, "memory.limit_in_bytes", WHOLE_LINE, CGROUP_NO_LIMIT),
+                   is_topmost ? read_number(directory, "memory.stat", INHERITED, CGROUP_NO_LIMIT)
+                              : CGROUP_NO_LIMIT);
+}
+
+/* Bytes of the group and its descendants, without the page cache. */
+static uint64_t usage_of_group(const char *directory, bool is_v2)
+{
+    static const char *const V1_FILES[] = {"total_active_file ", "total_inactive_file ", NULL};
+    static const char *const V2_FILES[] = {"active_file ", "inactive_file ", NULL};
+    const char *usage = is_v2 ? "memory.current" : "memory.usage_in_bytes";
+    return minus_u64(read_number(directory, usage, WHOLE_LINE, 0),
+                     read_number(directory, "memory.stat", is_v2 ? V2_FILES : V1_FILES, 0));
 }
 
 static bool names_memory(const char *list)
@@ -144,44 +164,84 @@ static bool parse_mount(char *line, struct mount *out_mount)
     return true;
 }
 
-static uint64_t limit_in_mount(const char *root, const struct mount *mount, bool is_v2)
+/* Leaves `out_path` alone unless the mount shows the own group, and more of its ancestors than
+ * earlier mounts did. */
+static void find_in_mount(const char *root,
+                          const struct mount *mount,
+                          bool is_v2,
+                          struct cgroup_path *out_path)
 {
     char own[LINE_SIZE];
     const size_t skipped = strcmp(mount->subtree, "/") == 0 ? 0 : strlen(mount->subtree);
     if (!find_own_group(root, is_v2, own) || strncmp(own, mount->subtree, skipped) != 0 ||
         (own[skipped] != '/' && own[skipped] != '\0') || strncmp(own + skipped, "/..", 3) == 0) {
-        return CGROUP_NO_LIMIT; /* The group is not in the part that is mounted. */
+        return;
     }
-    char directory[PATH_MAX];
-    const int length =
-        snprintf(directory, sizeof directory, "%s%s%s", root, mount->point, own + skipped);
-    if (length < 0 || (size_t)length >= sizeof directory) {
-        return CGROUP_NO_LIMIT;
+    struct cgroup_path path = {.mount_size = strlen(root) + strlen(mount->point)};
+    const int length = snprintf(path.directory, sizeof path.directory, "%s%s%s", root, mount->point,
+                                own + skipped);
+    if (length > 0 && (size_t)length < sizeof path.directory &&
+        strlen(own + skipped) >= strlen(out_path->directory) - out_path->mount_size) {
+        *out_path = path;
     }
-    char *below = directory + strlen(root) + strlen(mount->point);
-    uint64_t limit = limit_of_group(directory, is_v2);
-    for (char *slash = strrchr(below, '/'); slash != NULL; slash = strrchr(below, '/')) {
-        *slash = '\0';
-        limit = min_u64(limit, limit_of_group(directory, is_v2));
-    }
-    return limit;
 }
 
-uint64_t cgroup_memory_limit(const char *root)
+void cgroup_find(const char *root, struct cgroup_paths *out_paths)
 {
+    *out_paths = (struct cgroup_paths){0};
     FILE *file = open_in(root, "proc/self/mountinfo");
     char line[LINE_SIZE];
-    uint64_t limit = CGROUP_NO_LIMIT;
     while (read_line(file, line)) {
         struct mount mount;
         if (!parse_mount(line, &mount)) {
             continue;
         }
-        const bool is_v2 = strcmp(mount.type, "cgroup2") == 0;
-        if (is_v2 || (strcmp(mount.type, "cgroup") == 0 && names_memory(mount.options))) {
-            limit = min_u64(limit, limit_in_mount(root, &mount, is_v2));
+        if (strcmp(mount.type, "cgroup2") == 0) {
+            find_in_mount(root, &mount, true, &out_paths->v2);
+        } else if (strcmp(mount.type, "cgroup") == 0 && names_memory(mount.options)) {
+            find_in_mount(root, &mount, false, &out_paths->v1);
         }
     }
     close_file(file);
+}
+
+static void visit_hierarchy(struct cgroup_path path,
+                            bool is_v2,
+                            memory_pool_fn visit,
+                            void *context)
+{
+    for (bool has_group = path.directory[0] != '\0'; has_group;) {
+        char *slash = strrchr(path.directory + path.mount_size, '/');
+        const uint64_t limit = limit_of_group(path.directory, is_v2, slash == NULL);
+        if (limit != CGROUP_NO_LIMIT) {
+            const uint64_t usage = usage_of_group(path.directory, is_v2);
+            visit(context,
+                  (struct memory_pool){.size = limit, .available = minus_u64(limit, usage)});
+        }
+        has_group = slash != NULL;
+        if (has_group) {
+            *slash = '\0';
+        }
+    }
+}
+
+void cgroup_visit_limits(const struct cgroup_paths *paths, memory_pool_fn visit, void *context)
+{
+    visit_hierarchy(paths->v1, false, visit, context);
+    visit_hierarchy(paths->v2, true, visit, context);
+}
+
+static void note_limit(void *context, struct memory_pool pool)
+{
+    uint64_t *limit = context;
+    *limit = min_u64(*limit, pool.size);
+}
+
+uint64_t cgroup_memory_limit(const char *root)
+{
+    struct cgroup_paths paths;
+    cgroup_find(root, &paths);
+    uint64_t limit = CGROUP_NO_LIMIT;
+    cgroup_visit_limits(&paths, note_limit, &limit);
     return limit;
 }

@@ -1,13 +1,40 @@
-/* The memory limit that control groups put on this process. */
+/* The memory limits that control groups put on this process, in version 1 or 2.
+ *
+ * What cannot be read counts as no limit. `root` is put before every path: "" except in tests.
+ */
 #ifndef Q_SERVER_MEMORY_CGROUP_H
 #define Q_SERVER_MEMORY_CGROUP_H
 
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define CGROUP_NO_LIMIT UINT64_MAX
 
-/* The lowest limit of the process's own cgroup and of its ancestors, in bytes, in version 1 or 2.
- * What cannot be read counts as no limit. `root` is put before every path: "" except in tests. */
+/* Where the process's own group is in one hierarchy. */
+struct cgroup_path {
+    char directory[PATH_MAX]; /* Empty = the hierarchy is not mounted. */
+    size_t mount_size;        /* The length of the mount point, with which `directory` begins. */
+};
+
+struct cgroup_paths {
+    struct cgroup_path v1;
+    struct cgroup_path v2;
+};
+
+/* The memory of a host, or of a group that has a limit, in bytes. */
+struct memory_pool {
+    uint64_t size;
+    uint64_t available; /* Free, or in the page cache. */
+};
+
+typedef void (*memory_pool_fn)(void *context, struct memory_pool pool);
+
+void cgroup_find(const char *root, struct cgroup_paths *out_paths);
+/* Reads the current state of the own group and of each ancestor that has a limit. */
+void cgroup_visit_limits(const struct cgroup_paths *paths, memory_pool_fn visit, void *context);
+/* The lowest of those limits, in bytes. */
 uint64_t cgroup_memory_limit(const char *root);
 
 #endif

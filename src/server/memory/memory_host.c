@@ -1,5 +1,6 @@
 #include "server/memory/memory_host.h"
 
+#include "base/min_max.h"
 #include "net/listener/connection_memory.h"
 #include "server/memory/allocator.h"
 #include "server/server_private.h"
@@ -13,6 +14,10 @@
 #define OTHER_MIN ((uint64_t)6 * 1024 * 1024)
 /* For so long after the process was close to its budget, it keeps no free pages. */
 #define NEAR_MS 5000
+/* Flushed rows may fill the room for commands, except for this part of it, and at least this size.
+ */
+#define ROOM_PART 12
+#define ROOM_MIN  ((uint64_t)16 * 1024 * 1024)
 
 static bool is_over(const struct memory_ledger *ledger, enum ledger_account_id id)
 {
@@ -73,9 +78,12 @@ static void sync_accounts(void *context)
         compaction_gate_update(rocks_compaction_gate(server->rocks), ledger->terms);
     accounts[LEDGER_COMPACTION].used = compaction.held;
     ledger->compaction_wanted = compaction.wanted;
-    write_cache_resize(server->table, ledger_limit(ledger, LEDGER_WRITE_CACHE, SIZE_MAX));
-    accounts[LEDGER_WRITE_CACHE].used = write_cache_stats(server->table).memory;
-    accounts[LEDGER_WRITE_CACHE].is_draining = drain_write_cache(server);
+    row_limit_apply(server);
+    const struct write_cache_stats rows = write_cache_stats(server->table);
+    accounts[LEDGER_WRITE_CACHE].used = rows.memory;
+    accounts[LEDGER_WRITE_CACHE].is_draining =
+        drain_write_cache(server) || (is_over(ledger, LEDGER_WRITE_CACHE) &&
+                                      (server->row_limit.is_shrinking || rows.is_moving_rows));
     accounts[LEDGER_CLIENTS].used = server->client_memory.used;
     accounts[LEDGER_CLIENTS].is_draining = ledger->draining_for != 0 &&
                                            is_over(ledger, LEDGER_CLIENTS) &&
@@ -88,7 +96,7 @@ static uint64_t measure_resident(void *context)
     struct server *server = context;
     const struct memory_ledger *ledger = &server->memory.ledger;
     const uint64_t size = allocator_anonymous_size() / server->config.cell_count;
-    if (size >= ledger->capacity / 4 * 3) {
+    if (size >= allocator_near_size(ledger->capacity)) {
         server->memory.near_until_ms = ledger->tick_at_ms + NEAR_MS;
     } else if (ledger->claim_count == 0 && !server->memory.is_short) {
         return size;
@@ -111,7 +119,11 @@ void memory_host_init(struct server *server)
     ledger->accounts[LEDGER_CLIENTS].max = config->client_memory_max;
     ledger->accounts[LEDGER_BULK].max = budget->bulk;
     ledger->accounts[LEDGER_LOG].max = budget->log;
-    ledger->accounts[LEDGER_WRITE_CACHE].max = config->table_memory + budget->read_cache;
+    ledger->accounts[LEDGER_WRITE_CACHE].max = budget->rows;
+    if (budget->rows > config->table_memory) {
+        ledger->room_min =
+            min_u64(ledger->room_max, max_u64(ledger->room_max / ROOM_PART, ROOM_MIN));
+    }
     ledger->accounts[LEDGER_BLOCK_CACHE].used = budget->block_cache;
     ledger->accounts[LEDGER_OTHER].max = OTHER_MIN;
     /* Until the first tick, the log counts as full. */

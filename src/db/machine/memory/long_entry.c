@@ -176,6 +176,11 @@ static void suspend_entry(struct long_entry *run)
 int long_entry_pause(struct long_entry *run, size_t size)
 {
     const uint64_t limit = run->machine->meter.shared_limit;
+    const struct meter *meter = &run->machine->meter;
+    struct memory_ledger *ledger = meter_ledger(meter->node);
+    if (ledger != NULL && ledger_room(ledger, meter->claim) < meter->limit) {
+        ledger_note_spill(ledger, meter->claim);
+    }
     run->slice_bytes += size;
     if (run->slice_bytes > min_nonzero(SLICE_BYTES, limit / SLICE_PART) ||
         run->is_stalled(run->context)) {

@@ -139,15 +139,23 @@ static bool reply_fits_unused(struct machine *machine, uint64_t used)
     return used <= meter->reply_limit;
 }
 
+/* Doubling bounds the work that is repeated after waits. A result that is written as it is built
+ * spills at three quarters of the limit, so its claim stops just above that, and leaves the rest to
+ * the write-back cache (ledger_note_spill). */
+static uint64_t next_claim(const struct meter *meter, uint64_t used)
+{
+    const uint64_t of_spilling = meter->limit / 32 * 25;
+    const uint64_t most = meter->may_spill && used <= of_spilling ? of_spilling : meter->limit;
+    return max_u64(used, min_u64(2 * used, most));
+}
+
 Q_NOINLINE bool meter_check(struct machine *machine, uint64_t extra)
 {
     struct meter *meter = &machine->meter;
     const uint64_t used = meter_used(machine) + extra;
     meter->is_exceeded |= used > meter->limit && !reply_fits_unused(machine, used);
     if (used > meter->check_above && !meter->is_exceeded) {
-        /* Doubling bounds the work that is repeated after waits. */
-        meter->is_exceeded =
-            !reserve_memory(machine, max_u64(used, min_u64(2 * used, meter->limit)));
+        meter->is_exceeded = !reserve_memory(machine, next_claim(meter, used));
     }
     return !meter->is_exceeded;
 }

@@ -48,6 +48,13 @@ struct command_memory {
     struct memory_ledger *ledger; /* Borrowed; may be NULL. */
 };
 
+/* The claim of a script or transaction that cannot free its memory to wait for more. Its other
+ * limits keep it below 1 GiB, so it need not empty a larger cache. */
+static inline uint64_t meter_whole_claim(const struct command_memory *node)
+{
+    return min_u64(node->limit, (uint64_t)1 << 30);
+}
+
 struct meter {
     /* Set by the machine's owner. */
     struct command_memory *node;   /* Borrowed; may be NULL. */

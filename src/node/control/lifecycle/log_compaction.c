@@ -85,8 +85,8 @@ static bool may_defer_flush(const struct control *control)
     const uint64_t bytes = groups_log_bytes(control->groups);
     const uint64_t memory_max = ctx->options.log_memory_max > 0
                                     ? ctx->options.log_memory_max / 2
-                                    : DEFER_MEMORY_FACTOR * ctx->options.log_keep_bytes;
-    return bytes < DEFER_KEEP_FACTOR * ctx->options.log_keep_bytes &&
+                                    : DEFER_MEMORY_FACTOR * log_memory_keep(ctx);
+    return bytes < DEFER_KEEP_FACTOR * log_memory_keep(ctx) &&
            bytes < DEFER_DATA_FACTOR * disk.usage.data && !disk.is_idle &&
            ctx->log_memory < memory_max;
 }
@@ -184,7 +184,7 @@ static uint64_t find_level(const struct groups *groups, uint64_t keep)
 static bool memory_is_over(const struct control *control)
 {
     const uint64_t bytes = groups_log_bytes(control->groups);
-    const uint64_t keep = control->ctx->options.log_keep_bytes;
+    const uint64_t keep = log_memory_keep(control->ctx);
     const uint64_t left = control->lifecycle->log_bytes_left;
     const bool has_changed = bytes < left || bytes - left > keep / DEFER_STEP_PART;
     return bytes > keep && (has_changed || !may_defer_flush(control));
@@ -223,7 +223,7 @@ static bool free_log_memory(struct control *control, bool is_flushed)
     const uint64_t max = control->ctx->options.log_memory_max;
     const uint64_t least = max / LOG_ENTRY_MEMORY * RAFT_ENTRY_OVERHEAD / 2;
     bool is_done = false;
-    uint64_t keep = control->ctx->options.log_keep_bytes;
+    uint64_t keep = log_memory_keep(control->ctx);
     do {
         keep /= 2;
         compact_all(control, keep);
@@ -389,7 +389,7 @@ void log_compaction_follow_ledger(struct control *control)
         }
     }
     /* A leaderless replica that lacks more than its peers keep needs a whole transfer. */
-    leaderless_shards_trim(control->leaderless, ctx->options.log_keep_bytes / 2);
+    leaderless_shards_trim(control->leaderless, log_memory_keep(ctx) / 2);
     lifecycle->log_memory_low = min_u64(lifecycle->log_memory_low, ctx->log_memory);
     if (ctx->log_memory > lifecycle->log_memory_low + limit && flush_for_memory(control)) {
         lifecycle->log_memory_low = ctx->log_memory;
@@ -415,7 +415,7 @@ void log_compaction_tick(struct control *control)
     }
     control->lifecycle->compact_at_ms = control->ctx->now_ms + COMPACT_EVERY_MS;
     if (memory_is_over(control)) {
-        compact_all(control, control->ctx->options.log_keep_bytes / 2);
+        compact_all(control, log_memory_keep(control->ctx) / 2);
         control->lifecycle->log_bytes_left = groups_log_bytes(control->groups);
     }
     const size_t over = excess_segments(control->ctx);

@@ -397,7 +397,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
             shards->clean_at_ms = due_ms;
         }
-        leaderless_log_trim(replica, shards->ctx->options.log_keep_bytes);
+        leaderless_log_trim(replica, log_memory_keep(shards->ctx));
     }
     stable_reported(&shards->stable, &report);
     shards->low = report.low;

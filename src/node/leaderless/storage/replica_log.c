@@ -432,8 +432,7 @@ bool leaderless_replica_is_backlogged(const struct leaderless_replica *replica)
         return true;
     }
     /* Pages must not fill the budget, because the streams of all replicas would be cut for them. */
-    if (log_memory_exceeds(ctx, 75) &&
-        replica->bytes > keep_share(replica, ctx->options.log_keep_bytes)) {
+    if (log_memory_exceeds(ctx, 75) && replica->bytes > keep_share(replica, log_memory_keep(ctx))) {
         return true;
     }
     const raft_index next = replica->machine.meta.applied_index + 1;

@@ -343,7 +343,7 @@ static bool reserve_memory(struct coordination *transaction)
     }
     struct memory_ledger *ledger = workspace->memory->ledger;
     const uint64_t rows = workspace_bytes(workspace);
-    const uint64_t bytes = rows > ledger_room(ledger, 0) ? workspace->memory->limit : 0;
+    const uint64_t bytes = rows > ledger_room(ledger, 0) ? meter_whole_claim(workspace->memory) : 0;
     const uint32_t patience_ms =
         LARGE_PATIENCE_FACTOR * transaction->coordinator->host->patience_ms;
     if (rows > workspace->memory->limit / 4 && transaction->head.patience_ms < patience_ms) {

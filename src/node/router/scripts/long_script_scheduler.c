@@ -45,8 +45,9 @@ static size_t small_memory(const struct router *router)
 static size_t large_memory(const struct router *router, ledger_claim_id claim)
 {
     const struct node_context *ctx = router->ctx;
-    return ledger_room(ctx->ledger, claim) >= ctx->shared.memory.limit ? SIZE_MAX
-                                                                       : ctx->ledger->room;
+    return ledger_room(ctx->ledger, claim) >= meter_whole_claim(&ctx->shared.memory)
+               ? SIZE_MAX
+               : ctx->ledger->room;
 }
 
 /* ---- direct runs ---- */
@@ -125,7 +126,7 @@ static bool give_memory(struct long_script *script)
     struct router *router = script->router;
     struct node_context *ctx = router->ctx;
     if (script->wanted_memory > ledger_room(ctx->ledger, 0) &&
-        !ledger_reserve(ctx->ledger, script->claim, ctx->shared.memory.limit, 0)) {
+        !ledger_reserve(ctx->ledger, script->claim, meter_whole_claim(&ctx->shared.memory), 0)) {
         return false;
     }
     script->wanted_memory = 0;

@@ -16,7 +16,7 @@ static void sync_accounts(void *unused)
 {
     (void)unused;
     table->used =
-        table->is_draining ? table->used : ledger_limit(&ledger, LEDGER_WRITE_CACHE, TABLE);
+        table->is_draining ? table->used : ledger_limit(&ledger, LEDGER_WRITE_CACHE, table->max);
     if (ledger.compaction_wanted > 0 && ledger.compaction_wanted <= ledger.terms.start_max) {
         compaction->used = ledger.compaction_wanted;
         ledger.compaction_wanted = 0;
@@ -163,7 +163,22 @@ TEST(abandoned_claims_lapse_together_and_make_room_in_a_full_queue)
     EXPECT(!ledger_is_waiting(&ledger, LEDGER_CLAIMS_MAX + 1));
 }
 
+TEST(a_large_cache_fills_the_room_for_commands_down_to_its_minimum)
+{
+    open_ledger(0);
+    ledger.room_min = 40;
+    EXPECT(ledger_room(&ledger, 0) == LIMIT / LEDGER_ROOM_PART);
+    table->max = CAPACITY;
+    tick(3);
+    EXPECT(table->used > CAPACITY / 8 * 7 && ledger_room(&ledger, 0) < 100);
+    EXPECT(ledger_reserve(&ledger, 1, 400, 0) && table->used < CAPACITY - 500);
+    ledger_release(&ledger, 1);
+    tick(3);
+    EXPECT(table->used > CAPACITY / 8 * 7);
+}
+
 TEST_MAIN(
+    CASE(a_large_cache_fills_the_room_for_commands_down_to_its_minimum),
     CASE(without_a_budget_everything_is_granted),
     CASE(caches_shrink_for_a_command_and_for_unreported_memory_and_grow_again),
     CASE(a_grant_that_is_not_used_yet_does_not_hide_unreported_memory),

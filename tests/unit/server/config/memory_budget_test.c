@@ -4,12 +4,13 @@
 #include "harness/test.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
-#include "server/memory/cgroup.h"
+#include "server/memory/pressure.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define MIB ((uint64_t)1024 * 1024)
+#define GIB (1024 * MIB)
 
 #define V1_MOUNT "40 36 0:36 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n"
 #define V2_MOUNT "46 36 0:42 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw\n"
@@ -106,7 +107,7 @@ static const char *const NOTHING[] = {NULL};
 
 TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
 {
-    for (uint64_t limit = MEMORY_MIN; limit < MEMORY_AMPLE; limit += limit / 7) {
+    for (uint64_t limit = MEMORY_MIN; limit < 64 * GIB; limit += limit / 7) {
         REQUIRE(plan(limit, NOTHING));
         EXPECT(budget.size == limit && strcmp(budget.source, "cgroup") == 0);
         const uint64_t table = options_number(&options, "table-memory");
@@ -115,7 +116,8 @@ TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
                    budget.log_pending + budget.changes + budget.stream_history +
                    2 * budget.peer_queue <
                limit / 5 * 4);
-        EXPECT(table <= 128 * MIB && clients <= 512 * MIB && budget.block_cache <= 48 * MIB);
+        EXPECT(table <= 128 * MIB && clients <= 512 * MIB && budget.log <= 384 * MIB);
+        EXPECT(budget.rows >= table && budget.rows <= limit / 4 * 3);
         EXPECT(options_number(&options, "log-keep-bytes") <= 64 * MIB);
         EXPECT(options_number(&options, "value-size-max") >= VALUE_SIZE_DEFAULT);
         const uint64_t script = options_number(&options, "script-memory-max");
@@ -125,14 +127,18 @@ TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
     }
 }
 
-TEST(an_ample_limit_only_bounds_commands_and_memory_0_changes_nothing)
+TEST(a_large_limit_lowers_no_limit_of_commands_and_memory_0_ignores_any)
 {
-    const uint64_t limits[] = {CGROUP_NO_LIMIT, MEMORY_AMPLE, MIB};
+    static const char *const limits_of_commands[] = {"value-size-max", "script-memory-max",
+                                                     "clients-max", "waiting-max"};
+    const uint64_t limits[] = {CGROUP_NO_LIMIT, 4 * GIB, MIB};
     for (size_t i = 0; i < 3; i++) {
         REQUIRE(plan(limits[i], i < 2 ? NOTHING : (const char *[]){"memory", "0", NULL}));
         EXPECT(budget.command == (i == 1 ? 3060 * MIB : 0));
-        EXPECT(budget.trim_size == 0 && budget.log == 0 && budget.block_cache == 48 * MIB);
-        EXPECT(strcmp(options_origin(&options, "table-memory"), "default") == 0);
+        EXPECT(i == 1 || (budget.size == 0 && budget.log == 0 && budget.block_cache == 48 * MIB));
+        for (size_t j = 0; j < sizeof limits_of_commands / sizeof limits_of_commands[0]; j++) {
+            EXPECT(strcmp(options_origin(&options, limits_of_commands[j]), "default") == 0);
+        }
         options_deinit(&options);
     }
 }
@@ -140,8 +146,8 @@ TEST(an_ample_limit_only_bounds_commands_and_memory_0_changes_nothing)
 TEST(the_setting_wins_over_the_cgroup_and_a_part_over_the_setting)
 {
     REQUIRE(plan(128 * MIB, (const char *[]){"memory", "2G", "log-keep-bytes", "1G", NULL}));
-    EXPECT(budget.size == 2048 * MIB && budget.block_cache == 126 * MIB);
-    EXPECT(options_number(&options, "table-memory") == 378 * MIB);
+    EXPECT(budget.size == 2048 * MIB && budget.block_cache == 64 * MIB);
+    EXPECT(options_number(&options, "table-memory") == 128 * MIB);
     EXPECT(options_number(&options, "log-keep-bytes") == 1024 * MIB && budget.log == 4096 * MIB);
     options_deinit(&options);
 }
@@ -183,30 +189,67 @@ TEST(a_percentage_is_of_the_host_or_of_a_lower_limit_and_at_least_the_minimum)
     options_deinit(&options);
 }
 
-TEST(only_a_large_explicit_budget_adds_cache_for_flushed_rows)
+TEST(rows_take_three_quarters_of_a_large_budget_or_half_of_the_host)
 {
+    const uint64_t half = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)getpagesize() / 2;
     const struct {
+        uint64_t limit;
         const char *settings[5];
-        uint64_t total;
-    } cases[] = {{{NULL}, 128 * MIB},
-                 {{"memory", "1G", NULL}, 186 * MIB},
-                 {{"memory", "2G", NULL}, 630 * MIB},
-                 {{"memory", "16G", NULL}, 5110 * MIB},
-                 {{"memory", "16G", "table-memory", "64M", NULL}, 64 * MIB}};
+        uint64_t rows;
+    } cases[] = {{CGROUP_NO_LIMIT, {NULL}, half},
+                 {CGROUP_NO_LIMIT, {"memory-split", "3", NULL}, half / 3},
+                 {8 * half, {NULL}, half},
+                 {GIB, {NULL}, 768 * MIB},
+                 {GIB, {"memory", "256M", NULL}, 42 * MIB},
+                 {GIB, {"memory", "512M", NULL}, 256 * MIB},
+                 {GIB, {"memory", "1G", NULL}, 768 * MIB},
+                 {GIB, {"memory", "1T", NULL}, 768 * GIB},
+                 {GIB, {"memory", "16G", "table-memory", "64M", NULL}, 64 * MIB},
+                 {CGROUP_NO_LIMIT, {"table-memory", "128M", NULL}, 128 * MIB}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        REQUIRE(plan(3072 * MIB, cases[i].settings));
-        EXPECT(options_number(&options, "table-memory") + budget.read_cache == cases[i].total);
+        REQUIRE(plan(cases[i].limit, cases[i].settings));
+        EXPECT(budget.rows == cases[i].rows);
         options_deinit(&options);
     }
 }
 
+static int64_t headroom_in_mib(void)
+{
+    struct cgroup_paths paths;
+    cgroup_find(root.path, &paths);
+    return memory_headroom(root.path, &paths) / (int64_t)MIB;
+}
+
+TEST(the_headroom_is_that_of_the_tightest_group_or_of_the_host)
+{
+    make_system(V2_MOUNT V1_MOUNT, "4:memory:/a\n0::/pod/node\n");
+    EXPECT(headroom_in_mib() == INT64_MAX / (int64_t)MIB);
+    put("proc/meminfo", "MemTotal:  10240000 kB\nMemFree: 1 kB\nMemAvailable:    5120000 kB\n");
+    EXPECT(headroom_in_mib() == 5000 - 1000);
+    put("sys/fs/cgroup/pod/node/memory.max", "2097152000\n");
+    put("sys/fs/cgroup/pod/node/memory.current", "1048576000\n");
+    EXPECT(headroom_in_mib() == 1000 - 200);
+    /* A neighbour fills the parent. Its page cache does not count. */
+    put("sys/fs/cgroup/pod/memory.max", "3145728000\n");
+    put("sys/fs/cgroup/pod/memory.current", "3145728000\n");
+    put("sys/fs/cgroup/pod/memory.stat",
+        "anon 5\ninactive_file 104857600\nactive_file 104857600\n");
+    EXPECT(headroom_in_mib() == 200 - 300);
+    put("sys/fs/cgroup/memory/a/memory.limit_in_bytes", "2097152000\n");
+    put("sys/fs/cgroup/memory/a/memory.usage_in_bytes", "2097152000\n");
+    put("sys/fs/cgroup/memory/a/memory.stat", "inactive_file 9\ntotal_inactive_file 10485760\n");
+    EXPECT(headroom_in_mib() == 10 - 200);
+    temporary_directory_remove(&root);
+}
+
 TEST_MAIN(CASE(a_percentage_is_of_the_host_or_of_a_lower_limit_and_at_least_the_minimum),
-          CASE(only_a_large_explicit_budget_adds_cache_for_flushed_rows),
+          CASE(rows_take_three_quarters_of_a_large_budget_or_half_of_the_host),
+          CASE(the_headroom_is_that_of_the_tightest_group_or_of_the_host),
           CASE(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors),
           CASE(version_1_is_found_beside_an_empty_version_2),
           CASE(a_container_that_sees_only_its_subtree_knows_the_limits_above_it),
           CASE(missing_or_malformed_files_are_no_limit),
           CASE(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default),
-          CASE(an_ample_limit_only_bounds_commands_and_memory_0_changes_nothing),
+          CASE(a_large_limit_lowers_no_limit_of_commands_and_memory_0_ignores_any),
           CASE(the_setting_wins_over_the_cgroup_and_a_part_over_the_setting),
           CASE(processes_and_cells_share_a_limit_and_each_needs_its_minimum))

@@ -24,7 +24,9 @@ TEST(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stoppin
     server.table = write_cache_new(server.rocks, &options);
     server.config.cell_count = 1;
     server.config.table_memory = options.memory_max;
-    server.config.memory = (struct memory_budget){.size = 80 * MIB, .command = 40 * MIB};
+    server.config.memory =
+        (struct memory_budget){.size = 80 * MIB, .rows = options.memory_max, .command = 40 * MIB};
+    row_limit_init(&server);
     memory_host_init(&server);
     const struct compaction_gate *gate = rocks_compaction_gate(server.rocks);
 

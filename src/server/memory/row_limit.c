@@ -1,0 +1,129 @@
+#include "server/memory/row_limit.h"
+
+#include "base/min_max.h"
+#include "node/context/log_memory.h"
+#include "server/memory/allocator.h"
+#include "server/memory/pressure.h"
+#include "server/server_private.h"
+
+#define SAMPLE_EVERY_MS 100
+#define STEP_EVERY_MS   2
+#define STEP_SIZE       ((uint64_t)1024 * 1024)
+/* Between two samples, the rows may grow by this part of the headroom. Other nodes on the host may
+ * be growing into the same memory. */
+#define HEADROOM_PART 4
+/* The rows leave this part of maxmemory for buffers, and the logs keep another such part. */
+#define MAXMEMORY_PART 16
+/* However low maxmemory is, the rows and the logs keep this much each. */
+#define SHRUNK_SIZE_MIN ((uint64_t)2 * 1024 * 1024)
+
+static uint64_t rows_size(const struct server *server)
+{
+    return write_cache_stats(server->table).memory;
+}
+
+/* Pressure takes only the flushed rows beyond table-memory. A cache well below that size cannot
+ * reach it before the next sample, so a small store reads no files. */
+static void sample_pressure(struct server *server, uint64_t size)
+{
+    struct row_limit *limit = &server->row_limit;
+    const uint64_t floor = server->config.table_memory;
+    const uint64_t cells = server->config.cell_count;
+    limit->is_watching = server->config.memory.rows > floor && size > floor / 2;
+    limit->by_pressure = UINT64_MAX;
+    if (limit->is_watching) {
+        const int64_t headroom = memory_headroom("", &limit->cgroups);
+        const uint64_t allowed = headroom >= 0 ? size + (uint64_t)headroom / HEADROOM_PART / cells
+                                               : minus_u64(size, (uint64_t)-headroom / cells);
+        limit->by_pressure = max_u64(allowed, floor);
+    }
+}
+
+static void sample_maxmemory(struct server *server)
+{
+    struct row_limit *limit = &server->row_limit;
+    struct process_memory *process = server->place.memory;
+    struct node_context *ctx = server->node->ctx;
+    if (limit->own_maxmemory != server->front.settings.memory_max) {
+        limit->own_maxmemory = server->front.settings.memory_max;
+        atomic_store(&process->max, limit->own_maxmemory);
+    }
+    const uint64_t max = atomic_load(&process->max);
+    const uint64_t shrinkable = row_limit_shrinkable(server);
+    if (max == 0) {
+        limit->by_maxmemory = UINT64_MAX;
+        log_memory_limit_keep(ctx, 0);
+        return;
+    }
+    const uint64_t cells = server->config.cell_count;
+    const uint64_t fixed = minus_u64(allocator_process_usage().allocated_bytes, shrinkable);
+    const uint64_t own = minus_u64(max - max / MAXMEMORY_PART, fixed) / cells;
+    limit->by_maxmemory = max_u64(minus_u64(own, log_memory_stats(ctx).size), SHRUNK_SIZE_MIN);
+    log_memory_limit_keep(ctx, max_u64(max / MAXMEMORY_PART / cells, SHRUNK_SIZE_MIN));
+}
+
+void row_limit_init(struct server *server)
+{
+    struct row_limit *limit = &server->row_limit;
+    limit->current = server->config.memory.rows;
+    limit->by_pressure = UINT64_MAX;
+    limit->by_maxmemory = UINT64_MAX;
+    cgroup_find("", &limit->cgroups);
+}
+
+void row_limit_apply(struct server *server)
+{
+    struct row_limit *limit = &server->row_limit;
+    const struct memory_ledger *ledger = &server->memory.ledger;
+    const uint64_t planned = server->config.memory.rows;
+    const uint64_t goal = min_u64(ledger_limit(ledger, LEDGER_WRITE_CACHE, planned),
+                                  min_u64(limit->by_pressure, limit->by_maxmemory));
+    const uint64_t before = rows_size(server);
+    /* A command that cannot wait gets its memory at once, and so does a node that is starting. */
+    const bool takes_steps = planned >= ROW_LIMIT_LARGE && server->node != NULL;
+    const uint64_t step = takes_steps ? STEP_SIZE + ledger->taken + ledger->taken / 4 : UINT64_MAX;
+    limit->current = max_u64(goal, minus_u64(min_u64(limit->current, before), step));
+    limit->is_shrinking = limit->current > goal;
+    write_cache_resize(server->table, limit->current);
+    /* Freed pages that the allocator kept would look like memory that others use, and lower the
+     * limit again. */
+    if (before > limit->current && rows_size(server) + STEP_SIZE / 2 <= before) {
+        allocator_release();
+    }
+}
+
+void row_limit_turn(struct server *server, uint64_t now_ms)
+{
+    struct row_limit *limit = &server->row_limit;
+    const bool is_busy = limit->has_work || limit->is_shrinking;
+    if (now_ms < (is_busy ? limit->step_at_ms : limit->sample_at_ms)) {
+        return;
+    }
+    limit->step_at_ms = now_ms + STEP_EVERY_MS;
+    limit->has_work = write_cache_maintain(server->table);
+    if (now_ms >= limit->sample_at_ms) {
+        limit->sample_at_ms = now_ms + SAMPLE_EVERY_MS;
+        sample_pressure(server, rows_size(server));
+        sample_maxmemory(server);
+    }
+    row_limit_apply(server);
+}
+
+uint64_t row_limit_deadline(const struct server *server)
+{
+    const struct row_limit *limit = &server->row_limit;
+    if (limit->has_work || limit->is_shrinking) {
+        return limit->step_at_ms;
+    }
+    return limit->is_watching ? limit->sample_at_ms : UINT64_MAX;
+}
+
+uint64_t row_limit_shrinkable(void *context)
+{
+    struct server *server = context;
+    struct row_limit *limit = &server->row_limit;
+    const uint64_t own = rows_size(server) + log_memory_stats(server->node->ctx).size;
+    const uint64_t change = own - limit->shrinkable; /* It wraps around for a decrease. */
+    limit->shrinkable = own;
+    return atomic_fetch_add(&server->place.memory->shrinkable, change) + change;
+}

@@ -1,0 +1,55 @@
+/* Decides how much memory a cell's rows may take, and resizes the write-back cache to that.
+ *
+ * DESIGN (docs/decisions/0178-memory-holds-the-data.md)
+ *
+ * The rows take what nothing else needs. Their limit is the lowest of:
+ *   - their planned size (server/config/memory_budget.h), less what the ledger lends to others;
+ *   - what the host and the enclosing cgroups can spare (server/memory/pressure.h);
+ *   - what CONFIG SET maxmemory leaves, which also lowers the size of the log in memory.
+ * A higher limit takes effect at once. A large cache approaches a lower one in steps, so that no
+ * turn of the event loop evicts more than a few thousand rows.
+ */
+#ifndef Q_SERVER_MEMORY_ROW_LIMIT_H
+#define Q_SERVER_MEMORY_ROW_LIMIT_H
+
+#include "server/memory/cgroup.h"
+
+#include <stdatomic.h>
+
+/* A smaller cache uses no slabs (store/cache/row_slabs.h), and shrinks at once. */
+#define ROW_LIMIT_LARGE ((size_t)64 * 1024 * 1024)
+
+struct server;
+
+/* CONFIG SET maxmemory limits the whole process, so its cells share this. */
+struct process_memory {
+    _Atomic uint64_t max;        /* The last value that a cell was given; 0 = none. */
+    _Atomic uint64_t shrinkable; /* The sum of the cells' `shrinkable`. */
+};
+
+struct row_limit {
+    struct cgroup_paths cgroups;
+    uint64_t current;       /* The limit that the cache has. */
+    uint64_t by_pressure;   /* The limit by the last look at the host and the cgroups. */
+    uint64_t by_maxmemory;  /* The limit by the last look at maxmemory. */
+    uint64_t own_maxmemory; /* This cell's setting when it was last seen. */
+    uint64_t shrinkable;    /* Bytes of this cell's rows and logs when they were last counted. */
+    uint64_t sample_at_ms;
+    uint64_t step_at_ms;
+    bool is_shrinking; /* `current` is still above the limit. */
+    bool has_work;     /* write_cache_maintain has more to do. */
+    bool is_watching;  /* The cache is so large that an idle cell must watch the host's memory. */
+};
+
+/* Call it when the engines are open. */
+void row_limit_init(struct server *server);
+/* Resizes the cache, or makes one step towards a lower limit. */
+void row_limit_apply(struct server *server);
+/* Call it after each turn of the node. */
+void row_limit_turn(struct server *server, uint64_t now_ms);
+/* When the next turn is needed. UINT64_MAX = none is. */
+uint64_t row_limit_deadline(const struct server *server);
+/* The bytes that the process can give back under maxmemory. `context` is the server. */
+uint64_t row_limit_shrinkable(void *context);
+
+#endif
