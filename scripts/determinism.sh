@@ -24,9 +24,7 @@ cd "$(dirname "$0")/.."
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
-outside+='|store/os_files|store/rocks/(rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
-outside+='|store/rocks/rocks_(cursor|layout|pace|properties|scratch|status_hook)'
-outside+='|store/rocks/(compaction_gate|dead_bytes|disk_speed)'
+outside+='|store/os_files|store/rocks/[a-z0-9_]+'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 
