@@ -90,6 +90,7 @@ SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_de
 LONG_ONLY = "only in the long run"  # The reason that such a case gives for its skip.
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
+BASIC_SEEDS = 20
 RECENT_SEEDS = 20
 NEW_SEEDS = 5000
 NEW_DIALECT_SEEDS = 1000
@@ -459,10 +460,16 @@ def dialect_sim_suites(sim: str, first_new: int) -> list[Suite]:
 def sim_suites(is_quick, is_long, debug):
     sim = "build/release/quorate-sim"
     seeds = 1000 if is_long else 100
-    # A hundred seeds do not get everywhere; a thousand must.
-    required = ["--require-marks", "--require-pairs"] if is_long else []
-    yield Suite("sim", f"{seeds} seeds", [sim, "--seeds", seeds, "--jobs", JOBS, *required],
-                judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
+    if is_long:
+        # A hundred seeds do not get everywhere; a thousand must.
+        yield Suite("sim", f"{seeds} seeds",
+                    [sim, "--seeds", seeds, "--jobs", JOBS, "--require-marks", "--require-pairs"],
+                    judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
+    else:
+        for part in range(BASIC_SEEDS), range(BASIC_SEEDS, seeds):
+            yield Suite("sim", f"seeds {part[0]} to {part[-1]}",
+                        [sim, "--start", part.start, "--seeds", len(part), "--jobs", JOBS],
+                        judge_sim(0), LONG_LIMIT_S, takes_s=len(part) / 2, is_basic=0 in part)
     yield Suite("sim", "clients that mix every pair of features",
                 [sim, "--seeds", 1000 if is_long else 30, "--set", "mixed_focus=1", "--jobs", JOBS,
                  "--require-pairs"], judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 5)
