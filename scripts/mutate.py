@@ -31,7 +31,8 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORK = ROOT / "build" / "mutants"
 TARGETS = ["src/core/raft/*.c", "src/store/wal/*.c"]
-PARTS = ["CMakeLists.txt", "CMakePresets.json", "src", "sim", "include", "scripts", "tests"]
+PARTS = ["CMakeLists.txt", "CMakePresets.json", "src", "sim", "include", "scripts", "tests",
+         "docs"]
 SCORE_WANTED = 85
 
 BUILT = ["test_unit_core_raft_log", "test_unit_core_raft_message", "test_unit_core_raft_paper",
@@ -171,7 +172,7 @@ class Tree:
         # A deleted call may leave something unused; the other warnings are errors as ever.
         flags = "-O1 -Wno-unused -Wno-unused-parameter"
         self.command(["cmake", "--preset", "release", f"-DCMAKE_C_FLAGS_RELEASE={flags}",
-                      "-DQUORATE_SANITIZE=leak", "-DQUORATE_LTO=OFF"], 120)
+                      "-DQUORATE_SANITIZE=leak", "-DQUORATE_LTO=OFF", "-DQUORATE_CONSOLE=OFF"], 120)
 
     def command(self, command, limit_s, environment=None):
         """The exit code; 124 when it did not end in time. Whatever it started is ended with it."""
