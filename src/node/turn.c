@@ -18,6 +18,7 @@
 #include "node/control/membership/epoch_fence.h"
 #include "node/control/membership/join/join_handler.h"
 #include "node/control/membership/join/joining.h"
+#include "node/control/membership/map_fork.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/set_aside.h"
@@ -103,6 +104,7 @@ static void start_groups(struct node *node)
     X(groups, snapshot_send_tick, snapshot_send_deadline)                                          \
     X(control, advertise_tick, advertise_next_deadline)                                            \
     X(control, split_brain_tick, split_brain_deadline)                                             \
+    X(control, map_fork_tick, map_fork_deadline)                                                   \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
     X(router, largest_keys_turn, largest_keys_deadline)                                            \

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 50 s
+# takes: 80 s
 # time limit: 600 s
 """Removals of nodes with leaderless data: the last replica, data set aside, and restarts."""
 import concurrent.futures
@@ -249,6 +249,87 @@ def partitioned_founders():
 def sharded_founders():
     with Sharded((1, 2), 1) as cluster:
         expect_founders_to_stay_idle(cluster, lambda node: cluster.add_member(1, 1, node))
+
+
+def replace_all_members(cluster, seat):
+    """Nodes 4 and 5 take over while node 3 is down. Returns a key that they have overwritten."""
+    client, keys = filled(cluster)
+    cluster.kill(3)
+    wait_until(lambda: cluster.remove(1, 3)[0] == 200, SETTLE_S, "node 3 is removed")
+    for node in (4, 5):
+        cluster.start(node)
+        wait_until(lambda n=node: seat(n)[0] == 200, SETTLE_S, f"node {node} is added")
+    for node in (1, 2):
+        equal(cluster.remove(4, node)[0], 200)
+        wait_until_idle(cluster, node)
+    cluster.wait_until_stable((4, 5))
+    key = next(iter(keys))
+    client.ask(4, "PUT", key, value="new")
+    return key
+
+
+def expect_referral(cluster, seat):
+    key = replace_all_members(cluster, seat)
+    cluster.kill(4, 5)
+    cluster.start(3)
+    wait_until(lambda: re.search(r"has gone on at 127\.0\.0\.[56]:",
+                                 cluster.native(3, "/status")["waiting_for"]),
+               SETTLE_S, "node 3 names a later member")
+    for node in (4, 5):
+        cluster.start(node)
+    wait_until(lambda: set_aside(cluster, 3), SETTLE_S, "node 3 sets its data aside")
+    expect("map_rebuilt" not in cluster.processes[3].stderr(), "node 3 has rebuilt the map")
+    for node in (1, 2):
+        wait_until_idle(cluster, node)
+    equal(Client(cluster).ask(5, "GET", key)[1]["value"], "new")
+
+
+@case("partitioned: removed nodes refer a returning node to the cluster, and it rebuilds no map")
+def partitioned_referral():
+    with Partitioned(range(1, 4), 3) as cluster:
+        expect_referral(cluster, lambda node: cluster.add(1, node))
+
+
+@case("sharded: deleted nodes refer a returning node to the cluster, and it rebuilds no map",
+      long_only=True)
+def sharded_referral():
+    with Sharded(range(1, 4), 1) as cluster:
+        expect_referral(cluster, lambda node: cluster.add_member(1, 1, node))
+
+
+@case("partitioned: emptied nodes allow a rebuild, and the two maps are reported as a split brain")
+def diverged_maps():
+    def states(node):
+        return [each["state"] for each in cluster.native(node, "/status")["foreign_clusters"]]
+    with Partitioned(range(1, 4), 3) as cluster:
+        key = replace_all_members(cluster, lambda node: cluster.add(1, node))
+        cluster.kill(1, 2)
+        cluster.start(3)
+        for node in (1, 2):
+            cluster.start(node, is_empty=True)
+        cluster.wait_until_stable(range(1, 4))
+
+        status, answer = cluster.add(3, 4)
+        equal(status, 503)
+        contains(answer["error"], "split brain")
+        for node in range(1, 6):
+            wait_until(lambda n=node: states(n) == ["diverged"], SETTLE_S,
+                       f"node {node} reports the other side")
+            contains(cluster.processes[node].stderr(), "event=split_brain ")
+        contains(tool(cluster, 5, "status"), "split brain")
+        contains(tool(cluster, 5, "doctor"), "another cluster map")
+        cluster_id = cluster.native(5, "/status")["cluster_id"]
+        equal(cluster.http(5, "POST", "/v1/cluster/split-brain/keep",
+                           json.dumps({"cluster_id": cluster_id}),
+                           {"Content-Type": "application/json"}, cluster.port + 1)[0], 409)
+        equal(Client(cluster).ask(3, "GET", key)[1]["value"], key)
+
+        cluster.kill(1, 2, 3)
+        cluster.start(3, is_empty=True)
+        for node in (4, 5):
+            wait_until(lambda n=node: states(n) == [], SETTLE_S, f"the report of node {node} ends")
+        equal(cluster.add(4, 3)[0], 200)
+        equal(Client(cluster).ask(3, "GET", key)[1]["value"], "new")
 
 
 if __name__ == "__main__":

@@ -80,6 +80,10 @@ export function healthOf(status: Status): Health {
     const problem = "Another cluster has the same nodes, so this one refuses writes.";
     return { ...health, tone: "bad", title: "Split brain", problem, summary: problem };
   }
+  if (status.verdict.includes("split brain, two maps")) {
+    const problem = "Other nodes have this cluster's id and another map. Both sides take writes.";
+    return { ...health, tone: "bad", title: "Split brain", problem, summary: problem };
+  }
   if (health.problem) return health;
   if (down.size > 0) return { ...health, tone: "warn", title: "Degraded" };
   if (isRaft && status.verdict.includes("no leader"))

@@ -14,6 +14,10 @@ void split_brain_explain(const json_t *status,
     if (strcmp(state, "older") == 0) {
         meaning = "is older, and counts as its member a node of";
         advice = "writes are refused until you choose with `quorate split-brain keep ID`";
+    } else if (strcmp(state, "diverged") == 0) {
+        meaning = "has another cluster map and other members than this side of";
+        advice = "split brain, both sides take writes. Back up what you need from one side, stop "
+                 "its nodes, and add them again with empty data directories";
     } else if (strcmp(state, "overruled") == 0) {
         meaning = "still runs, although you have kept";
         advice = "run the same `quorate split-brain keep` there, or remove that member from it";

@@ -116,7 +116,59 @@ node_id cluster_rebuilder(const struct cluster_map *map, const struct node_set *
     return NODE_NONE;
 }
 
+/* ---- two histories ---- */
+
+/* Of a member or a former one. 0 if it has no directory, or the map does not remember it. */
+static uint64_t directory_of(const struct cluster_map *map, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(map, id);
+    uint64_t nonce = member != NULL ? member->nonce : 0;
+    for (size_t i = 0; i < map->gone_count && member == NULL; i++) {
+        if (map->gone[i].kind == CLUSTER_GONE_NODE && map->gone[i].id == id) {
+            nonce = map->gone[i].nonce;
+        }
+    }
+    return nonce == cluster_lost_nonce(id) || nonce == cluster_vacant_nonce(id) ? 0 : nonce;
+}
+
+/* Whether `other` gives the id of a member of `map` to another directory. */
+static bool reuses_id(const struct cluster_map *map, const struct cluster_map *other)
+{
+    for (size_t i = 0; i < map->node_count; i++) {
+        const uint64_t own = directory_of(map, map->nodes[i].id);
+        const uint64_t theirs = directory_of(other, map->nodes[i].id);
+        if (own != 0 && theirs != 0 && own != theirs) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool cluster_maps_have_diverged(const struct cluster_map *a, const struct cluster_map *b)
+{
+    const struct cluster_map *older = a->version <= b->version ? a : b;
+    const struct cluster_map *newer = older == a ? b : a;
+    bool revives_node = false;
+    for (size_t i = 0; i < newer->node_count; i++) {
+        const node_id id = newer->nodes[i].id;
+        const uint64_t nonce = directory_of(newer, id);
+        if (nonce != 0 && cluster_map_node_by_nonce(older, nonce) != NULL) {
+            return false;
+        }
+        revives_node = revives_node || cluster_map_is_gone(older, CLUSTER_GONE_NODE, id);
+    }
+    return revives_node || newer->next_node < older->next_node || reuses_id(a, b) ||
+           reuses_id(b, a);
+}
+
 /* ---- the next epoch ---- */
+
+uint64_t cluster_next_epoch(const struct cluster_map *map, const struct node_set *lost)
+{
+    const struct cluster_node *rebuilder = cluster_map_node(map, cluster_rebuilder(map, lost));
+    Q_CHECK(rebuilder != NULL);
+    return cluster_epoch_of(map->version) + 1 + (uint64_t)(rebuilder - map->nodes);
+}
 
 /* They may be given replicas at once, so none of them is joining any more. */
 static struct cluster_members choose_voters(struct cluster_map *map, const struct node_set *lost)
@@ -190,9 +242,9 @@ static void renew_groups(struct cluster_map *map, uint64_t keyspaces)
 
 void cluster_map_rebuild(struct cluster_map *map, const struct node_set *lost, uint64_t with_data)
 {
-    Q_CHECK(cluster_rebuilder(map, lost) != NODE_NONE);
-    Q_CHECK(cluster_epoch_of(map->version) < CLUSTER_EPOCH_MAX);
-    map->version = (cluster_epoch_of(map->version) + 1) << CLUSTER_EPOCH_SHIFT;
+    const uint64_t epoch = cluster_next_epoch(map, lost);
+    Q_CHECK(epoch <= CLUSTER_EPOCH_MAX);
+    map->version = epoch << CLUSTER_EPOCH_SHIFT;
     /* A map of an earlier epoch may be of another history, so it is never sent a delta. */
     map_edit_forget(map, map->version);
     map->forgotten = map->version;

@@ -70,6 +70,17 @@ bool cluster_shard_is_renewable(const struct cluster_map *map,
  * there is none. */
 node_id cluster_rebuilder(const struct cluster_map *map, const struct node_set *lost);
 
+/* The epoch of the rebuilt map, which may exceed CLUSTER_EPOCH_MAX. There must be a rebuilder.
+ *
+ * A rebuilder may seem lost just after its decision, and the next member then rebuilds the same
+ * map. The epoch grows with the rebuilder's position, so the later decision replaces the earlier
+ * one if that disk returns. */
+uint64_t cluster_next_epoch(const struct cluster_map *map, const struct node_set *lost);
+
+/* Of two maps with one cluster id: neither can be a later state of the other, and they have no
+ * member's directory in common. A common member would follow one of them, and end the other. */
+bool cluster_maps_have_diverged(const struct cluster_map *a, const struct cluster_map *b);
+
 /* Makes `map` the first map of the next epoch. The lost members get the lost nonce, and survivors
  * become the voters of group 0. A renewable keyspace with a lost replica gets new groups on the
  * survivors. All other shards stay as they are. There must be a rebuilder and a next epoch. */

@@ -98,6 +98,12 @@ void nonmembers_send(struct links *links,
     send_waiting(links, nonmember);
 }
 
+bool nonmembers_has_unsent(const struct links *links, const struct cluster_address *address)
+{
+    const struct nonmember *nonmember = find_address(links, address);
+    return nonmember != NULL && nonmember->has_message;
+}
+
 void nonmembers_cancel_send(struct links *links,
                             const struct cluster_address *address,
                             enum peer_message_type type)

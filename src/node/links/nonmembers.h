@@ -42,6 +42,8 @@ void nonmembers_send(struct links *links,
                      const struct cluster_address *address,
                      enum peer_message_type type,
                      struct bytes body);
+/* A message waits for the link to that address, and the next one would replace it. */
+bool nonmembers_has_unsent(const struct links *links, const struct cluster_address *address);
 /* A message of that type that still waits for a link to the address is not sent any more. */
 void nonmembers_cancel_send(struct links *links,
                             const struct cluster_address *address,

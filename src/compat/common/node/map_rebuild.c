@@ -10,9 +10,11 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/control/health/local_status.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/map_group.h"
+#include "node/control/membership/join/joining.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
@@ -25,6 +27,9 @@
 /* The map shows which members a group is to have, not which vote in its log. So a group with a
  * lost member also counts as lacking a quorum when it has had no leader for so long. */
 #define LEADERLESS_MS 5000
+
+_Static_assert(JOIN_REFERRAL_KEEP_MS >= MEMBER_PROBE_VALID_MS,
+               "a referral must outlast the answer that came with it");
 
 struct map_rebuild {
     struct member_probe roll_call;
@@ -45,6 +50,8 @@ struct census {
     bool has_newcomer;  /* That node is no member yet. */
     bool all_promised;  /* Every survivor has made this node's promise. */
     uint64_t with_data; /* At any survivor. */
+    /* Borrowed: a later member that a removed node has named. It may have a newer map. */
+    const struct cluster_address *referral;
 };
 
 /* ---- the promise ---- */
@@ -224,7 +231,8 @@ static void count_member(const struct control *control,
 static void take_census(const struct control *control, struct census *out)
 {
     const struct cluster_map *map = control->ctx->view.map;
-    *out = (struct census){.all_promised = has_promised(control)};
+    *out = (struct census){.all_promised = has_promised(control),
+                           .referral = joining_referral(control)};
     for (size_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].id != control->ctx->self) {
             count_member(control, &map->nodes[i], out);
@@ -305,6 +313,14 @@ static void explain_missing(const struct cluster_map *map,
     }
 }
 
+static void explain_referral(const struct cluster_address *member, struct text *text)
+{
+    text_word(text, "members in this node's map were removed, and the cluster has gone on at ");
+    text_bytes(text, cluster_address_bytes(member));
+    text_word(text, ", which has not answered. If all its data is lost, restart the removed nodes "
+                    "on empty data directories, and the cluster map is rebuilt");
+}
+
 static void explain_keyspaces(const struct cluster_map *map, uint64_t keyspaces, struct text *text)
 {
     text_word(text, "linearizable data is not recovered automatically. Stop all nodes and run "
@@ -326,7 +342,9 @@ static void explain_rebuild(struct control *control,
         return;
     }
     struct text text = text_of(rebuild->text, sizeof rebuild->text);
-    if (census->missing.count > 0) {
+    if (census->referral != NULL) {
+        explain_referral(census->referral, &text);
+    } else if (census->missing.count > 0) {
         explain_missing(control->ctx->view.map, &census->missing, &text);
     } else if (stuck_keyspaces != 0) {
         explain_keyspaces(control->ctx->view.map, stuck_keyspaces, &text);
@@ -366,7 +384,7 @@ static void advance_rebuild(struct control *control, const struct census *census
 {
     const struct cluster_map *map = control->ctx->view.map;
     const node_id rebuilder = cluster_rebuilder(map, &census->lost);
-    if (rebuilder == NODE_NONE || cluster_epoch_of(map->version) == CLUSTER_EPOCH_MAX) {
+    if (rebuilder == NODE_NONE || cluster_next_epoch(map, &census->lost) > CLUSTER_EPOCH_MAX) {
         return;
     }
     if (census->lost.count > map_rebuild_promise(control)->count) {
@@ -383,8 +401,10 @@ static void check_members(struct control *control)
     take_census(control, &census);
     const struct node_set none = {0};
     const struct damage damage = assess_damage(control, census.has_loss ? &census.lost : &none);
-    const bool is_calling =
-        has_promised(control) || census.has_newcomer || damage.has_root || damage.keyspaces != 0;
+    const bool is_left_behind =
+        census.referral != NULL && node_group_leader(control, CLUSTER_GROUP_ROOT) == NODE_NONE;
+    const bool is_calling = has_promised(control) || census.has_newcomer || is_left_behind ||
+                            damage.has_root || damage.keyspaces != 0;
     member_probe_ask(control, is_calling);
     rebuild->text[0] = '\0';
     if (!is_calling) {
@@ -398,7 +418,7 @@ static void check_members(struct control *control)
     const bool is_wanted = has_promised(control) ||
                            is_cured_by_rebuild(control->ctx->view.map, &damage, census.with_data);
     explain_rebuild(control, &census, is_wanted ? 0 : damage.keyspaces);
-    if (is_wanted && census.missing.count == 0) {
+    if (is_wanted && census.missing.count == 0 && census.referral == NULL) {
         advance_rebuild(control, &census);
     }
 }

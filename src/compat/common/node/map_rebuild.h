@@ -1,7 +1,8 @@
 /* Rebuilds the cluster map when nodes that restarted empty have left a Raft group without a
  * majority (node_options.rebuilds_map). Decision 0048 has the safety argument.
  *
- *   roll call   every member has answered, intact or empty (compat/common/node/member_probe.h)
+ *   roll call   every member has answered, intact or empty (compat/common/node/member_probe.h),
+ *               and no removed node refers to a member that this map lacks
  *   promise     each survivor stores the set of lost members for its map version. Until it has a
  *               newer map it ignores them, and its Raft groups stand still. Promises spread with
  *               probes and answers, and only grow.

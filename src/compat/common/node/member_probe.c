@@ -132,16 +132,14 @@ static void answer(struct control *control, node_id to, const struct probe *prob
 
 /* The probe stands for a notice to a node with a list, and for a WHO to one that waits to be
  * invited. The sender may be the only survivor, and in no list. Where anybody who asks may join, it
- * is no invitation: the sender's map may be older than the removal of this node. Nor is the
- * probe of a node that was removed before this one. */
+ * is no invitation: the sender's map may be older than the removal of this node. */
 static void learn_of_cluster(struct control *control,
                              uint64_t cluster_id,
                              const struct probe *probe)
 {
     if (membership_has_list(control)) {
         boot_driver_claimed(control, &(struct known_cluster){cluster_id, probe->sender});
-    } else if (control->ctx->options.invited_only &&
-               !joining_is_former_member(control, probe->member_nonce, &probe->sender)) {
+    } else if (control->ctx->options.invited_only) {
         uint8_t body[WHO_SIZE_MAX];
         struct writer w = writer_of(body, sizeof body);
         join_who_write(&w, &probe->sender);
@@ -149,6 +147,17 @@ static void learn_of_cluster(struct control *control,
         struct reader r = reader_of(bytes_of(body, writer_size(&w)));
         joining_asked_who(control, cluster_id, &r);
     }
+}
+
+/* A removed node is not a lost disk: the cluster may have gone on with members that the sender does
+ * not know. Referrals to them precede the answer, and hold back the sender's rebuild. A sender that
+ * was removed first gets no answer, which also holds back release 0.5.0. True: it may be answered.
+ */
+static bool refer_sender(struct control *control, const struct probe *probe)
+{
+    return joining_refer_to_all(control, &probe->sender) &&
+           (probe->is_leaving ||
+            !joining_is_former_member(control, probe->member_nonce, &probe->sender));
 }
 
 static void answer_as_empty(struct control *control,
@@ -165,13 +174,21 @@ static void answer_as_empty(struct control *control,
     if (cluster_id == 0 || is_member) {
         return;
     }
+    /* A vacant or lost seat may be newer than the removal, whose members are then out of date. */
+    const bool was_removed = joining_was_removed_from(control, cluster_id) &&
+                             probe->member_nonce != cluster_vacant_nonce(probe->member) &&
+                             probe->member_nonce != cluster_lost_nonce(probe->member);
+    if (was_removed && !refer_sender(control, probe)) {
+        return;
+    }
     if (!probe->is_leaving) {
         split_brain_note_claimed(control);
         learn_of_cluster(control, cluster_id, probe);
     }
     if (control->ctx->failure == Q_OK) {
-        answer(control, peers_id_at(control->links, &probe->sender), probe,
-               header->from_incarnation);
+        /* The answer must use the link of the referrals. */
+        const node_id to = was_removed ? NODE_NONE : peers_id_at(control->links, &probe->sender);
+        answer(control, to, probe, header->from_incarnation);
     }
 }
 

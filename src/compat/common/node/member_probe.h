@@ -3,7 +3,8 @@
  * A probe goes to the address of a member. The member answers with its map version and its promise
  * (compat/common/node/map_rebuild.h). A node without a cluster answers that it is empty,
  * remembers that the cluster exists, and asks the sender to be let in. An answer repeats the time
- * of its probe, so a delayed one is not taken for news.
+ * of its probe, so a delayed one is not taken for news. A node that is empty because it was removed
+ * first refers the sender to the members that it left.
  *
  * A member is probed when its connection has come up and it has not been heard since. All are
  * probed while map_rebuild needs to know.

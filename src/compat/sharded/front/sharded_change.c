@@ -12,6 +12,7 @@
 #include "front/force_single_node.h"
 #include "front/http/answer.h"
 #include "node/control/health/local_status.h"
+#include "node/control/membership/map_fork.h"
 
 #include <stdio.h>
 
@@ -116,6 +117,10 @@ static bool try_single_node(struct view_change *change)
 static int plan_addition(struct view_change *change, struct manual_placement *seating)
 {
     struct front *front = front_of(change);
+    if (change->node == NODE_NONE && map_fork_has_member(front->node->control, change->peer)) {
+        (void)snprintf(seating->text, sizeof seating->text, MAP_FORK_REFUSAL);
+        return Q_EINVAL;
+    }
     if (change->node == NODE_NONE && now_ms(front) >= change->reserve_at_ms) {
         change->node = node_reserve(front->node->control, &change->reservation, change->peer);
     }
@@ -256,7 +261,23 @@ void sharded_add_node(struct http_session *http, struct bytes address)
     }
 }
 
-/* A node that has left the view can be named again while a shard waits for its keys. */
+/* The node at that peer address if a shard has taken it back during its removal, because the move
+ * that was to drop it was cancelled; else NODE_NONE. */
+static node_id find_reseated(const struct cluster_map *map, const char *peer)
+{
+    const struct cluster_node *node = cluster_map_node_by_peer(map, bytes_of_text(peer));
+    for (size_t i = 0; node != NULL && i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (cluster_members_have(&shard->target, node->id) &&
+            cluster_map_keyspace(map, shard->keyspace) ==
+                cluster_map_keyspace_by_name(map, bytes_of_text(SHARDED_KEYSPACE))) {
+            return node->id;
+        }
+    }
+    return NODE_NONE;
+}
+
+/* A node that has left the view can be named again while a shard has it, or waits for its keys. */
 static node_id find_removable(const struct node_context *ctx, struct bytes address)
 {
     const struct cluster_node *member = view_find(ctx, address);
@@ -264,7 +285,11 @@ static node_id find_removable(const struct node_context *ctx, struct bytes addre
     if (member != NULL) {
         return member->id;
     }
-    return view_peer_address(address, peer) ? eviction_awaited_at(ctx, peer) : NODE_NONE;
+    if (!view_peer_address(address, peer)) {
+        return NODE_NONE;
+    }
+    const node_id awaited = eviction_awaited_at(ctx, peer);
+    return awaited != NODE_NONE ? awaited : find_reseated(node_map(ctx), peer);
 }
 
 void sharded_remove_node(struct http_session *http, struct bytes address)

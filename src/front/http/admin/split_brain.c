@@ -28,7 +28,8 @@ static json_t *make_foreign(const struct foreign_status *foreign)
     (void)json_object_set_new(json, "cluster_id", make_id(foreign->cluster_id));
     (void)json_object_set_new(json, "member",
                               member.size > 0 ? http_json_of_bytes(member) : json_null());
-    (void)json_object_set_new(json, "state", json_string(STATES[foreign->verdict]));
+    (void)json_object_set_new(
+        json, "state", json_string(foreign->has_diverged ? "diverged" : STATES[foreign->verdict]));
     (void)json_object_set_new(json, "in_contact", json_boolean(foreign->is_in_contact));
     return json;
 }
@@ -71,7 +72,8 @@ void http_split_brain_print_verdict(struct buf *out, const struct node *node)
     if (node_foreign_clusters(node->control, foreign) > 0) {
         buf_append_format(out, "; %s: see quorate split-brain status",
                           node_refuses_writes(node->ctx) ? "split brain, writes are refused"
-                                                         : "another cluster has a node in common");
+                          : foreign[0].has_diverged ? "split brain, two maps have this cluster id"
+                                                    : "another cluster has a node in common");
     }
 }
 
@@ -80,7 +82,7 @@ void http_split_brain_print_metrics(struct buf *out, const struct node *node)
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
     struct cluster_address nonmember;
     metrics_number(out, "quorate_foreign_clusters", "gauge",
-                   "Other clusters that have a peer address in common with this one.",
+                   "Other clusters that have a peer address or the id in common with this one.",
                    (double)node_foreign_clusters(node->control, foreign));
     metrics_number(out, "quorate_split_brain", "gauge",
                    "1 while the node refuses writes because of another cluster.",

@@ -3,6 +3,7 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
+#include "node/control/membership/map_fork.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -75,9 +76,17 @@ bool epoch_fence_refuses(struct control *control,
                          const struct peer_header *header,
                          struct reader *r)
 {
-    return control->ctx->booted && cluster_id == node_cluster_id(control->ctx) &&
-           header->type != PEER_HELLO && header->type != PEER_JOIN &&
-           is_refused(control, from, header, r);
+    if (!control->ctx->booted || cluster_id != node_cluster_id(control->ctx) ||
+        header->type == PEER_HELLO || header->type == PEER_JOIN || header->type == PEER_WHO) {
+        return false;
+    }
+    if (header->type == PEER_MAP) {
+        struct reader map = *r;
+        if (map_fork_receive(control, from, header, read_bytes(&map, reader_left(&map)))) {
+            return true;
+        }
+    }
+    return is_refused(control, from, header, r);
 }
 
 void epoch_fence_turn(struct control *control)

@@ -24,6 +24,7 @@ void membership_deinit(struct control *control)
 {
     advertise_book_free(control->membership->about);
     heap_free(control->membership->empty_check);
+    heap_free(control->membership->fork.other);
     heap_free(control->membership->set_asides.entries);
     heap_free(control->membership);
 }

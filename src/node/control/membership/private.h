@@ -17,8 +17,10 @@ struct joining {
     bool has_lost_disk;      /* The cluster has a member at this address, with another directory. */
     uint64_t answered_at_ms; /* 0 = never. */
     struct join_answer answer;
-    uint64_t refer_at_ms; /* The earliest time of the next referral (joining_refer). */
-    size_t next_referral; /* Index into the members of the stored removal. */
+    uint64_t refer_at_ms;            /* The earliest time of the next referral (joining_refer). */
+    size_t next_referral;            /* Index into the members of the stored removal. */
+    struct cluster_address referral; /* See joining_referral. */
+    uint64_t referred_until_ms;
 
     node_id knocked;    /* The peer that was asked last whether it knows this node. */
     size_t next_listed; /* Likewise, among the addresses of its options. */
@@ -39,6 +41,15 @@ struct split_brain {
     uint64_t claimed_until_ms; /* See node_is_claimed. */
 };
 
+struct map_fork {
+    struct cluster_map *other;      /* Owned: the diverged map that came last; NULL = none. */
+    struct cluster_address contact; /* The member that sent it, ... */
+    uint64_t heard_at_ms;           /* ... and when. */
+    size_t next;                    /* Counts through its members. */
+    struct cluster_address suspect; /* To be asked for its map; empty = nobody. */
+    uint64_t ask_at_ms;
+};
+
 struct set_asides {
     struct set_aside_entry *entries; /* Owned. */
     size_t count;
@@ -51,6 +62,7 @@ struct membership {
     struct empty_check *empty_check; /* Owned; may be NULL (member_reports.h). */
     struct joining joining;
     struct split_brain claims;
+    struct map_fork fork;
     struct set_asides set_asides;
     struct join_handler *hosting; /* Owned. */
     struct advertise_book *about; /* Owned. */

@@ -7,6 +7,7 @@
 #include "node/control/disaster/abandoned.h"
 #include "node/control/disaster/excluded_nodes.h"
 #include "node/control/membership/boot/member_reports.h"
+#include "node/control/membership/map_fork.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
 #include "node/control/membership/split_brain_file.h"
@@ -380,7 +381,14 @@ size_t node_foreign_clusters(const struct control *control,
     const struct foreign_clusters *foreign = &split_brain_of(control)->foreign;
     const uint64_t now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     size_t count = 0;
-    for (size_t i = 0; i < foreign->count; i++) {
+    const struct cluster_address *diverged = map_fork_contact(control);
+    if (diverged != NULL) {
+        out[count++] = (struct foreign_status){.cluster_id = node_cluster_id(control->ctx),
+                                               .member = *diverged,
+                                               .is_in_contact = true,
+                                               .has_diverged = true};
+    }
+    for (size_t i = 0; i < foreign->count && count < FOREIGN_CLUSTERS_MAX; i++) {
         const struct foreign_cluster *cluster = &foreign->all[i];
         const struct foreign_status status = {.cluster_id = cluster->id,
                                               .member = cluster->member,
@@ -415,6 +423,8 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
         refusal = "this node has not met that cluster: see quorate split-brain status";
     } else if (keeps_own && split_brain_of(control)->stops_at_ms != 0) {
         refusal = "this cluster has been given up already";
+    } else if (keeps_own && map_fork_contact(control) != NULL && !control->ctx->has_split_brain) {
+        refusal = "both sides of this split brain have that id: stop the nodes of one side instead";
     } else if (!keeps_own && foreign_clusters_verdict(&split_brain_of(control)->foreign,
                                                       cluster_id) == FOREIGN_CONCEDED) {
         refusal = "that cluster has been given up already";

@@ -32,6 +32,8 @@ struct foreign_status {
     struct cluster_address member; /* Empty = unknown. */
     enum foreign_verdict verdict;
     bool is_in_contact;
+    bool has_diverged; /* It has this cluster's id, and another map (map_fork.h). It is listed
+                          first. */
 };
 
 /* The other clusters that are in contact with this node, or keep it from taking writes. Returns

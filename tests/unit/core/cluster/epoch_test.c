@@ -1,6 +1,7 @@
 /* core/cluster/epoch: rebuilt maps, and the command that replaces a lost member. */
 #include "base/err.h"
 #include "core/cluster/change/change.h"
+#include "core/cluster/change/map_edit.h"
 #include "core/cluster/epoch.h"
 #include "harness/test.h"
 
@@ -50,7 +51,7 @@ TEST(a_rebuilt_map_has_survivors_as_voters_and_new_groups_for_an_empty_keyspace)
     EXPECT(!cluster_shard_lacks_quorum(&map.root, &(struct node_set){.count = 2, .ids = {1, 2}}));
     EXPECT(cluster_rebuilder(&map, &first_three) == 4);
     cluster_map_rebuild(&map, &first_three, 0);
-    EXPECT(cluster_epoch_of(map.version) == 1 && map.cluster_id == 9);
+    EXPECT(cluster_epoch_of(map.version) == 4 && map.cluster_id == 9);
     EXPECT(map.root.replicas.count == 1 && map.root.replicas.nodes[0] == 4);
     for (node_id id = 1; id <= 5; id++) {
         EXPECT(cluster_node_is_lost(cluster_map_node(&map, id)) == (id <= 3));
@@ -95,7 +96,66 @@ TEST(a_node_that_restarts_empty_twice_displaces_both_predecessors)
     EXPECT(cluster_map_node_by_peer(&map, bytes_of_text("host:2"))->id == 7);
 }
 
+TEST(a_rebuild_that_counts_an_earlier_rebuilder_as_lost_gives_a_later_epoch)
+{
+    found();
+    cluster_map_copy(&fork_of_map, &map);
+    cluster_map_rebuild(&fork_of_map, &first_three, 0);
+    cluster_map_rebuild(&map, &(struct node_set){.count = 4, .ids = {1, 2, 3, 4}}, 0);
+    EXPECT(cluster_epoch_of(map.version) > cluster_epoch_of(fork_of_map.version));
+    EXPECT(!cluster_maps_have_diverged(&map, &fork_of_map)); /* Both have node 5. */
+}
+
+/* A new directory joins, and the member leaves. Shards play no part in divergence. */
+static void replace(struct cluster_map *target, node_id old, uint64_t nonce)
+{
+    target->version++;
+    map_edit_remove(target, CLUSTER_GONE_NODE, old);
+    target->nodes[target->node_count++] =
+        (struct cluster_node){.id = target->next_node++, .nonce = nonce};
+}
+
+static bool have_diverged(void)
+{
+    const bool result = cluster_maps_have_diverged(&map, &fork_of_map);
+    REQUIRE(cluster_maps_have_diverged(&fork_of_map, &map) == result);
+    return result;
+}
+
+static const struct node_set all_but_last = {.count = 4, .ids = {1, 2, 3, 4}};
+
+TEST(a_map_diverges_from_one_without_its_members_only_if_it_is_rebuilt)
+{
+    found();
+    cluster_map_copy(&fork_of_map, &map);
+    for (node_id id = 1; id <= 5; id++) {
+        replace(&map, id, 600 + id);
+        EXPECT(!have_diverged());
+    }
+    cluster_map_rebuild(&fork_of_map, &all_but_last, 0);
+    EXPECT(have_diverged());
+    /* Now only the nonces show it: both sides have given ids 6 to 10. */
+    for (node_id id = 1; id <= 5; id++) {
+        replace(&fork_of_map, id, 700 + id);
+        EXPECT(have_diverged());
+    }
+}
+
+TEST(the_map_of_a_lost_disk_has_not_diverged_when_all_survivors_have_left)
+{
+    found();
+    cluster_map_copy(&fork_of_map, &map);
+    cluster_map_rebuild(&map, &all_but_last, 0);
+    for (node_id id = 1; id <= 5; id++) {
+        replace(&map, id, 600 + id);
+        EXPECT(!have_diverged());
+    }
+}
+
 TEST_MAIN(CASE(a_rebuilt_map_has_survivors_as_voters_and_new_groups_for_an_empty_keyspace),
           CASE(a_raft_keyspace_with_data_keeps_its_groups),
           CASE(a_rebuilt_map_replaces_a_map_that_only_lost_nodes_have_seen),
-          CASE(a_node_that_restarts_empty_twice_displaces_both_predecessors))
+          CASE(a_node_that_restarts_empty_twice_displaces_both_predecessors),
+          CASE(a_rebuild_that_counts_an_earlier_rebuilder_as_lost_gives_a_later_epoch),
+          CASE(a_map_diverges_from_one_without_its_members_only_if_it_is_rebuilt),
+          CASE(the_map_of_a_lost_disk_has_not_diverged_when_all_survivors_have_left))

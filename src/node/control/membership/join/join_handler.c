@@ -10,6 +10,7 @@
 #include "node/control/membership/advertise.h"
 #include "node/control/membership/join/invite.h"
 #include "node/control/membership/join/joining.h"
+#include "node/control/membership/map_fork.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -198,6 +199,8 @@ static void tick_invitation(struct control *control, struct node_invitation *inv
         await_answer(control, invitation, member->id);
     } else if (member != NULL) {
         finish_invitation(invitation, Q_OK, member->id, "");
+    } else if (map_fork_has_member(control, invitation->address)) {
+        finish_invitation(invitation, Q_EINVAL, NODE_NONE, MAP_FORK_REFUSAL);
     } else if (control->ctx->now_ms >= invitation->until_ms) {
         char text[JOIN_TEXT_MAX];
         (void)snprintf(text, sizeof text,
@@ -528,13 +531,11 @@ static void refuse_version(struct control *control,
     refuse_join(wish, Q_EINVAL, text);
 }
 
-/* Of a sender whose directory the map does not have. In an earlier epoch it may have been given a
- * number that this map has never heard of. */
-static bool has_left(const struct cluster_map *map, node_id from, const struct peer_header *header)
+/* Of a sender whose directory the map does not have. */
+static bool has_left(const struct cluster_map *map, node_id from)
 {
     return cluster_map_is_gone(map, CLUSTER_GONE_NODE, from) ||
-           cluster_node_is_lost(cluster_map_node(map, from)) ||
-           cluster_epoch_of(header->map_version) < cluster_epoch_of(map->version);
+           cluster_node_is_lost(cluster_map_node(map, from));
 }
 
 /* The sender was admitted and removed before its invitation arrived. The map tells it so, and it
@@ -583,7 +584,13 @@ void join_handler_receive(struct control *control,
         bid_farewell(control, &asked);
     } else if (member == NULL && !asked.is_member) {
         let_in(control, &asked);
-    } else if (member == NULL && has_left(map, from, header)) {
+    } else if (member == NULL && map_fork_is_possible(control, header)) {
+        /* In another epoch the sender may have been given an id that this map has never had. */
+        bid_farewell(control, &asked);
+        if (!nonmembers_has_unsent(control->links, &asked.node.peer)) {
+            map_fork_check(control, &asked.node.peer);
+        }
+    } else if (member == NULL && has_left(map, from)) {
         bid_farewell(control, &asked);
     }
 }

@@ -10,6 +10,7 @@
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/boot/founding_file.h"
+#include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -139,6 +140,12 @@ void joining_ask_member(struct control *control, const struct cluster_address *m
     }
 }
 
+void joining_ask_as_member(struct control *control, const struct cluster_address *address)
+{
+    Q_CHECK(control->ctx->booted);
+    send_join_request(control, address, NULL);
+}
+
 void joining_cancel(struct control *control)
 {
     Q_CHECK(!control->ctx->booted);
@@ -232,22 +239,53 @@ void joining_answered(struct control *control, struct reader *r)
     joining->answered_at_ms = control->ctx->now_ms;
 }
 
+static void send_referral(struct control *control,
+                          const struct cluster_address *asker,
+                          const struct cluster_address *member)
+{
+    uint8_t body[WHO_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_who_write(&w, member);
+    Q_CHECK(!w.failed);
+    nonmembers_send(control->links, asker, PEER_WHO, bytes_of(body, writer_size(&w)));
+}
+
+bool joining_was_removed_from(const struct control *control, uint64_t cluster_id)
+{
+    return control->removal != NULL && control->removal->cluster_id == cluster_id;
+}
+
 void joining_refer(struct control *control,
                    uint64_t cluster_id,
                    const struct cluster_address *asker)
 {
     struct joining *joining = &control->membership->joining;
     const struct removal *removal = control->removal;
-    if (removal == NULL || removal->cluster_id != cluster_id || removal->member_count == 0 ||
+    if (!joining_was_removed_from(control, cluster_id) || removal->member_count == 0 ||
         control->ctx->now_ms < joining->refer_at_ms) {
         return;
     }
     joining->refer_at_ms = control->ctx->now_ms + REFER_EVERY_MS;
-    uint8_t body[WHO_SIZE_MAX];
-    struct writer w = writer_of(body, sizeof body);
-    join_who_write(&w, &removal->members[joining->next_referral++ % removal->member_count]);
-    Q_CHECK(!w.failed);
-    nonmembers_send(control->links, asker, PEER_WHO, bytes_of(body, writer_size(&w)));
+    send_referral(control, asker,
+                  &removal->members[joining->next_referral++ % removal->member_count]);
+}
+
+bool joining_refer_to_all(struct control *control, const struct cluster_address *asker)
+{
+    const struct removal *removal = control->removal;
+    for (size_t i = 0; i < removal->member_count; i++) {
+        send_referral(control, asker, &removal->members[i]);
+        if (nonmembers_has_unsent(control->links, asker)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+const struct cluster_address *joining_referral(const struct control *control)
+{
+    const struct joining *joining = &control->membership->joining;
+    return control->ctx->now_ms < joining->referred_until_ms ? &joining->referral : NULL;
 }
 
 bool joining_is_former_member(const struct control *control,
@@ -255,9 +293,9 @@ bool joining_is_former_member(const struct control *control,
                               const struct cluster_address *sender)
 {
     const struct removal *removal = control->removal;
-    if (removal == NULL || removal->nonce != nonce || removal->member_count == 0 ||
+    if (removal == NULL || removal->nonce != nonce ||
         removal->member_count == REMOVAL_MEMBERS_MAX) {
-        return false; /* An empty or a full list may omit members. */
+        return false; /* A full list may omit members. */
     }
     for (size_t i = 0; i < removal->member_count; i++) {
         if (cluster_address_compare(&removal->members[i], sender) == 0) {
@@ -281,9 +319,18 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
         if (is_peer && alias.text[0] != '\0') {
             send_join_request(control, &member, &alias); /* It is a member already. */
         } else if (!is_peer && (cluster_id == 0 || cluster_id == node_cluster_id(control->ctx))) {
-            send_join_request(control, &member,
-                              NULL); /* If this node was removed, that member says so. */
+            joining_ask_as_member(control, &member);
         }
+        if (!is_peer && cluster_id == 0) {
+            joining->referral = member;
+            joining->referred_until_ms = control->ctx->now_ms + JOIN_REFERRAL_KEEP_MS;
+        }
+    }
+    /* Only an operator's invitation has an alias. The other listed nodes may all have been removed,
+     * and then nobody else tells this one that the cluster exists. */
+    if (cluster_id != 0 && alias.text[0] != '\0' && !control->ctx->booted && !joining->is_wanted &&
+        control->ctx->options.invited_only && membership_has_list(control)) {
+        boot_driver_claimed(control, &(struct known_cluster){cluster_id, member});
     }
     if (cluster_id == 0 || !joining->is_wanted ||
         !(control->ctx->options.await_invite || joining->has_lost_disk)) {

@@ -22,7 +22,8 @@
 #define JOIN_ASK_EVERY_MS 500
 #define JOIN_SILENCE_MS   3000
 /* An answer is shown so long after it came last. */
-#define JOIN_ANSWER_KEEP_MS 5000
+#define JOIN_ANSWER_KEEP_MS   5000
+#define JOIN_REFERRAL_KEEP_MS 3000
 
 /* Of a node without a cluster that was told to join one. Q_OK; Q_EINVAL with a text. */
 int joining_start(struct control *control, char *error, size_t error_size);
@@ -31,6 +32,8 @@ int joining_start(struct control *control, char *error, size_t error_size);
 void joining_lost_disk(struct control *control, const struct cluster_address *member);
 /* If the node wants to join, it asks that member once, besides its contacts. */
 void joining_ask_member(struct control *control, const struct cluster_address *member);
+/* Of a booted node. A member at that address whose map lacks this node answers with the map. */
+void joining_ask_as_member(struct control *control, const struct cluster_address *address);
 /* Undoes joining_lost_disk: that cluster no longer exists. */
 void joining_cancel(struct control *control);
 void joining_tick(struct control *control);
@@ -41,13 +44,21 @@ void joining_invited(struct control *control, uint64_t cluster_id, struct reader
 void joining_answered(struct control *control, struct reader *r);
 /* `cluster_id` is the sender's. With 0, the message is a referral and not an invitation. */
 void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r);
+/* This node has started again empty after its removal from that cluster. */
+bool joining_was_removed_from(const struct control *control, uint64_t cluster_id);
 /* A node at `asker` takes this one for a member of `cluster_id`. If this node was removed from that
  * cluster, it names one member of its stored removal in a PEER_WHO. */
 void joining_refer(struct control *control,
                    uint64_t cluster_id,
                    const struct cluster_address *asker);
-/* True if the stored removal shows that `sender` was not a member when the directory with `nonce`
- * was removed. */
+/* Of a node that was removed: names every member of its stored removal. True if all have been sent,
+ * so that they precede the next message to `asker`. */
+bool joining_refer_to_all(struct control *control, const struct cluster_address *asker);
+/* An address that a removed node has named within JOIN_REFERRAL_KEEP_MS, and that this node's map
+ * lacked then. Borrowed; NULL = there is none. */
+const struct cluster_address *joining_referral(const struct control *control);
+/* True if the directory with `nonce` was removed here, and `sender` is not known to have been a
+ * member then. A removal before cluster version 5 names no members. */
 bool joining_is_former_member(const struct control *control,
                               uint64_t nonce,
                               const struct cluster_address *sender);
