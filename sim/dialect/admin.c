@@ -41,7 +41,7 @@ static void watch_named(struct testbed *bed, void *argument)
 
 static node_id pick_coordinator(struct testbed *bed)
 {
-    uint32_t hosts = hosts_in_cluster(bed);
+    uint32_t hosts = hosts_in_cluster(bed) & ~host_bit(bed->round.absent);
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         hosts &= bed->testnet.places[place].paused_until_ms > testbed_now(bed) ? ~host_bit(place)
                                                                                : hosts;

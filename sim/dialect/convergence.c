@@ -20,8 +20,10 @@ static const char *examine_host(const struct testbed *bed,
     const struct testbed_host *host = &bed->hosts[place];
     const struct cluster_map *own = hosts_map(bed, place);
     if ((hosts_in_map(map) & host_bit(place)) == 0) {
-        const bool joins_by_itself =
-            host->is_installed && bed->driver == &SHARDED_DRIVER && !host->must_idle;
+        const bool is_kept_down =
+            place == bed->round.absent && host->away_until_ms > testbed_now(bed);
+        const bool joins_by_itself = host->is_installed && !is_kept_down &&
+                                     bed->driver == &SHARDED_DRIVER && !host->must_idle;
         return own != NULL       ? "a host outside the cluster has a map"
                : joins_by_itself ? "a host has not joined"
                                  : NULL;

@@ -6,6 +6,7 @@
 #include "front/force_single_node.h"
 #include "front/session/turn.h"
 #include "node/control/map/removal.h"
+#include "node/control/membership/split_brain.h"
 #include "sim/dialect/driver.h"
 #include "sim/dialect/kept_data.h"
 #include "sim/operator/profiles.h"
@@ -186,6 +187,10 @@ static void check_membership(struct testbed *bed, node_id place, const struct cl
     if (map->cluster_id != bed->first_cluster_id && !bed->has_gone_alone) {
         violation_report(&bed->violation, "one_cluster", "host %u is in a second cluster", place);
     }
+    struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
+    if (node_foreign_clusters(host->front.node->control, foreign) > 0 && foreign[0].has_diverged) {
+        violation_report(&bed->violation, "one_map", "host %u reports a second live map", place);
+    }
 }
 
 void hosts_configure(const struct testbed *bed, node_id place, struct node_options *out_options)
@@ -233,7 +238,7 @@ void hosts_install(struct testbed *bed, node_id place, uint32_t listed)
 node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, bool lists_members)
 {
     const uint32_t members = hosts_in_map(map);
-    const node_id place = testbed_pick(bed, (host_bit(TESTBED_HOSTS + 1) - host_bit(1)) & ~members);
+    const node_id place = testbed_pick(bed, TESTBED_ALL_HOSTS & ~members);
     hosts_install(bed, place, lists_members ? members : 0);
     return place;
 }
@@ -355,7 +360,7 @@ uint64_t hosts_after_turn(void *context, node_id place)
     const struct node *node = host->front.node;
     const char *reason = NULL;
     front_turn(&host->front);
-    if (node_map(node->ctx) != NULL) {
+    if (node_map(node->ctx) != NULL && !bed->has_forked_map) {
         check_membership(bed, place, node_map(node->ctx));
         losses_note_map(bed, place);
     }

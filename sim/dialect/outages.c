@@ -11,6 +11,8 @@
 /* TCP holds unacknowledged bytes for so long, and then breaks the connection
  * (net/peer/peer_link.h). */
 #define TCP_TIMEOUT_MS 3000
+/* Longer than any run. */
+#define ABSENCE_MAX_MS 3600000
 
 enum outage_kind { OUTAGE_CRASH, OUTAGE_WIPE, OUTAGE_PAUSE, OUTAGE_PARTITION, OUTAGE_KINDS };
 
@@ -250,4 +252,30 @@ void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t 
 void outages_kill(struct testbed *bed, node_id place, uint64_t length_ms)
 {
     crash(bed, &(struct outage){OUTAGE_CRASH, place, 0, length_ms});
+}
+
+void outages_begin_absence(struct testbed *bed, node_id place, bool is_down)
+{
+    impair(bed, host_bit(place), ABSENCE_MAX_MS, true);
+    bed->round.absent = place;
+    if (is_down) {
+        hosts_crash(bed, place, prng_chance(&bed->prng, 1, 2));
+    } else {
+        bed->round.impaired |= TESTBED_ALL_HOSTS;
+        set_links(bed, host_bit(place), TESTBED_ALL_HOSTS & ~host_bit(place), LINK_BROKEN);
+    }
+}
+
+void outages_return_to(struct testbed *bed, node_id place, uint32_t others)
+{
+    set_links(bed, host_bit(place), TESTBED_ALL_HOSTS & ~host_bit(place) & ~others, LINK_BROKEN);
+    set_links(bed, host_bit(place), others, LINK_UP);
+    hosts_start(bed, place);
+}
+
+void outages_end_absence(struct testbed *bed, node_id place)
+{
+    outages_return_to(bed, place, TESTBED_ALL_HOSTS & ~host_bit(place));
+    bed->hosts[place].impaired_until_ms = testbed_now(bed);
+    bed->hosts[place].away_until_ms = testbed_now(bed);
 }

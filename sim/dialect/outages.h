@@ -13,4 +13,11 @@ void outages_aim(struct testbed *bed, node_id place);
 void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t length_ms);
 void outages_kill(struct testbed *bed, node_id place, uint64_t length_ms);
 
+/* An outage without a set length: the host is down, or cut off from all others. */
+void outages_begin_absence(struct testbed *bed, node_id place, bool is_down);
+/* The absent host runs again, and reaches only the `others`. */
+void outages_return_to(struct testbed *bed, node_id place, uint32_t others);
+/* The absent host runs again, and reaches all hosts. */
+void outages_end_absence(struct testbed *bed, node_id place);
+
 #endif

@@ -7,6 +7,7 @@
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/kept_data.h"
 #include "sim/dialect/outages.h"
+#include "sim/dialect/replacement.h"
 #include "sim/dialect/write_fault.h"
 #include "sim/world/world.h"
 
@@ -58,6 +59,37 @@ static void inject_faults(struct testbed *bed, struct dialect_clients *clients)
     bed->round.is_healed = true;
 }
 
+static void end_round(struct testbed *bed,
+                      struct dialect_clients *clients,
+                      uint32_t values[ROUND_KEYS])
+{
+    convergence_await(bed);
+    dialect_clients_read_all(bed, clients, values);
+    losses_conclude(bed);
+    write_order_check(&bed->order);
+    kept_data_check(bed, values);
+    if (bed->driver->check_view != NULL && !testbed_has_failed(bed)) {
+        bed->driver->check_view(bed, values);
+    }
+}
+
+static void run_replacement(struct testbed *bed,
+                            struct dialect_clients *clients,
+                            uint32_t values[ROUND_KEYS])
+{
+    struct replacement replacement;
+    if (testbed_has_failed(bed) || !replacement_prepare(bed, &replacement)) {
+        return;
+    }
+    begin_round(bed, values);
+    dialect_clients_fill(bed, clients, values);
+    replacement_run(bed, clients, &replacement);
+    end_round(bed, clients, values);
+    if (replacement.forks_map && !testbed_has_failed(bed)) {
+        replacement_fork_map(bed, &replacement);
+    }
+}
+
 static void run_rounds(struct testbed *bed, void *argument)
 {
     struct dialect_clients *clients = argument;
@@ -77,15 +109,9 @@ static void run_rounds(struct testbed *bed, void *argument)
         } else if (round > 0) {
             inject_faults(bed, clients);
         }
-        convergence_await(bed);
-        dialect_clients_read_all(bed, clients, values);
-        losses_conclude(bed);
-        write_order_check(&bed->order);
-        kept_data_check(bed, values);
-        if (bed->driver->check_view != NULL && !testbed_has_failed(bed)) {
-            bed->driver->check_view(bed, values);
-        }
+        end_round(bed, clients, values);
     }
+    run_replacement(bed, clients, values);
     if (bed->driver->stop != NULL) {
         bed->driver->stop(bed);
     }

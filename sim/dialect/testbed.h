@@ -14,6 +14,7 @@
 
 #define TESTBED_HOSTS       7
 #define TESTBED_HOST_SETS   (2U << TESTBED_HOSTS)
+#define TESTBED_ALL_HOSTS   (TESTBED_HOST_SETS - 2)
 #define TESTBED_CLIENT_PORT 8080
 #define TESTBED_PEER_PORT   18080
 /* The replica manager has a front end and no node. */
@@ -57,6 +58,7 @@ struct testbed_round {
     uint32_t wiped;      /* Hosts that lose their disk. */
     uint32_t added;      /* Hosts that the operator has asked to add, ... */
     uint32_t removed;    /* ... and to remove. */
+    node_id absent;      /* The host that is away while all members are replaced. */
     bool is_healed;      /* The faults and the repairs have ended. */
     bool has_commands;
     bool has_unanswered; /* Some command has had no definite answer. */
@@ -81,6 +83,7 @@ struct testbed {
     uint64_t first_cluster_id;
     bool has_sole_replicas; /* Native removal waits for them, so no disk may be wiped. */
     bool has_gone_alone;    /* Only that gives the cluster another id. */
+    bool has_forked_map;    /* The run has made two live maps on purpose (replacement.h). */
     uint32_t undecided;     /* Hosts whose addition or removal has had no definite answer. */
     struct testbed_host hosts[TESTBED_HOSTS + 1];
     struct testbed_round round;

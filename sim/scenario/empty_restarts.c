@@ -35,6 +35,7 @@ struct machine_state {
 
 struct rebuilt {
     uint64_t map_hash;
+    uint64_t version;
     uint64_t base_version;
 };
 
@@ -108,6 +109,11 @@ static void check_rebuilt(struct scenario *scenario, node_id id, uint64_t before
     for (size_t i = 0; i < scenario->rebuild_count; i++) {
         const struct rebuilt *rebuilt = &scenario->rebuilds[i];
         if (rebuilt->map_hash != machine->map_hash) {
+            /* Nodes would take the deltas of one map for those of the other. */
+            if (rebuilt->version == machine->map_version) {
+                violation_report(scenario->violation, CHECKER, "two rebuilt maps have version %llu",
+                                 (unsigned long long)rebuilt->version);
+            }
             continue;
         }
         if (before > rebuilt->base_version && !machine->is_wiped) {
@@ -122,7 +128,8 @@ static void check_rebuilt(struct scenario *scenario, node_id id, uint64_t before
         violation_report(scenario->violation, CHECKER, "the map is rebuilt again and again");
         return;
     }
-    scenario->rebuilds[scenario->rebuild_count++] = (struct rebuilt){machine->map_hash, before};
+    scenario->rebuilds[scenario->rebuild_count++] =
+        (struct rebuilt){machine->map_hash, machine->map_version, before};
 }
 
 static void check_map(struct scenario *scenario, node_id id, const struct cluster_map *map)

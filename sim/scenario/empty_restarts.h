@@ -8,9 +8,10 @@
  * back.
  *
  * Checked at every step: there is one cluster; running nodes with the same map version have the
- * same map; no node has had a newer map than the one that was rebuilt; no member with its disk
- * stops. No map is rebuilt while a member is away. In the end every node is a member, nothing
- * moves, every shard takes writes, and every key of a shard with a surviving replica is there.
+ * same map; no two rebuilds give one version; no node has had a newer map than the one that was
+ * rebuilt; no member with its disk stops. No map is rebuilt while a member is away. In the end
+ * every node is a member, nothing moves, every shard takes writes, and every key of a shard with a
+ * surviving replica is there.
  */
 #ifndef Q_SIM_SCENARIO_EMPTY_RESTARTS_H
 #define Q_SIM_SCENARIO_EMPTY_RESTARTS_H

@@ -89,6 +89,11 @@ static void write_invitation(node_id place, node_id lost, struct admin_call *out
     write_update(place, true, out_call);
 }
 
+static void write_removal(node_id place, struct admin_call *out_call)
+{
+    write_update(place, false, out_call);
+}
+
 static void draw_command(struct testbed *bed,
                          const struct cluster_map *map,
                          struct admin_call *out_call)
@@ -149,6 +154,7 @@ const struct dialect_driver PARTITIONED_DRIVER = {
     .send = send_call,
     .draw_command = draw_command,
     .write_invitation = write_invitation,
+    .write_removal = write_removal,
     .serves = serves,
     .check_view = check_view,
 };

@@ -82,6 +82,26 @@ static void write_invitation(node_id place, node_id lost, struct admin_call *out
     write_address(place, out_call);
 }
 
+static void write_removal(node_id place, struct admin_call *out_call)
+{
+    *out_call = (struct admin_call){.method = "DELETE", .path = "/view", .removes = place};
+    write_address(place, out_call);
+}
+
+static void write_seating(node_id place, struct admin_call *out_call)
+{
+    if (place == NODE_NONE) {
+        *out_call = (struct admin_call){.method = "PUT",
+                                        .path = "/shard/reshard",
+                                        .body = "{\"shard-count\":1}",
+                                        .shard_count = 1};
+        return;
+    }
+    *out_call =
+        (struct admin_call){.method = "PUT", .path = "/shard/add-member/1", .grows_shard = 1};
+    write_address(place, out_call);
+}
+
 static void draw_command(struct testbed *bed,
                          const struct cluster_map *map,
                          struct admin_call *out_call)
@@ -153,5 +173,7 @@ const struct dialect_driver SHARDED_DRIVER = {
     .send = send_call,
     .draw_command = draw_command,
     .write_invitation = write_invitation,
+    .write_removal = write_removal,
+    .write_seating = write_seating,
     .check_view = check_view,
 };
