@@ -4,9 +4,9 @@
 usage: tests/bench/disk_use.py [--keys N] [--value-size BYTES] [--passes N]
                                [--only overwrites|deletions]
 
-overwrites  Fills the keys, and overwrites random ones, --passes times as many. Reports the bytes
-            written and the CPU time for each overwrite. Then it times SCAN, and a start after
-            kill -9.
+overwrites  Fills the keys, and overwrites random ones, at least --passes times as many, from the
+            end of one compaction to the end of another. Reports the bytes written and the CPU time
+            for each overwrite. Half a pass later it times SCAN, and a start after kill -9.
 deletions   Stores 500 MB and deletes them in three ways, while a client writes 200 KB a second.
             Reports when they count as garbage, and when nine tenths of their space are free.
 """
@@ -27,6 +27,7 @@ BATCH_SIZE = 1 << 19
 DELETED_SIZE = 500_000_000
 DELETED_VALUE_SIZE = 1000
 LIMIT_S = 120
+NOISE = memoryview(random.randbytes(64 * BATCH_SIZE))
 
 
 def metric(node, name):
@@ -38,7 +39,7 @@ def batches(numbers, value_size):
     """Lists of names, each followed by a random value."""
     count = BATCH_SIZE // value_size
     for first in range(0, len(numbers), count):
-        noise = random.randbytes(count * value_size)
+        noise = NOISE[random.randrange(len(NOISE) - BATCH_SIZE):][:BATCH_SIZE].tobytes()
         yield [word for i, number in enumerate(numbers[first:first + count])
                for word in (b"key:%d" % number, noise[i * value_size:(i + 1) * value_size])]
 
@@ -57,10 +58,12 @@ def costs(node):
 
 
 def time_scan(node, client):
-    began, cursor, calls = costs(node)[1], 0, 2000
+    """CPU time of a call in µs, without that of compactions."""
+    before, cursor, calls = costs(node), 0, 2000
     for _ in range(calls):
         cursor = client.command("SCAN", cursor, "COUNT", 100)[0]
-    return (costs(node)[1] - began) / calls * 1e6
+    _, cpu_s, compacting_s = (new - old for new, old in zip(costs(node), before))
+    return (cpu_s - compacting_s) / calls * 1e6
 
 
 def overwrites(arguments):
@@ -71,13 +74,22 @@ def overwrites(arguments):
         def write(numbers):
             for words in batches(numbers, arguments.value_size):
                 client.ok("MSET", *words)
+
+        def overwrite_until_compacted(count_min):
+            count, sizes = 0, [0, 0]
+            while count <= count_min or sizes[-1] >= sizes[-2]:
+                write(random.choices(range(arguments.keys), k=arguments.keys // 50))
+                count += arguments.keys // 50
+                sizes.append(metric(node, "quorate_data_bytes"))
+            return count
         write(range(arguments.keys))
-        write(random.choices(range(arguments.keys), k=arguments.keys // 2))
-        before, count = costs(node), int(arguments.passes * arguments.keys)
-        write(random.choices(range(arguments.keys), k=count))
+        overwrite_until_compacted(arguments.keys // 2)
+        before = costs(node)
+        count = overwrite_until_compacted(arguments.passes * arguments.keys)
         written, cpu_s, compacting_s = (new - old for new, old in zip(costs(node), before))
         print(f"for each overwrite: {written / count:.0f} bytes written, "
               f"{cpu_s / count * 1e6:.1f} µs, of which {compacting_s / count * 1e6:.2f} compacting")
+        write(random.choices(range(arguments.keys), k=arguments.keys // 2))
         print(f"{metric(node, 'quorate_data_bytes') / 1e6:.0f} MB in files, "
               f"{metric(node, 'quorate_data_level0_files'):.0f} files in level 0, "
               f"{metric(node, 'quorate_data_merges_total'):.0f} deferred merges")
