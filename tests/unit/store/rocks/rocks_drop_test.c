@@ -15,7 +15,7 @@
 #define PATIENT_MS 120000
 #define SHARDS     3
 #define ROWS       200 /* Of each shard. */
-#define KEYS       (SHARDS * ROWS)
+#define KEYS       ((size_t)SHARDS * ROWS)
 #define KEY_SIZE   6
 #define SHARD_SIZE ((uint64_t)ROWS * 2048)
 
@@ -239,7 +239,7 @@ TEST(a_large_deletion_abandons_a_merge_and_is_compacted_without_rests)
 {
     const struct reclaim_order order = {.may_defer = true, .free = AMPLE, .need_max = 1024 * MIB};
     struct bench bench;
-    bench_open(&bench, 64 * 1024);
+    bench_open(&bench, MIB / 16);
     struct compaction_gate *gate = rocks_compaction_gate(bench.rocks);
     const struct rocks_pace *pace = rocks_loader_pace(rocks_handles_of(bench.rocks).loader);
     const struct compaction_terms closed = {0};
