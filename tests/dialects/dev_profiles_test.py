@@ -35,8 +35,11 @@ def register(name):
         if LONG:
             with Cluster("--profile", name, directory=cluster.directory) as again:
                 paste(list(zip(again.hints[1:], ("hello", "is down", "is ready"))), again.directory)
+        other_data = cluster.directory / "quorate-dev" / "nodes" / "1" / "data"
+        other_data.mkdir()
         for command, _ in before:
             equal(run(["bash", "-c", command], cwd=cluster.directory)[0], 0, command)
+        expect(other_data.exists(), "the page deletes the data of the cluster without a profile")
         with Cluster("--profile", name, directory=cluster.directory,
                      env=None if LONG else FOUND_AT_ONCE) as again:
             paste(rest, again.directory)
