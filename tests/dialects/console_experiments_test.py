@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 45 s
+# takes: 55 s
 # time limit: 600 s
 """The Raft view's timers and its five experiments, in Chromium on real nodes."""
 import contextlib
@@ -173,6 +173,20 @@ def surprises():
         wait_until(lambda: group.cluster.lab("", "GET")["cut_links"], 30, "the experiment's cut")
         browser().open("about:blank")
         wait_until(group.is_healed, 30, "the lab is healed")
+
+
+@case("an experiment keeps its record and its timers when the page opens another group")
+def another_group():
+    def actions():
+        return [fault["action"] for fault in group.cluster.lab("", "GET")["faults"]]
+
+    with raft_keys(3) as group:
+        browser().press("Split vote")
+        browser().look(view="raft?shard=0", where=".replay", text="Replay")
+        wait_until(lambda: "heal" in actions(), 90, "the experiment ends")
+        equal(actions(), ["hold", "isolate", "timeout", "heal"])
+        wait_until(lambda: group.get(1, "/v1/cluster/shards/0/trace")["recording"], 30,
+                   "the opened group is recorded")
 
 
 @case("timers run down on the screen, and a click makes one node or several time out")

@@ -5,6 +5,7 @@ import { requestJson } from "../api/http";
 import type { LabNode, LabState } from "../api/types";
 import type { Member } from "./cluster";
 import { useAction, useLoad } from "./poll";
+import { Store, useStore } from "./store";
 
 interface Access {
   url: string;
@@ -16,6 +17,9 @@ export type LabControl = ReturnType<typeof useLab>;
 
 /** Kept, because a node must be restartable when none is left to say where the lab is. */
 let access: Access | undefined;
+
+/** The Raft experiment that this page is running. It goes on while other views are open. */
+export const runningExperiment = new Store<{ title?: string }>({});
 
 async function askLab(base: string, path: string, method = "GET"): Promise<LabState> {
   access ??= await requestJson<Access>(base, "/v1/cluster/lab");
@@ -37,7 +41,9 @@ export function useLab(isAllowed: boolean, base: string, members: Member[], shar
     setRevision((old) => old + 1);
     return state;
   };
-  useLoad(loaded.data && shard !== undefined ? `record ${shard}` : null, () =>
+  // Recording another group would take the record and the held timers from an experiment.
+  const isExperimenting = useStore(runningExperiment).title !== undefined;
+  useLoad(loaded.data && shard !== undefined && !isExperimenting ? `record ${shard}` : null, () =>
     post(`/record/${shard}`),
   );
   const processes = (loaded.data?.nodes ?? []).map(
@@ -51,6 +57,7 @@ export function useLab(isAllowed: boolean, base: string, members: Member[], shar
   return {
     loaded,
     processes,
+    isExperimenting,
     error,
     post,
     act: (path: string) => run(() => post(path)),

@@ -5,14 +5,13 @@ import type { RaftReplica, Replica, Shard } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { type LabControl, useLab } from "../../state/lab";
 import { type ByNode, fresh } from "../../state/poll";
-import { useStore } from "../../state/store";
 import { nodeTitle } from "../../state/terms";
 import { count } from "../../ui/format";
 import { Badge, Button, Card } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import { Actions } from "./actions";
 import { Circle } from "./circle";
-import { Conclusion, Experiments, running } from "./experiments/panel";
+import { Conclusion, Experiments } from "./experiments/panel";
 import type { Episode } from "./experiments/runner";
 import { Logs } from "./logs";
 import { Player } from "./player";
@@ -61,7 +60,7 @@ export function Group(
   const recording = useRecording(session.lab ? holders : [], shard.id);
   const [chosen, setChosen] = useState<number[]>([]);
   const [episode, setEpisode] = useState<Episode>();
-  const isRunning = useStore(running).title !== undefined;
+  const isRunning = lab.isExperimenting;
   const [steps, setSteps] = useState<Step[]>([]);
   const [at, seek] = useState(0);
   const nodes = holders.map(({ number }) => number);
@@ -75,7 +74,7 @@ export function Group(
     const others = adds ? chosen.filter((one) => one !== node) : [];
     setChosen(adds && chosen.includes(node) ? others : [...others, node]);
   };
-  // A leader has no election timer, so it stands for its followers.
+  // A leader has no election timer, so with it selected, Time out acts on its followers.
   const timed = (selected.length === 1 && raft?.role === "leader" ? nodes : selected).filter(
     (node) => !frame.troubles[node] && frame.replicas[node]?.role !== "leader",
   );
@@ -164,7 +163,7 @@ export function Group(
           aside={
             session.lab && (
               <>
-                {recording.isOff && lab.loaded.data && (
+                {recording.isOff && lab.loaded.data && !isRunning && (
                   <Button onClick={() => lab.act(`/record/${shard.id}`)}>Record this group</Button>
                 )}
                 <Button

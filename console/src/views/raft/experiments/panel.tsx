@@ -1,14 +1,12 @@
 // The buttons that start the experiments, and the conclusion of one that has ended.
 
 import type { Replica } from "../../../api/types";
+import { runningExperiment } from "../../../state/lab";
 import { type ByNode, fresh } from "../../../state/poll";
-import { Store, useStore } from "../../../state/store";
+import { useStore } from "../../../state/store";
 import { Button, Notice } from "../../../ui/widgets";
 import { EXPERIMENTS } from "./experiments";
 import { type Episode, EXPERIMENT_KEY, type Experiment, Runner, type Setting } from "./runner";
-
-/** An experiment goes on while other views are open, and only one runs at a time. */
-export const running = new Store<{ title?: string }>({});
 
 /** Why no experiment can start. It would otherwise undo the user's own faults. */
 function obstacleOf({ holders, lab }: Setting, replicas: ByNode<Replica>): string | undefined {
@@ -27,15 +25,15 @@ export function Experiments(props: {
   mayWrite: boolean;
   onEnd: (episode: Episode) => void;
 }) {
-  const current = useStore(running).title;
+  const current = useStore(runningExperiment).title;
   const obstacle = current ? `Running: ${current}…` : obstacleOf(props.setting, props.replicas);
   const mayWrite = props.mayWrite && props.setting.shard.keyspace !== null;
   const start = async (experiment: Experiment) => {
-    running.update({ title: experiment.title });
+    runningExperiment.update({ title: experiment.title });
     try {
       props.onEnd(await new Runner(props.setting).run(experiment));
     } finally {
-      running.update({ title: undefined });
+      runningExperiment.update({ title: undefined });
     }
   };
   return (
