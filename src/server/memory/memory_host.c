@@ -79,11 +79,10 @@ static void sync_accounts(void *context)
     accounts[LEDGER_COMPACTION].used = compaction.held;
     ledger->compaction_wanted = compaction.wanted;
     row_limit_apply(server);
-    const struct write_cache_stats rows = write_cache_stats(server->table);
-    accounts[LEDGER_WRITE_CACHE].used = rows.memory;
+    accounts[LEDGER_WRITE_CACHE].used = write_cache_stats(server->table).memory;
     accounts[LEDGER_WRITE_CACHE].is_draining =
-        drain_write_cache(server) || (is_over(ledger, LEDGER_WRITE_CACHE) &&
-                                      (server->row_limit.is_shrinking || rows.is_moving_rows));
+        drain_write_cache(server) ||
+        (is_over(ledger, LEDGER_WRITE_CACHE) && server->row_limit.is_shrinking);
     accounts[LEDGER_CLIENTS].used = server->client_memory.used;
     accounts[LEDGER_CLIENTS].is_draining = ledger->draining_for != 0 &&
                                            is_over(ledger, LEDGER_CLIENTS) &&

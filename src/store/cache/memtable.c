@@ -20,7 +20,9 @@ struct memtable {
     size_t rewritten_count;
     uint64_t first_epoch;
     uint64_t epoch;
-    size_t hold_count; /* With that of its maker. */
+    struct order_position moved_to; /* Where memtable_move_rows goes on. */
+    size_t moved_count;             /* Rows that it has passed. */
+    size_t hold_count;              /* With that of its maker. */
     bool is_sealed;
 };
 
@@ -59,6 +61,13 @@ Q_NOINLINE static void replace(struct memtable *memtable,
     }
 }
 
+/* Whether a write may overwrite the row where it lies, if no reader needs the old value. */
+static bool can_reuse(const struct row *row, size_t value_size)
+{
+    return row->pin_count == 0 && row->slab_position == 0 &&
+           (row->value_size == value_size || row_size(row) == row_size_with(row, value_size));
+}
+
 /* The first deleted range that ends above the key; NULL = none. */
 static const struct row *range_above(const struct memtable *memtable, struct bytes key)
 {
@@ -78,7 +87,7 @@ static void hide_range(struct memtable *memtable, struct bytes from, struct byte
         const bool overlaps = next != NULL && bytes_compare(row_value(next), to) < 0;
         const struct bytes gap_end = overlaps ? row_value(next) : to;
         if (bytes_compare(from, gap_end) < 0) {
-            struct row *range = row_cache_new_row(memtable->cache, gap_end, from.size);
+            struct row *range = row_cache_new_fixed_row(memtable->cache, gap_end, from.size);
             row_set(range, ROW_TOMBSTONE, from, memtable->epoch);
             row_order_add(&memtable->ranges, range);
             row_order_merge(&memtable->ranges);
@@ -174,8 +183,8 @@ void memtable_put(struct memtable *memtable,
     memtable->written_size -= is_again ? old->key_size + old->value_size : 0;
     memtable->rewritten_count += is_again && !old->is_rewritten;
     const bool fits = old != NULL && (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
-                      row_cache_can_reuse(memtable->cache, old, value.size);
-    struct row *row = fits ? old : row_cache_new_row(memtable->cache, key, value.size);
+                      can_reuse(old, value.size);
+    struct row *row = fits ? old : row_cache_new_fixed_row(memtable->cache, key, value.size);
     row_set(row, is_put ? ROW_VALUE : ROW_TOMBSTONE, value, memtable->epoch);
     row->is_rewritten = is_again;
     row->is_used = old != NULL && old->kind != ROW_ABSENT;
@@ -305,6 +314,27 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine)
 bool memtable_is_shared(const struct memtable *memtable)
 {
     return memtable->hold_count > 1;
+}
+
+bool memtable_is_spent(const struct memtable *memtable)
+{
+    return !memtable_is_shared(memtable) && (!memtable->cache->options.uses_slabs ||
+                                             memtable->moved_count == memtable->written.count);
+}
+
+void memtable_move_rows(struct memtable *memtable)
+{
+    Q_CHECK(memtable->is_sealed && !memtable_is_shared(memtable));
+    const struct row_order *order = &memtable->written;
+    const struct row *rows[ROW_MOVE_BATCH];
+    size_t count = 0;
+    for (; count < ROW_MOVE_BATCH && memtable->moved_count < order->count; count++) {
+        rows[count] = row_order_at(order, memtable->moved_to);
+        __builtin_prefetch(rows[count]);
+        memtable->moved_to = row_order_next(order, memtable->moved_to);
+        memtable->moved_count++;
+    }
+    memtable->rows_size -= row_cache_move_rows(memtable->cache, rows, count);
 }
 
 bool memtable_is_dirty(const struct memtable *memtable)

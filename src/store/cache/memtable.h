@@ -30,6 +30,12 @@ void memtable_release(struct memtable *memtable);
 /* Somebody holds it besides the caller. */
 bool memtable_is_shared(const struct memtable *memtable);
 
+/* For a flushed layer: whether nobody else holds it, and no row is left to move into a slab. */
+bool memtable_is_spent(const struct memtable *memtable);
+/* Moves the next few rows of a flushed layer that nobody else holds into the row cache's slabs. The
+ * layer cannot be read afterwards. */
+void memtable_move_rows(struct memtable *memtable);
+
 /* The epoch of what is written now. */
 uint64_t memtable_epoch(const struct memtable *memtable);
 /* The row was written here. */

@@ -18,8 +18,6 @@
 #define LARGE_ROW_SIZE   2048
 #define LARGE_HAND_SPEED 16
 #define DEAD_ROWS        128
-/* Rows of a draining slab whose slots are fetched from memory together. */
-#define DRAIN_BATCH 16
 
 #define ROW_PREFETCH_MIN 256  /* For a read that follows at once. */
 #define ROW_PREFETCH_MAX 1280 /* A page of a collection. */
@@ -87,17 +85,11 @@ void row_cache_deinit(struct row_cache *cache)
     row_slabs_deinit(&cache->slabs);
 }
 
-struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size)
+static struct row *init_row(struct row_cache *cache,
+                            struct row *row,
+                            struct bytes key,
+                            size_t value_size)
 {
-    Q_CHECK(key.size <= ROW_KEY_SIZE_MAX && key.size + value_size < INT32_MAX / 4 * 3);
-    const size_t size = sizeof(struct row) + key.size + value_size;
-    struct row *row = NULL;
-    if (cache->options.uses_slabs && size <= ROW_SLAB_ROW_MAX) {
-        row = row_slabs_allocate(&cache->slabs, row_slab_size_for(size));
-    } else {
-        row = heap_alloc_raw(row_malloc_size_for(size));
-        *row = (struct row){0};
-    }
     row->key_size = (uint16_t)key.size;
     row->value_size = (uint32_t)value_size;
     (void)short_bytes_copy(row->data, key);
@@ -105,13 +97,27 @@ struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t 
     return row;
 }
 
-bool row_cache_can_reuse(const struct row_cache *cache, const struct row *row, size_t value_size)
+static bool fits_slab(const struct row_cache *cache, size_t key_size, size_t value_size)
 {
-    /* A row that is overwritten where it lies could keep its slab draining for ever. */
-    const bool must_move =
-        cache->slabs.draining_size > 0 && row->slab_position != 0 && row_slab_is_draining(row);
-    return row->pin_count == 0 && !must_move &&
-           (row->value_size == value_size || row_size(row) == row_size_with(row, value_size));
+    return cache->options.uses_slabs &&
+           sizeof(struct row) + key_size + value_size <= ROW_SLAB_ROW_MAX;
+}
+
+struct row *row_cache_new_fixed_row(struct row_cache *cache, struct bytes key, size_t value_size)
+{
+    Q_CHECK(key.size <= ROW_KEY_SIZE_MAX && key.size + value_size < INT32_MAX / 4 * 3);
+    struct row *row = heap_alloc_raw(row_malloc_size_for(sizeof *row + key.size + value_size));
+    *row = (struct row){0};
+    return init_row(cache, row, key, value_size);
+}
+
+struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size)
+{
+    if (!fits_slab(cache, key.size, value_size)) {
+        return row_cache_new_fixed_row(cache, key, value_size);
+    }
+    const size_t size = row_slab_size_for(sizeof(struct row) + key.size + value_size);
+    return init_row(cache, row_slabs_allocate(&cache->slabs, size), key, value_size);
 }
 
 void row_set(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch)
@@ -335,40 +341,52 @@ void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, 
     row_directory_merge(&cache->directory, group.segment);
 }
 
-/* A row that is not in the hash table is left alone, because its layer will free it. */
-static void move_row(struct row_cache *cache, struct row *row, uint64_t hash)
+size_t row_cache_move_rows(struct row_cache *cache, const struct row *const *rows, size_t count)
 {
-    struct row_slot *slot = row_cache_find(cache, hash, row_key(row));
-    if (slot->row == row) {
-        slot->row = row_cache_new_row(cache, row_key(row), row->value_size);
-        row_set(slot->row, row->kind, row_value(row), row_epoch(row));
-        slot->row->is_used = row->is_used;
-        row_cache_free(cache, row);
+    Q_CHECK(count <= ROW_MOVE_BATCH);
+    uint64_t hashes[ROW_MOVE_BATCH] = {0};
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = row_cache_hash(cache, row_key(rows[i]));
     }
+    (void)row_cache_prefetch(cache, hashes, count);
+    size_t freed = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct row_slot *slot = row_cache_find(cache, hashes[i], row_key(rows[i]));
+        struct row *old = slot->row;
+        if (old != rows[i] || !fits_slab(cache, old->key_size, old->value_size)) {
+            continue;
+        }
+        const bool has_value = old->kind == ROW_VALUE || old->kind == ROW_CACHED;
+        slot->row = row_cache_new_row(cache, row_key(old), old->value_size);
+        row_set(slot->row, has_value ? ROW_CACHED : ROW_ABSENT, row_value(old), row_epoch(old));
+        slot->row->is_used = old->is_used;
+        cache->large_size -= large_size_of(slot);
+        slot->size = row_size(slot->row) & INT32_MAX;
+        cache->large_size += large_size_of(slot);
+        freed += row_size(old);
+        row_cache_free(cache, old);
+    }
+    return freed;
 }
 
-void row_cache_drain(struct row_cache *cache,
-                     struct row_slab *slab,
-                     row_test_fn must_stay,
-                     void *context)
+bool row_cache_free_slab(struct row_cache *cache)
 {
-    size_t index = 0;
-    for (struct row *row = row_slab_row_at(slab, 0); row != NULL;) {
-        struct row *rows[DRAIN_BATCH];
-        uint64_t hashes[DRAIN_BATCH];
-        size_t count = 0;
-        for (; row != NULL && count < DRAIN_BATCH; row = row_slab_row_at(slab, ++index)) {
-            if (!row->is_orphan && !must_stay(context, row)) {
-                rows[count] = row;
-                hashes[count++] = row_cache_hash(cache, row_key(row));
-            }
-        }
-        (void)row_cache_prefetch(cache, hashes, count);
-        for (size_t i = 0; i < count; i++) {
-            move_row(cache, rows[i], hashes[i]);
-        }
+    struct row_slab *slab = row_slabs_begin_drain(&cache->slabs);
+    if (slab == NULL) {
+        return false;
     }
-    row_slab_end_attempt(slab);
+    size_t index = 0;
+    for (const struct row *row = row_slab_row_at(slab, 0); row != NULL;) {
+        const struct row *rows[ROW_MOVE_BATCH];
+        size_t count = 0;
+        for (; row != NULL && count < ROW_MOVE_BATCH; row = row_slab_row_at(slab, ++index)) {
+            rows[count] = row;
+            count += !row->is_orphan;
+        }
+        (void)row_cache_move_rows(cache, rows, count);
+    }
+    row_slab_end_drain(slab);
+    return true;
 }
 
 void row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context)

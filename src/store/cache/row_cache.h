@@ -18,6 +18,9 @@
 /* The distance that `sweep_position` covers in one pass over all rows. */
 #define ROW_SWEEP_CYCLE (UINT64_C(1) << ROW_HASH_BITS)
 
+/* Rows whose slots are fetched from memory together when they move. */
+#define ROW_MOVE_BATCH 16
+
 struct row_cache_options {
     uint64_t hash_seed;
     bool uses_slabs;
@@ -58,8 +61,8 @@ static inline size_t row_cache_size(const struct row_cache *cache)
 /* A row that is not in the hash table yet. Complete it with row_set, and free it with
  * row_cache_free. */
 struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size);
-/* Whether row_set may give the row a value of this size, instead of a new row taking its place. */
-bool row_cache_can_reuse(const struct row_cache *cache, const struct row *row, size_t value_size);
+/* The same for a row that must not move: one of a layer, or one outside the hash table. */
+struct row *row_cache_new_fixed_row(struct row_cache *cache, struct bytes key, size_t value_size);
 /* The new value must leave row_size as it is. */
 void row_set(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch);
 void row_cache_free(struct row_cache *cache, struct row *row);
@@ -91,11 +94,11 @@ uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashe
 void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *context);
 /* Frees the disposable rows of a few slots: those of deleted, absent and scan-only keys. */
 void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, void *context);
-/* Moves the rows of a draining slab to other slabs, and ends the attempt on it. */
-void row_cache_drain(struct row_cache *cache,
-                     struct row_slab *slab,
-                     row_test_fn must_stay,
-                     void *context);
+/* Copies up to ROW_MOVE_BATCH flushed rows into free slots of slabs, as cached rows, and frees the
+ * originals. Rows that are too large, or not in the hash table, stay. Returns the bytes freed. */
+size_t row_cache_move_rows(struct row_cache *cache, const struct row *const *rows, size_t count);
+/* Frees a slab by moving its rows to other slabs. False if the free slots suffice for none. */
+bool row_cache_free_slab(struct row_cache *cache);
 /* Tests the rows of one segment, removes those that `takes` has taken over, and advances
  * `sweep_position`. Once that has grown by ROW_SWEEP_CYCLE, every row that stayed in the hash table
  * meanwhile has been tested. */

@@ -15,13 +15,12 @@
 #define LARGE_BLOCK_SIZE 4096
 
 struct row_slab {
-    struct list link; /* In its class's open slabs, or in the draining ones, or in neither. */
+    struct list link; /* In its class's open slabs, unless it is full or draining. */
     struct row_slabs *slabs;
     struct row_slab_class *size_class;
     void *allocation;
     struct row *free_rows; /* Freed slots, chained through `next_free`. */
-    uint64_t round;        /* In which the last attempt to drain it was made. */
-    uint16_t used_count;   /* Rows, and one more during an attempt to drain it. */
+    uint16_t used_count;   /* Rows, and one more until row_slab_end_drain. */
     uint16_t carved_count; /* Slots that have ever been used. The others follow them. */
     bool is_draining;
 };
@@ -90,9 +89,7 @@ Q_NOINLINE static void add_slab(struct row_slabs *slabs, struct row_slab_class *
 Q_NOINLINE static void free_slab(struct row_slab *slab)
 {
     Q_CHECK(slab->used_count == 0);
-    if (slab->is_draining) {
-        slab->slabs->draining_size -= slab_size_of(slab->size_class);
-    } else {
+    if (!slab->is_draining) {
         take_free_slots(slab, slab->size_class->capacity);
     }
     slab->slabs->size -= slab_size_of(slab->size_class);
@@ -100,19 +97,9 @@ Q_NOINLINE static void free_slab(struct row_slab *slab)
     heap_free(slab->allocation);
 }
 
-static struct row_slab *begin_attempt(struct row_slabs *slabs, struct row_slab *slab)
-{
-    list_remove(&slab->link);
-    list_append(&slabs->draining, &slab->link);
-    slab->round = slabs->round;
-    slab->used_count++;
-    return slab;
-}
-
 void row_slabs_init(struct row_slabs *slabs)
 {
     *slabs = (struct row_slabs){0};
-    list_init(&slabs->draining);
     size_t size = 16;
     for (size_t i = 0; i < ROW_SLAB_CLASSES; i++, size = row_slab_size_for(size + 1)) {
         Q_CHECK(class_index_of(size) == i && size <= ROW_SLAB_ROW_MAX);
@@ -123,14 +110,8 @@ void row_slabs_init(struct row_slabs *slabs)
     }
 }
 
-void row_slabs_deinit(struct row_slabs *slabs)
+void row_slabs_deinit(const struct row_slabs *slabs)
 {
-    for (size_t i = 0; i < ROW_SLAB_CLASSES; i++) {
-        const struct list *open_slabs = &slabs->classes[i].open_slabs;
-        if (!list_is_empty(open_slabs)) {
-            free_slab(LIST_ITEM(open_slabs->next, struct row_slab, link));
-        }
-    }
     Q_CHECK(slabs->size == 0 && slabs->used_size == 0 && slabs->free_size == 0);
 }
 
@@ -172,17 +153,9 @@ void row_slab_free_row(struct row *row)
         }
         add_free_slots(slab, 1);
     }
-    slab->used_count--;
-    /* A class keeps its only open slab, or a short-lived row would allocate a slab each time. */
-    if (slab->used_count == 0 &&
-        (slab->is_draining || size_class->free_count > size_class->capacity)) {
+    if (--slab->used_count == 0) {
         free_slab(slab);
     }
-}
-
-bool row_slab_is_draining(const struct row *row)
-{
-    return slab_of(row)->is_draining;
 }
 
 struct row_slab *row_slabs_begin_drain(struct row_slabs *slabs)
@@ -190,30 +163,17 @@ struct row_slab *row_slabs_begin_drain(struct row_slabs *slabs)
     for (size_t i = 0; i < ROW_SLAB_CLASSES; i++) {
         struct row_slab_class *size_class = &slabs->classes[slabs->next_class];
         slabs->next_class = (slabs->next_class + 1) % ROW_SLAB_CLASSES;
-        if (size_class->free_count > size_class->capacity) {
-            /* New rows go to the first open slab, so the last one has the fewest unflushed rows. */
+        if (size_class->free_count >= size_class->capacity) {
             struct row_slab *slab =
                 LIST_ITEM(size_class->open_slabs.previous, struct row_slab, link);
             take_free_slots(slab, size_class->capacity - slab->used_count);
             slab->is_draining = true;
-            slabs->draining_size += slab_size_of(size_class);
-            return begin_attempt(slabs, slab);
+            slab->used_count++;
+            list_remove(&slab->link);
+            return slab;
         }
     }
     return NULL;
-}
-
-bool row_slabs_can_retry(const struct row_slabs *slabs)
-{
-    return !list_is_empty(&slabs->draining) &&
-           LIST_ITEM(slabs->draining.next, struct row_slab, link)->round != slabs->round;
-}
-
-struct row_slab *row_slabs_retry_drain(struct row_slabs *slabs)
-{
-    return row_slabs_can_retry(slabs)
-               ? begin_attempt(slabs, LIST_ITEM(slabs->draining.next, struct row_slab, link))
-               : NULL;
 }
 
 struct row *row_slab_row_at(struct row_slab *slab, size_t index)
@@ -221,7 +181,7 @@ struct row *row_slab_row_at(struct row_slab *slab, size_t index)
     return index < slab->carved_count ? row_at(slab, index) : NULL;
 }
 
-void row_slab_end_attempt(struct row_slab *slab)
+void row_slab_end_drain(struct row_slab *slab)
 {
     Q_CHECK(slab->is_draining);
     if (--slab->used_count == 0) {

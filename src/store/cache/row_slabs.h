@@ -3,8 +3,11 @@
  * Eviction frees rows in random places. With malloc, nearly every page would keep some row, so the
  * process would not shrink. Here rows of one size class share a slab, and the free slots of all
  * slabs are counted. To free a slab, the cache takes it out of use (it is then *draining*), and
- * moves its rows into free slots of other slabs. Rows that cannot move yet keep the slab draining
- * until a later attempt.
+ * moves its rows into free slots of other slabs.
+ *
+ * The rows of a layer cannot move, and a backup may hold a layer for hours. Scattered over the
+ * slabs, they would keep nearly all of them. So they come from malloc, and move into slabs only
+ * when their layer is released.
  */
 #ifndef Q_STORE_CACHE_ROW_SLABS_H
 #define Q_STORE_CACHE_ROW_SLABS_H
@@ -29,35 +32,27 @@ struct row_slab_class {
 /* Must not move in memory while it has a slab. */
 struct row_slabs {
     struct row_slab_class classes[ROW_SLAB_CLASSES];
-    struct list draining; /* The slab with the oldest attempt is first. */
-    size_t size;          /* Bytes of all slabs. */
-    size_t used_size;     /* Bytes of their rows. */
-    size_t free_size;     /* Bytes of the free slots that new rows can use. */
-    size_t draining_size; /* Bytes of the draining slabs. */
-    uint64_t round;       /* The owner increments it when more rows may have become movable. */
-    size_t next_class;    /* Classes take turns at draining. */
+    size_t size;       /* Bytes of all slabs. */
+    size_t used_size;  /* Bytes of their rows. */
+    size_t free_size;  /* Bytes of the free slots that new rows can use. */
+    size_t next_class; /* Classes take turns at draining. */
 };
 
 void row_slabs_init(struct row_slabs *slabs);
 /* All rows must have been freed. */
-void row_slabs_deinit(struct row_slabs *slabs);
+void row_slabs_deinit(const struct row_slabs *slabs);
 
 /* A row of `size` bytes, which is a result of row_slab_size_for. Its header is zero but for
  * `slab_position`. */
 struct row *row_slabs_allocate(struct row_slabs *slabs, size_t size);
 /* `row->is_orphan` must be set; it marks the slot as free. */
 void row_slab_free_row(struct row *row);
-bool row_slab_is_draining(const struct row *row);
 
 /* Begins to drain a slab whose rows fit into the other slabs of its class. NULL = there is none. */
 struct row_slab *row_slabs_begin_drain(struct row_slabs *slabs);
-/* Whether a slab is draining that has not been tried in this round. */
-bool row_slabs_can_retry(const struct row_slabs *slabs);
-/* Takes such a slab for another attempt. NULL = there is none. */
-struct row_slab *row_slabs_retry_drain(struct row_slabs *slabs);
-/* Between those calls and row_slab_end_attempt: the slot `index`, or NULL past the last one. */
+/* The slot `index` of that slab, or NULL past the last one. */
 struct row *row_slab_row_at(struct row_slab *slab, size_t index);
-/* Frees the slab if it is empty. Otherwise it is freed with its last row. */
-void row_slab_end_attempt(struct row_slab *slab);
+/* Frees that slab, at once or when the last pin of a row in it ends. */
+void row_slab_end_drain(struct row_slab *slab);
 
 #endif

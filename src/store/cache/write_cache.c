@@ -54,17 +54,10 @@ struct memtable *write_cache_owner_of(const struct write_cache *write_cache, con
     return NULL;
 }
 
-/* The rows of the layer can be evicted and moved from now on. */
-static void release_layer(struct write_cache *write_cache, struct memtable *layer)
-{
-    memtable_release(layer);
-    write_cache->cache.slabs.round++;
-}
-
 static void drop_layer(struct write_cache *write_cache, struct memtable *layer)
 {
-    if (!memtable_is_shared(layer)) {
-        release_layer(write_cache, layer);
+    if (memtable_is_spent(layer)) {
+        memtable_release(layer);
         return;
     }
     write_cache->pinned = heap_realloc(write_cache->pinned,
@@ -78,11 +71,11 @@ static void release_pinned(struct write_cache *write_cache)
     write_cache->pinned_size = 0;
     for (size_t i = write_cache->pinned_count; i > 0; i--) {
         struct memtable *layer = write_cache->pinned[i - 1];
-        if (memtable_is_shared(layer)) {
+        if (!memtable_is_spent(layer)) {
             write_cache->pinned_size += memtable_size(layer);
         } else {
             write_cache->pinned[i - 1] = write_cache->pinned[--write_cache->pinned_count];
-            release_layer(write_cache, layer);
+            memtable_release(layer);
         }
     }
 }
@@ -427,7 +420,6 @@ struct write_cache_stats write_cache_stats(const struct engine *engine)
     stats.rows = write_cache->scans.rows;
     stats.skipped = write_cache->scans.skipped;
     stats.memory = write_cache_memory(write_cache);
-    stats.is_moving_rows = row_slabs_can_retry(&write_cache->cache.slabs);
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         stats.unflushed += memtable_written_size(write_cache->layers[i]);
     }

@@ -68,7 +68,6 @@ struct write_cache_stats {
     uint64_t skipped;         /* Deleted rows that scans have stepped over. */
     size_t unflushed;         /* Bytes of keys and values. */
     size_t dirty_layers;      /* The flushes that those need; 0 after one has failed. */
-    bool is_moving_rows; /* write_cache_maintain can free slabs that had to wait for a flush. */
     size_t freed; /* A guess of the bytes that the writes to the active layer make obsolete. */
 };
 

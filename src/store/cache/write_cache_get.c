@@ -33,7 +33,7 @@ static struct engine_value pin(struct row *row)
 /* A value that is in no cache, and goes when it is released. */
 Q_NOINLINE static struct engine_value copy_of(struct write_cache *write_cache, struct bytes value)
 {
-    struct row *row = row_cache_new_row(&write_cache->cache, (struct bytes){0}, value.size);
+    struct row *row = row_cache_new_fixed_row(&write_cache->cache, (struct bytes){0}, value.size);
     row_set(row, ROW_CACHED, value, 0);
     const struct engine_value copy = pin(row);
     row_cache_free(&write_cache->cache, row);

@@ -22,6 +22,7 @@
 #define DISPOSABLE_PART  16
 #define DISPOSABLE_BYTES 512
 /* The work of one call of write_cache_maintain. */
+#define MAINTAIN_MOVE_BATCHES 128
 #define MAINTAIN_SLABS        8
 #define MAINTAIN_DEAD_BATCHES 16
 
@@ -51,12 +52,6 @@ static bool is_in_layer(void *context, struct row *row)
     return write_cache_owner_of(context, row) != NULL;
 }
 
-/* The size of the row cache once its draining slabs are gone. */
-static size_t size_after_drains(const struct row_cache *cache)
-{
-    return row_cache_size(cache) - cache->slabs.draining_size;
-}
-
 static void evict_disposable(struct write_cache *write_cache, size_t layer_keys, size_t steps)
 {
     struct row_cache *cache = &write_cache->cache;
@@ -67,42 +62,27 @@ static void evict_disposable(struct write_cache *write_cache, size_t layer_keys,
     }
 }
 
-/* Makes one attempt on a slab. False if no slab can be drained. */
-static bool drain_slab(struct write_cache *write_cache, bool may_begin)
+/* Moves one batch of rows from a flushed layer into slabs. False if no layer waits for that. */
+static bool move_flushed_rows(struct write_cache *write_cache)
 {
-    struct row_slabs *slabs = &write_cache->cache.slabs;
-    struct row_slab *slab = row_slabs_retry_drain(slabs);
-    slab = slab == NULL && may_begin ? row_slabs_begin_drain(slabs) : slab;
-    if (slab != NULL) {
-        row_cache_drain(&write_cache->cache, slab, is_in_layer, write_cache);
-    }
-    return slab != NULL;
-}
-
-/* `rows_max` is the part of the limit that is left for the row cache. */
-static void drain_to_limit(struct write_cache *write_cache, size_t rows_max)
-{
-    struct row_cache *cache = &write_cache->cache;
-    while (size_after_drains(cache) > rows_max) {
-        struct row_slab *slab = row_slabs_begin_drain(&cache->slabs);
-        if (slab == NULL) {
-            break;
+    for (size_t i = 0; i < write_cache->pinned_count; i++) {
+        struct memtable *layer = write_cache->pinned[i];
+        if (!memtable_is_shared(layer) && !memtable_is_spent(layer)) {
+            memtable_move_rows(layer);
+            return true;
         }
-        row_cache_drain(cache, slab, is_in_layer, write_cache);
     }
-    (void)drain_slab(write_cache, false);
-    /* Unflushed rows keep their slabs, so a flush is needed if too many slabs wait. */
-    if (cache->slabs.draining_size > write_cache->options.memory_max / FREE_SLOTS_PART &&
-        row_cache_size(cache) > rows_max && !row_slabs_can_retry(&cache->slabs) &&
-        write_cache->sealed_count + write_cache->pinned_count == 0) {
-        write_cache->wants_flush = memtable_is_dirty(write_cache->layers[0]);
-    }
+    return false;
 }
 
 Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
 {
     struct row_cache *cache = &write_cache->cache;
     const size_t max = write_cache->options.memory_max;
+    /* Rows leave the flushed layers at least twice as fast as writes add them to the active one. */
+    for (size_t moved = 0; moved < 2 * more && move_flushed_rows(write_cache);
+         moved += ROW_MOVE_BATCH) {
+    }
     const struct layer_sizes layers = layer_sizes_of(write_cache);
     const size_t rows_max = minus_u64(max, layers.rest);
     const size_t used_max = minus_u64(
@@ -110,7 +90,7 @@ Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
     row_cache_free_dead(cache);
     evict_disposable(write_cache, layers.key_count, more);
     while (cache->rows_size > layers.rows + max / EVICTABLE_PART &&
-           size_after_drains(cache) - cache->slabs.free_size > used_max) {
+           row_cache_size(cache) - cache->slabs.free_size > used_max) {
         if (cache->dead_size > 0) {
             row_cache_free_dead(cache);
         } else {
@@ -119,9 +99,8 @@ Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
             row_cache_evict(cache, is_in_layer, write_cache);
         }
     }
-    if (cache->slabs.draining_size > 0 ||
-        (row_cache_size(cache) > rows_max && cache->slabs.size > 0)) {
-        drain_to_limit(write_cache, rows_max);
+    while (row_cache_size(cache) > rows_max && cache->slabs.free_size > 0 &&
+           row_cache_free_slab(cache)) {
     }
 }
 
@@ -130,11 +109,11 @@ size_t write_cache_memory(const struct write_cache *write_cache)
     return row_cache_size(&write_cache->cache) + layer_sizes_of(write_cache).rest;
 }
 
-/* A flush leaves up to a layer of free slots, which the next layer fills again. */
+/* Overwritten rows leave free slots, which their new versions fill once they are flushed. */
 static bool has_sparse_slabs(const struct write_cache *write_cache)
 {
     const struct row_slabs *slabs = &write_cache->cache.slabs;
-    return slabs->free_size > slabs->size / SPARSE_PART + write_cache_share(write_cache);
+    return slabs->free_size > slabs->size / SPARSE_PART + layer_sizes_of(write_cache).rows;
 }
 
 bool write_cache_maintain(struct engine *engine)
@@ -142,15 +121,19 @@ bool write_cache_maintain(struct engine *engine)
     struct write_cache *write_cache = write_cache_of(engine);
     struct row_cache *cache = &write_cache->cache;
     write_cache_sweep(write_cache);
+    size_t moves = 0;
+    while (moves < MAINTAIN_MOVE_BATCHES && move_flushed_rows(write_cache)) {
+        moves++;
+    }
     write_cache_poll(engine);
     for (size_t i = 0; i < MAINTAIN_DEAD_BATCHES; i++) {
         row_cache_free_dead(cache);
     }
-    size_t drains = 0;
-    while (drains < MAINTAIN_SLABS && drain_slab(write_cache, has_sparse_slabs(write_cache))) {
-        drains++;
+    size_t slabs = 0;
+    while (slabs < MAINTAIN_SLABS && has_sparse_slabs(write_cache) && row_cache_free_slab(cache)) {
+        slabs++;
     }
-    return write_cache->sweep_count > 0 || cache->dead_size > 0 || drains == MAINTAIN_SLABS;
+    return write_cache->sweep_count > 0 || moves > 0 || cache->dead_size > 0 || slabs > 0;
 }
 
 void write_cache_poll(struct engine *engine)

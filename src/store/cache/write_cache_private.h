@@ -27,7 +27,7 @@ struct write_cache {
     struct row_cache cache;
     size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
     struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
-    struct memtable **pinned;  /* Owned array, each held: flushed, but a snapshot reads it. */
+    struct memtable **pinned;  /* Owned array, each held: flushed, but not spent yet. */
     size_t pinned_count;
     size_t pinned_size;         /* Their bytes. */
     struct layer_sweep *sweeps; /* Owned array, oldest first. */

@@ -190,6 +190,25 @@ TEST(a_lower_limit_frees_slabs_and_keeps_as_many_rows_as_fit)
     }
 }
 
+TEST(a_snapshot_of_scattered_overwrites_does_not_keep_the_cache_from_shrinking)
+{
+    struct fixture *fixture = fixture_new(128 * MIB);
+    set_all(fixture, 300);
+    flush(fixture);
+    maintain(fixture);
+    for (uint32_t number = 0; number < KEYS; number += 120) {
+        set(fixture, number, 300);
+    }
+    struct engine_snapshot *snapshot = fixture->cache->ops->snapshot_new(fixture->cache);
+    flush(fixture);
+    write_cache_resize(fixture->cache, 4 * MIB);
+    maintain(fixture);
+    EXPECT(memory_of(fixture) <= 4 * MIB);
+    fixture->cache->ops->snapshot_free(fixture->cache, snapshot);
+    check_all(fixture);
+    fixture_free(fixture);
+}
+
 TEST(a_full_cache_stays_within_its_limit_while_values_change_size)
 {
     const size_t limit = 12 * MIB;
@@ -282,6 +301,7 @@ TEST(values_pins_and_snapshots_are_right_while_rows_move)
 TEST_MAIN(CASE(no_write_adds_more_than_one_segment_to_the_hash_table),
           CASE(deleted_ranges_are_swept_in_steps_and_their_memory_is_given_back),
           CASE(a_lower_limit_frees_slabs_and_keeps_as_many_rows_as_fit),
+          CASE(a_snapshot_of_scattered_overwrites_does_not_keep_the_cache_from_shrinking),
           CASE(a_full_cache_stays_within_its_limit_while_values_change_size),
           CASE(deleted_absent_and_scan_only_keys_do_not_fill_the_memory),
           CASE(values_pins_and_snapshots_are_right_while_rows_move))
