@@ -2,8 +2,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/hash.h"
-#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/hash_table.h"
 #include "base/os/heap.h"
@@ -11,7 +9,7 @@
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
 #include "db/machine/migration/copy_format.h"
-#include "db/transaction.h"
+#include "db/machine/migration/slot_copy_state.h"
 
 /* What reading a row costs, in bytes, if it is not sent. */
 #define VISIT_SIZE 32
@@ -19,77 +17,10 @@
 #define FEW_PAGES 127
 /* The range also ends with the slot in which so many bytes are deferred. */
 #define DEFERRED_SIZE_MAX ((size_t)256 * 1024)
-/* The copy is given up if a scan hangs while the keys of so many bytes are written. */
-#define WRITES_SIZE_MAX ((size_t)32 * 1024 * 1024)
 /* SLOT_COPY_DIRTY_ROWS_MAX with the tiny pages of tests (machine.purge_max). */
 #define TINY_DIRTY_ROWS_MAX 16
-#define NO_TARGET           UINT16_MAX
-
-enum phase { PHASE_KEYS, PHASE_IDS, PHASE_CHANGES, PHASE_DEFERRED, PHASE_ELEMENTS, PHASE_GARBAGE };
-
-/* A row that is dirty or deferred, or that of a key with pages. */
-struct tracked_row {
-    struct hash_entry entry;
-    struct list link;          /* In `dirty_keys`, `dirty_rows` or `deferred`, or in none. */
-    struct tracked_tree *tree; /* That the key had when it was read last. */
-    uint32_t dirty_size;       /* 0 = it is not dirty. */
-    uint32_t name_size;
-    uint8_t name[]; /* Its storage key. */
-};
-
-/* A collection whose pages are copied. */
-struct tracked_tree {
-    struct hash_entry entry;
-    struct list link;          /* In `unscanned` or `orphans`, or in none. */
-    struct tracked_row *owner; /* NULL = its key is gone, and a RENAME may have kept it. */
-    uint64_t id;
-    uint64_t scan_from; /* The pages [scan_from, scan_end) have yet to be scanned. */
-    uint64_t scan_end;
-    uint64_t scanned_size;
-    uint64_t last_sent; /* The highest page number. */
-    uint32_t number;    /* In records. */
-    uint16_t target;
-};
-
-struct slot_copy {
-    struct machine *machine; /* Borrowed. A scan uses the next three instead. */
-    struct engine *engine;
-    struct slot_ownership ownership; /* Owned; only its tables and index are up to date. */
-    group_id group;
-    bool is_scanning;
-    struct slot_copy_status status_before; /* As of the start of that scan. */
-    struct buf writes;                     /* During it: kind u8, sized key, value size u32. */
-    struct slot_copy_status status;
-    enum phase phase;
-    struct storage_key cursor; /* The scan has passed the rows below it. */
-    struct hash_table rows;
-    struct hash_table trees;
-    struct list dirty_keys;
-    struct list dirty_rows; /* Pages and request ids. */
-    struct list deferred;
-    struct list unscanned;
-    struct list orphans;
-    struct buf garbage; /* The rows of the garbage stack when tracking ended, each with its size. */
-    struct buf *records; /* Owned: by target. */
-    bool *is_target;     /* Owned. */
-    uint64_t work;       /* In bytes, of all that was read. */
-    uint64_t work_end;   /* Where the running slot_copy_produce stops. */
-    uint64_t throttled_until_ms;
-    size_t key_work; /* What a key that the running scan sends adds to `work`. */
-    size_t size_max;
-    size_t deferred_size;
-    uint32_t tree_count;
-    uint32_t delay_ms;
-    uint16_t target_count;
-    int err;
-};
 
 /* ---- tables ---- */
-
-static struct bytes name_of(const struct tracked_row *row)
-{
-    return bytes_of(row->name, row->name_size);
-}
 
 static struct tracked_row *row_at(struct list *link)
 {
@@ -101,43 +32,12 @@ static struct tracked_tree *tree_of(struct list *link)
     return LIST_ITEM(link, struct tracked_tree, link);
 }
 
-static struct tracked_row *find_or_add_row(struct slot_copy *copy, struct bytes name)
-{
-    const uint64_t hash = hash_bytes(name);
-    for (struct hash_entry *at = hash_table_chain(&copy->rows, hash); at != NULL; at = at->next) {
-        struct tracked_row *row = LIST_ITEM(at, struct tracked_row, entry);
-        if (at->hash == hash && bytes_equal(name_of(row), name)) {
-            return row;
-        }
-    }
-    struct tracked_row *row = heap_alloc(sizeof *row + name.size);
-    list_init(&row->link);
-    row->name_size = (uint32_t)name.size;
-    memcpy(row->name, name.data, name.size);
-    hash_table_add(&copy->rows, &row->entry, hash);
-    return row;
-}
-
 static void release_row(struct slot_copy *copy, struct tracked_row *row)
 {
     if (row->tree == NULL && list_is_empty(&row->link)) {
         hash_table_remove(&copy->rows, &row->entry);
         heap_free(row);
     }
-}
-
-static uint64_t hash_of_id(uint64_t id)
-{
-    return hash_bytes(bytes_of(&id, sizeof id));
-}
-
-static struct tracked_tree *find_tree(const struct slot_copy *copy, uint64_t id)
-{
-    struct hash_entry *at = hash_table_chain(&copy->trees, hash_of_id(id));
-    while (at != NULL && LIST_ITEM(at, struct tracked_tree, entry)->id != id) {
-        at = at->next;
-    }
-    return at != NULL ? LIST_ITEM(at, struct tracked_tree, entry) : NULL;
 }
 
 /* Each entry is the first member of its allocation. */
@@ -164,26 +64,6 @@ static void note_error(struct slot_copy *copy, int err)
 static bool has_budget(const struct slot_copy *copy)
 {
     return copy->work < copy->work_end && copy->err == Q_OK;
-}
-
-/* Of a row of KEY, ELEMENT or ID. */
-static uint16_t slot_of_row(struct bytes name)
-{
-    return (uint16_t)(name.data[sizeof(group_id) + 1] << 8 | name.data[sizeof(group_id) + 2]);
-}
-
-static struct bytes key_of_row(struct bytes name)
-{
-    return bytes_of(name.data + STORAGE_KEY_PREFIX_SIZE, name.size - STORAGE_KEY_PREFIX_SIZE);
-}
-
-static uint16_t target_of(const struct slot_copy *copy, struct bytes key)
-{
-    const struct slot_ownership *ownership = &copy->ownership;
-    const uint32_t after = placement_index_of_key(&ownership->tables->after, key);
-    const bool moves = after != ownership->index &&
-                       placement_index_of_key(&ownership->tables->before, key) == ownership->index;
-    return moves ? (uint16_t)after : NO_TARGET;
 }
 
 static void emit(struct slot_copy *copy, uint16_t target, struct copy_record record)
@@ -694,107 +574,4 @@ int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size, siz
         }
     }
     return end_work(copy);
-}
-
-/* ---- writes ---- */
-
-static bool is_in_range(const struct slot_copy *copy, uint16_t slot)
-{
-    return slot >= slot_copy_status(copy)->from && slot < slot_copy_status(copy)->end;
-}
-
-/* Whether the row moves, and no scan will meet it. A target evicts request ids by itself. */
-static bool makes_dirty(const struct slot_copy *copy, uint8_t kind, struct bytes name)
-{
-    uint64_t id = 0;
-    uint64_t number = 0;
-    if (storage_key_page_split(name, &id, &number)) {
-        const struct tracked_tree *tree = find_tree(copy, id);
-        return tree != NULL && (number < tree->scan_from || number >= tree->scan_end);
-    }
-    const uint8_t space = name.data[sizeof(group_id)];
-    const bool is_new_id = space == SPACE_ID && kind == ENGINE_PUT;
-    return (space == SPACE_KEY || is_new_id) && is_in_range(copy, slot_of_row(name)) &&
-           bytes_compare(name, storage_key_bytes(&copy->cursor)) < 0 &&
-           (is_new_id || target_of(copy, key_of_row(name)) != NO_TARGET);
-}
-
-static void mark_dirty(struct slot_copy *copy, struct bytes name, uint32_t size)
-{
-    struct tracked_row *row = find_or_add_row(copy, name);
-    if (row->dirty_size == 0) {
-        const bool is_key = row->name[sizeof(group_id)] == SPACE_KEY;
-        list_remove(&row->link);
-        list_append(is_key ? &copy->dirty_keys : &copy->dirty_rows, &row->link);
-        copy->status.dirty_count++;
-    }
-    if (size > row->dirty_size) {
-        copy->status.dirty_size += size - row->dirty_size;
-        copy->status.dirtied += size - row->dirty_size;
-        row->dirty_size = size;
-    }
-}
-
-static void track_row(struct slot_copy *copy, uint8_t kind, struct bytes name, uint32_t value_size)
-{
-    if (copy->phase > PHASE_CHANGES) {
-        return;
-    }
-    if (kind == ENGINE_DELETE_RANGE) {
-        copy->status.is_broken |= name.data[sizeof(group_id)] == SPACE_KEY;
-    } else if (makes_dirty(copy, kind, name)) {
-        mark_dirty(copy, name, (uint32_t)name.size + value_size);
-    }
-}
-
-void slot_copy_end_scan(struct slot_copy *copy)
-{
-    copy->is_scanning = false;
-    copy->status.is_broken |= buf_size(&copy->writes) >= WRITES_SIZE_MAX;
-    for (struct reader r = reader_of(buf_bytes(&copy->writes)); reader_left(&r) > 0;) {
-        const uint8_t kind = read_u8(&r);
-        const struct bytes name = read_sized(&r);
-        track_row(copy, kind, name, read_u32(&r));
-    }
-    buf_deinit(&copy->writes);
-}
-
-Q_NOINLINE void slot_copy_track(struct slot_copy *copy,
-                                const struct engine_operation *operations,
-                                size_t count)
-{
-    for (const struct engine_operation *at = operations; count > 0; count--, at++) {
-        if (!copy->is_scanning) {
-            track_row(copy, (uint8_t)at->kind, at->key, (uint32_t)at->value.size);
-        } else if (buf_size(&copy->writes) < WRITES_SIZE_MAX) {
-            buf_append_uint(&copy->writes, at->kind, 1);
-            buf_append_sized(&copy->writes, at->key);
-            buf_append_uint(&copy->writes, at->value.size, 4);
-        }
-    }
-}
-
-void slot_copy_throttle(struct slot_copy *copy, uint64_t until_ms, uint32_t delay_ms)
-{
-    copy->delay_ms = delay_ms;
-    copy->throttled_until_ms = until_ms;
-}
-
-static bool is_outside(void *context, struct bytes key)
-{
-    const struct slot_copy *copy = context;
-    return !is_in_range(copy, slot_of_key(key)) || target_of(copy, key) == NO_TARGET;
-}
-
-Q_NOINLINE bool slot_copy_holds_back(struct slot_copy *copy,
-                                     const struct request *request,
-                                     uint64_t now_ms,
-                                     uint32_t waited_ms)
-{
-    struct bytes *args = copy->machine->args;
-    return now_ms < copy->throttled_until_ms && waited_ms < copy->delay_ms &&
-           op_writes(request->op) && !op_has(request->op, COMMAND_UPKEEP) &&
-           request_is_well_formed(request, args) &&
-           !request_all_keys(request, args + request->arg_count,
-                             REQUEST_ARGS_MAX - request->arg_count, is_outside, copy);
 }
