@@ -30,7 +30,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/stats/metrics.c
     node/context/context.c node/context/payload.c node/context/view.c node/events.c
     node/groups/changes.c node/groups/disk_admission.c node/groups/disk_space.c
-    node/groups/groups.c node/leaderless/rounds/round_write.c node/leaderless/shards.c
+    node/groups/groups.c node/leaderless/holders.c node/leaderless/rounds/round_write.c
+    node/leaderless/shards.c
     node/links/cluster_clock.c node/links/peer_health.c node/links/peers.c node/links/pieces.c
     node/links/upgrade.c node/raft/apply/apply.c node/raft/apply/layout_migration.c
     node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/apply/shard_clock.c

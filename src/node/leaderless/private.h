@@ -138,7 +138,14 @@ static inline void leaderless_log_own_write(struct leaderless_replica *replica,
     leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, answer_to);
 }
 
-/* replica_answers.c */
+/* outbox.c */
+extern const struct pieces_path LEADERLESS_PIECES_PATH;
+/* Whether `message` repeats a request whose large answer is still being sent in pieces. */
+bool leaderless_is_being_answered(const struct leaderless_shards *shards,
+                                  node_id from,
+                                  const struct leaderless_message *message);
+
+/* log_repair.c */
 /* As leaderless_replica_repair, for a caller that has checked the disk's space itself. */
 bool leaderless_log_repair(struct leaderless_replica *replica,
                            struct bytes record,

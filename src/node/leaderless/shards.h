@@ -138,6 +138,9 @@ void leaderless_shards_turn(struct leaderless_shards *shards);
 uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards);
 /* Asserts the invariants of the clock and all replicas, between two turns. */
 void leaderless_shards_check(const struct leaderless_shards *shards);
+
+/* ---- holders.c ---- */
+
 /* The replicas of the shard as this node sees them, itself first. */
 struct holders leaderless_holders(const struct leaderless_shards *shards, group_id group);
 /* Whether the node has booted, and its Raft groups have passed the rollback check. */
@@ -147,7 +150,7 @@ bool leaderless_replica_may_serve(const struct leaderless_replica *replica);
 /* Whether this node's map lists it as a present replica, not as a joining or leaving one. */
 bool leaderless_replica_is_member(const struct leaderless_replica *replica);
 
-/* ---- replica_log.c ---- */
+/* ---- replica_log.c, log_apply.c, log_trim.c ---- */
 
 struct leaderless_state leaderless_state_of(const struct leaderless_replica *replica);
 /* Logs the state, releases the log's dropped entries, and puts off the next periodic save. */
@@ -197,9 +200,8 @@ void leaderless_make_stream_room(struct leaderless_replica *replica,
                                  origin_id origin,
                                  size_t count);
 
-/* ---- replication.c ---- */
+/* ---- outbox.c ---- */
 
-void leaderless_shards_receive(struct leaderless_shards *shards, node_id from, struct reader *r);
 /* A message about a shard, which leaves with leaderless_shards_flush together with others to that
  * peer. The caller appends what stands behind it, of `tail_size` bytes, to the result
  * (leaderless_append_record); NULL when it cannot be sent. */
@@ -215,14 +217,16 @@ struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
                                   size_t size);
 void leaderless_append_record(struct buf *out, struct bytes record);
 void leaderless_shards_flush(struct leaderless_shards *shards);
+
+/* ---- replication.c ---- */
+
+void leaderless_shards_receive(struct leaderless_shards *shards, node_id from, struct reader *r);
 /* Streams to core.peers[place] what it lacks. */
 void leaderless_replica_push(struct leaderless_replica *replica, size_t place);
 void leaderless_replica_report(struct leaderless_replica *replica, node_id to, bool asks);
 /* Send heartbeats, and each replica's V and the stable time. */
 void leaderless_send_heartbeats(struct leaderless_shards *shards);
 void leaderless_shards_report(struct leaderless_shards *shards);
-/* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
-void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time);
 
 /* ---- stream_batching.c ---- */
 
@@ -237,6 +241,9 @@ void leaderless_note_quorum(struct leaderless_shards *shards,
 bool node_peer_is_spare(const struct leaderless_shards *shards, node_id id);
 /* The holders that are live and not spare, a bit each. */
 uint32_t leaderless_fastest(const struct leaderless_shards *shards, const struct holders *holders);
+
+/* ---- stream_push.c ---- */
+
 /* Sends the streams that are due. */
 void leaderless_shards_push(struct leaderless_shards *shards);
 uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards);
@@ -267,6 +274,9 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
                                const struct leaderless_return *answer_to,
                                struct bytes key,
                                bool with_value);
+
+/* ---- log_repair.c ---- */
+
 /* Logs a version that came with a question, and answers when it is in the state. False when it is
  * from the future or the log's backlog is at its limit: it has to come again. */
 bool leaderless_replica_repair(struct leaderless_replica *replica,

@@ -22,8 +22,6 @@
 #define SEND_EVERY_MS  5
 #define WATCH_EVERY_MS 200
 #define RESEND_MS      200
-/* Set in the request numbers used here. Those of clients' requests count up from 1. */
-#define REQUEST_FLAG (UINT64_C(1) << 63)
 
 /* A list and one of its peers. */
 struct delivery {
@@ -114,7 +112,7 @@ static int fill_batch(struct delivery *delivery)
     /* An answer to an earlier process must not confirm another key. */
     const uint64_t incarnation = shards->ctx->identity.incarnation;
     const uint64_t base = hash_bytes(bytes_of(&incarnation, sizeof incarnation)) >> 2;
-    peer->first_request = REQUEST_FLAG | (base + shards->stranded.request_count);
+    peer->first_request = STRANDED_REQUEST_FLAG | (base + shards->stranded.request_count);
     shards->stranded.request_count += peer->pending_count;
     return err;
 }
@@ -198,11 +196,6 @@ static void deliver_writes(struct leaderless_shards *shards, struct delivery *de
     if (peer->pending_count == 0) {
         end_batch(shards, peer);
     }
-}
-
-bool stranded_owns_request(uint64_t request)
-{
-    return (request & REQUEST_FLAG) != 0;
 }
 
 bool stranded_confirmed(struct leaderless_replica *replica, node_id from, uint64_t request)

@@ -49,8 +49,16 @@ void stranded_reported(struct leaderless_replica *replica,
                        const struct vector *applied);
 /* Takes a CONFIRMED. False if it answers a client's request instead. */
 bool stranded_confirmed(struct leaderless_replica *replica, node_id from, uint64_t request);
+
+/* Set in the request numbers used here. Those of clients' requests count up from 1. */
+#define STRANDED_REQUEST_FLAG (UINT64_C(1) << 63)
+
 /* Whether a CONFIRM with that request spreads a stranded write. */
-bool stranded_owns_request(uint64_t request);
+static inline bool stranded_owns_request(uint64_t request)
+{
+    return (request & STRANDED_REQUEST_FLAG) != 0;
+}
+
 /* Frees the replica's lists. */
 void stranded_stop(struct leaderless_replica *replica);
 

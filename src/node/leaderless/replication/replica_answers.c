@@ -7,7 +7,6 @@
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
-#include "node/groups/disk_admission.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
@@ -17,8 +16,6 @@
 /* The CONFIRMs that may wait for their writes. A coordinator repeats one that is dropped. */
 #define HELD_MAX 4096
 #define HELD_MS  1000
-/* So many of the newest entries are searched for a repair that is sent again. */
-#define REPEAT_SEARCH_MAX 256
 /* Of the receipts in one message. */
 #define RECEIPTS_SIZE_MAX 2048
 
@@ -112,63 +109,6 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
         leaderless_heartbeat(&replica->core, time);
     }
     leaderless_replica_answer(replica, &answer_to, question->key, question->asks);
-}
-
-/* A round repeats its repair until it is answered. When the first one still waits for the disk,
- * that entry answers the latest question instead. */
-static bool join_pending_repair(struct leaderless_replica *replica,
-                                struct bytes record,
-                                const struct leaderless_return *answer_to)
-{
-    if (answer_to == NULL || answer_to->number == LEADERLESS_RETURN_HINTS) {
-        return false;
-    }
-    for (raft_index i = replica->last;
-         i > replica->machine.meta.applied_index && replica->last - i < REPEAT_SEARCH_MAX; i--) {
-        struct leaderless_entry *entry = leaderless_entry_at(replica, i);
-        struct leaderless_return *waiting = &entry->answer_to;
-        if (entry->kind == LEADERLESS_ENTRY_REPAIR && waiting->node == answer_to->node &&
-            waiting->request == answer_to->request && waiting->number != LEADERLESS_RETURN_HINTS &&
-            (waiting->number == 0) == (answer_to->number == 0) &&
-            bytes_equal(payload_bytes(entry->payload), record)) {
-            waiting->number = answer_to->number;
-            return true;
-        }
-    }
-    return false;
-}
-
-bool leaderless_replica_repair(struct leaderless_replica *replica,
-                               struct bytes record,
-                               const struct leaderless_return *answer_to)
-{
-    const bool is_awaited = answer_to != NULL && !stranded_owns_request(answer_to->request);
-    const enum admission_kind kind = leaderless_record_is_tombstone(record) ? ADMISSION_FREEING
-                                     : is_awaited                           ? ADMISSION_AWAITED
-                                                                            : ADMISSION_BACKLOG;
-    return disk_admission_takes(replica->shards->groups, replica->group, kind, record.size) &&
-           leaderless_log_repair(replica, record, answer_to);
-}
-
-bool leaderless_log_repair(struct leaderless_replica *replica,
-                           struct bytes record,
-                           const struct leaderless_return *answer_to)
-{
-    struct leaderless_shards *shards = replica->shards;
-    const hlc_time time = leaderless_record_dot(record).hlc;
-    if (log_is_behind(shards->ctx) ||
-        !origin_clock_take(&shards->clock.stamps, leaderless_clock_now_ms(shards), time)) {
-        return false;
-    }
-    if (join_pending_repair(replica, record, answer_to)) {
-        return true;
-    }
-    Q_MARK(LEADERLESS_REPAIR);
-    struct payload *payload = payload_new(record.size);
-    memcpy(payload->data, record.data, record.size);
-    leaderless_note_write(shards, time);
-    leaderless_log_append(replica, LEADERLESS_ENTRY_REPAIR, payload, answer_to);
-    return true;
 }
 
 /* ---- confirming ---- */

@@ -26,10 +26,8 @@
 /* Of one stretch, or a single operation. */
 #define STRETCH_SIZE   ((size_t)512 * 1024)
 #define OPERATIONS_MAX (STRETCH_SIZE / ORIGIN_OPERATION_OVERHEAD + 1)
-/* Messages to a peer that leave together, unless one alone is larger. */
-#define SAID_SIZE_MAX ((size_t)1024 * 1024)
-#define GONE_AGAIN_MS 500
-#define ASK_AGAIN_MS  100
+#define GONE_AGAIN_MS  500
+#define ASK_AGAIN_MS   100
 /* Replicas that start together have told each other their stable time by then. */
 #define ASK_STABLE_MS 200
 /* Deletions forgotten at a time and replica. */
@@ -45,110 +43,7 @@ static size_t stretch_max(const struct leaderless_replica *replica)
     return replica->shards->stretch_max > 0 ? replica->shards->stretch_max : STRETCH_SIZE;
 }
 
-static const struct pieces_path PIECES_PATH = {.is_leaderless = true};
-
 /* ---- out ---- */
-
-static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
-{
-    list_remove(&peer->leaderless->said_link);
-    struct buf *out = links_send_begin(shards->links, peer->id, PEER_LEADERLESS);
-    if (out != NULL) {
-        buf_append_uint(out, leaderless_clock_announce(shards), 8);
-        buf_append(out, buf_bytes(&peer->leaderless->said));
-        links_send_end(shards->links, peer->id);
-    }
-    leaderless_clock_send_ahead(shards, peer);
-    buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
-}
-
-void leaderless_shards_flush(struct leaderless_shards *shards)
-{
-    struct list *link = list_first(&shards->talking);
-    while (link != NULL) {
-        flush_peer(shards, LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer);
-        link = list_first(&shards->talking);
-    }
-}
-
-/* Where the next message to that peer goes; NULL when it cannot be sent. */
-static struct buf *said_to(struct leaderless_shards *shards, node_id to)
-{
-    struct peer *peer = links_peer(shards->links, to);
-    if (peer == NULL || !peer->connected) {
-        return NULL;
-    }
-    if (buf_size(&peer->leaderless->said) > SAID_SIZE_MAX) {
-        flush_peer(shards, peer);
-    }
-    if (list_is_empty(&peer->leaderless->said_link)) {
-        list_append(&shards->talking, &peer->leaderless->said_link);
-    }
-    return &peer->leaderless->said;
-}
-
-/* A name for a large message that is the same for its retransmissions. */
-static struct pieces_name name_of(enum leaderless_message_kind kind,
-                                  group_id group,
-                                  const struct leaderless_message *message)
-{
-    if (kind == LEADERLESS_MSG_RANGE) {
-        return (struct pieces_name){
-            {kind, (uint64_t)group << 32 | message->range.origin, message->range.prev}};
-    }
-    if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
-        return (struct pieces_name){
-            {kind, (uint64_t)message->sequence << 32 | message->number, message->place}};
-    }
-    return (struct pieces_name){{kind, message->request, message->dot.hlc}};
-}
-
-struct buf *leaderless_send(struct leaderless_shards *shards,
-                            node_id to,
-                            group_id group,
-                            const struct leaderless_message *message,
-                            size_t tail_size)
-{
-    const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
-                        message->receipts.size + message->since.size;
-    struct buf *out =
-        pieces_are_needed(shards->links, most + tail_size)
-            ? pieces_begin(shards->links, to, PIECES_PATH, PEER_LEADERLESS,
-                           name_of(message->kind, group, message), 8 + most + tail_size)
-            : said_to(shards, to);
-    if (out == NULL) {
-        return NULL;
-    }
-    struct writer w = writer_of(buf_reserve(out, 8 + most), 8 + most);
-    uint8_t *size_at = w.at;
-    write_u32(&w, 0);
-    write_u32(&w, group);
-    leaderless_message_encode(message, &w);
-    Q_CHECK(!w.failed);
-    struct writer size = writer_of(size_at, 4);
-    write_u32(&size, (uint32_t)(writer_size(&w) - 8 + tail_size));
-    buf_added(out, writer_size(&w));
-    return out;
-}
-
-struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
-                                  node_id to,
-                                  group_id group,
-                                  size_t size)
-{
-    struct buf *out = said_to(shards, to);
-    if (out != NULL) {
-        buf_append_uint(out, size, 4);
-        buf_append_uint(out, group, 4);
-    }
-    return out;
-}
-
-void leaderless_append_record(struct buf *out, struct bytes record)
-{
-    buf_append_uint(out, record.size, 4);
-    buf_append(out, record);
-}
 
 static struct leaderless_message message_of(const struct node_context *ctx,
                                             enum leaderless_message_kind kind)
@@ -302,13 +197,6 @@ static bool misses_anybody(const struct leaderless_replica *replica, const struc
         misses = misses || !replica->core.peers[i].is_heard;
     }
     return misses;
-}
-
-void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time)
-{
-    if (time > shards->stable.time && hlc_to_ms(time) <= leaderless_clock_peek_ms(shards)) {
-        leaderless_note_write(shards, time);
-    }
 }
 
 /* Time becomes stable only while all nodes beat, also those that have seen no write. So each node
@@ -644,18 +532,6 @@ static void take_for_replica(struct leaderless_replica *replica,
     }
 }
 
-/* A repeated question whose large answer is on its way: reading the value again would be wasted. */
-static bool is_being_answered(const struct leaderless_shards *shards,
-                              node_id from,
-                              const struct leaderless_message *message)
-{
-    if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
-        return pieces_have(shards->links, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
-    }
-    return message->kind == LEADERLESS_MSG_FETCH &&
-           pieces_have(shards->links, from, name_of(LEADERLESS_MSG_STATE, 0, message));
-}
-
 /* False when it is malformed. */
 static bool take_message(struct leaderless_shards *shards,
                          node_id from,
@@ -675,7 +551,7 @@ static bool take_message(struct leaderless_shards *shards,
                !groups_wants_replica(shards->ctx, group) &&
                shards->drained_ticket <= wal_durable(shards->ctx->wal)) {
         send_drained(shards, from, group);
-    } else if (replica != NULL && !is_being_answered(shards, from, &message)) {
+    } else if (replica != NULL && !leaderless_is_being_answered(shards, from, &message)) {
         take_for_replica(replica, from, &message, operations);
     }
     return true;
@@ -684,7 +560,7 @@ static bool take_message(struct leaderless_shards *shards,
 static void take_piece(struct leaderless_shards *shards, node_id from, struct bytes piece)
 {
     struct buf whole;
-    if (!pieces_receive(shards->links, from, PIECES_PATH, piece, &whole)) {
+    if (!pieces_receive(shards->links, from, LEADERLESS_PIECES_PATH, piece, &whole)) {
         transfer_note_piece(shards, from, pieces_incoming(shards->links, from));
         return;
     }

@@ -6,7 +6,6 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/rounds.h"
 #include "node/leaderless/time/time_lead.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
@@ -291,13 +290,14 @@ void leaderless_clock_watch_wall(struct leaderless_shards *shards)
     }
 }
 
-void leaderless_clock_reserved(struct leaderless_shards *shards)
+bool leaderless_clock_reserved(struct leaderless_shards *shards)
 {
     if (shards->clock_ticket != 0 && shards->clock_ticket <= wal_durable(shards->ctx->wal)) {
         shards->clock_ticket = 0;
         origin_clock_reserved(&shards->clock.stamps, shards->clock.saved.ceiling);
-        rounds_wake(shards);
+        return true;
     }
+    return false;
 }
 
 bool leaderless_clock_recover(struct leaderless_shards *shards, struct bytes state)
@@ -321,4 +321,11 @@ bool leaderless_clock_recover(struct leaderless_shards *shards, struct bytes sta
 bool leaderless_clock_is_set(const struct leaderless_shards *shards)
 {
     return shards->count > 0 && median_clock_is_set(&shards->clock);
+}
+
+void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time)
+{
+    if (time > shards->stable.time && hlc_to_ms(time) <= leaderless_clock_peek_ms(shards)) {
+        leaderless_note_write(shards, time);
+    }
 }

@@ -29,12 +29,15 @@ void leaderless_clock_send_ahead(struct leaderless_shards *shards, struct peer *
 void leaderless_clock_reserve(struct leaderless_shards *shards);
 /* Notes in the log when the wall clock here has jumped: a start may have nothing else to go by. */
 void leaderless_clock_watch_wall(struct leaderless_shards *shards);
-/* The log is durable further on. */
-void leaderless_clock_reserved(struct leaderless_shards *shards);
+/* Call when more of the log is durable. Returns true if a new ceiling has taken effect, so that
+ * writes that wait for a timestamp can continue. */
+bool leaderless_clock_reserved(struct leaderless_shards *shards);
 /* The clock as the log had it. False when the bytes are none of it. */
 bool leaderless_clock_recover(struct leaderless_shards *shards, struct bytes state);
 /* Something was written at this time. */
 void leaderless_note_write(struct leaderless_shards *shards, hlc_time time);
+/* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
+void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time);
 /* Keeps heartbeats and reports frequent for some seconds, because a request or a move waits. */
 void leaderless_shards_are_busy(struct leaderless_shards *shards);
 /* Between two beats and reports; 0 = none are needed, because all that was written is stable. */

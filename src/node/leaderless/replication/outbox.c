@@ -1,0 +1,125 @@
+/* Encodes outgoing leaderless messages, and batches those for one peer into one frame. A message
+ * that is too large for a frame is sent in pieces (node/links/pieces.h). */
+#include "base/check.h"
+#include "node/context/context.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/time/clock_driver.h"
+#include "node/links/peers.h"
+#include "node/links/pieces.h"
+
+/* Messages to a peer that leave together, unless one alone is larger. */
+#define SAID_SIZE_MAX ((size_t)1024 * 1024)
+
+const struct pieces_path LEADERLESS_PIECES_PATH = {.is_leaderless = true};
+
+static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
+{
+    list_remove(&peer->leaderless->said_link);
+    struct buf *out = links_send_begin(shards->links, peer->id, PEER_LEADERLESS);
+    if (out != NULL) {
+        buf_append_uint(out, leaderless_clock_announce(shards), 8);
+        buf_append(out, buf_bytes(&peer->leaderless->said));
+        links_send_end(shards->links, peer->id);
+    }
+    leaderless_clock_send_ahead(shards, peer);
+    buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
+}
+
+void leaderless_shards_flush(struct leaderless_shards *shards)
+{
+    struct list *link = list_first(&shards->talking);
+    while (link != NULL) {
+        flush_peer(shards, LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer);
+        link = list_first(&shards->talking);
+    }
+}
+
+/* Where the next message to that peer goes; NULL when it cannot be sent. */
+static struct buf *said_to(struct leaderless_shards *shards, node_id to)
+{
+    struct peer *peer = links_peer(shards->links, to);
+    if (peer == NULL || !peer->connected) {
+        return NULL;
+    }
+    if (buf_size(&peer->leaderless->said) > SAID_SIZE_MAX) {
+        flush_peer(shards, peer);
+    }
+    if (list_is_empty(&peer->leaderless->said_link)) {
+        list_append(&shards->talking, &peer->leaderless->said_link);
+    }
+    return &peer->leaderless->said;
+}
+
+/* A name for a large message that is the same for its retransmissions. */
+static struct pieces_name name_of(enum leaderless_message_kind kind,
+                                  group_id group,
+                                  const struct leaderless_message *message)
+{
+    if (kind == LEADERLESS_MSG_RANGE) {
+        return (struct pieces_name){
+            {kind, (uint64_t)group << 32 | message->range.origin, message->range.prev}};
+    }
+    if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
+        return (struct pieces_name){
+            {kind, (uint64_t)message->sequence << 32 | message->number, message->place}};
+    }
+    return (struct pieces_name){{kind, message->request, message->dot.hlc}};
+}
+
+struct buf *leaderless_send(struct leaderless_shards *shards,
+                            node_id to,
+                            group_id group,
+                            const struct leaderless_message *message,
+                            size_t tail_size)
+{
+    const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
+                        message->receipts.size + message->since.size;
+    struct buf *out =
+        pieces_are_needed(shards->links, most + tail_size)
+            ? pieces_begin(shards->links, to, LEADERLESS_PIECES_PATH, PEER_LEADERLESS,
+                           name_of(message->kind, group, message), 8 + most + tail_size)
+            : said_to(shards, to);
+    if (out == NULL) {
+        return NULL;
+    }
+    struct writer w = writer_of(buf_reserve(out, 8 + most), 8 + most);
+    uint8_t *size_at = w.at;
+    write_u32(&w, 0);
+    write_u32(&w, group);
+    leaderless_message_encode(message, &w);
+    Q_CHECK(!w.failed);
+    struct writer size = writer_of(size_at, 4);
+    write_u32(&size, (uint32_t)(writer_size(&w) - 8 + tail_size));
+    buf_added(out, writer_size(&w));
+    return out;
+}
+
+struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
+                                  node_id to,
+                                  group_id group,
+                                  size_t size)
+{
+    struct buf *out = said_to(shards, to);
+    if (out != NULL) {
+        buf_append_uint(out, size, 4);
+        buf_append_uint(out, group, 4);
+    }
+    return out;
+}
+
+void leaderless_append_record(struct buf *out, struct bytes record)
+{
+    buf_append_uint(out, record.size, 4);
+    buf_append(out, record);
+}
+
+bool leaderless_is_being_answered(const struct leaderless_shards *shards,
+                                  node_id from,
+                                  const struct leaderless_message *message)
+{
+    if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
+        return pieces_have(shards->links, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
+    }
+    return message->kind == LEADERLESS_MSG_FETCH &&
+           pieces_have(shards->links, from, name_of(LEADERLESS_MSG_STATE, 0, message));
+}
