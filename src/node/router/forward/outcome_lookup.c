@@ -258,7 +258,7 @@ static struct node_request **sorted_batch(struct list *writes, size_t *out_count
     return batch;
 }
 
-static void ask_replicas(struct inquiry *inquiry)
+static void ask_leader(struct inquiry *inquiry)
 {
     struct router *router = inquiry->router;
     size_t count = 0;
@@ -448,7 +448,7 @@ void outcome_lookup_turn(struct router *router)
         if (is_empty(inquiry)) {
             inquiry_free(inquiry);
         } else if (router->ctx->now_ms >= ask_at_ms(inquiry)) {
-            ask_replicas(inquiry);
+            ask_leader(inquiry);
         }
     }
 }
