@@ -180,7 +180,7 @@ static int open_further_cell(struct process *process, size_t cell, char *error, 
     /* The cells before it have taken space, and it may be on a disk of its own. */
     if (!data_directory_has_space(process->config.data_directory) ||
         !data_directory_has_space(directory)) {
-        (void)snprintf(error, error_size, "too little is free for %s", directory);
+        (void)snprintf(error, error_size, "too little disk space is free for %s", directory);
         return Q_ENOSPC;
     }
     char reason[900];

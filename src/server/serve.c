@@ -99,7 +99,8 @@ static void rejoin(struct invocation *invocation, const struct config *config)
         return;
     }
     log_event(LOG_WARN, "starting_over", "data=\"%s\" reason=\"%s\"", aside,
-              "this node was removed and joins anew; delete that unless status reports it");
+              "this node was removed and joins anew; delete its old data unless status reports "
+              "that data");
     start_again(invocation);
 }
 

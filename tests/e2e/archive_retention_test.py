@@ -252,7 +252,7 @@ def health():
                             destination=s3.url("archive"))
         contains(check()[2], "No such file")
         path.write_text("notes")
-        contains(archiver.backup("--follow", *archiver.flags, code=1), "it is another file")
+        contains(archiver.backup("--follow", *archiver.flags, code=1), "not a health file")
         equal(path.read_text(), "notes")
         path.unlink()
         with archiver:

@@ -328,7 +328,7 @@ def wrong_dumps():
             (json.dumps({"header": HEADER, "members": [{"ID": 1}]}).encode(), "etcd members"),
             (b'{"error":"etcdserver: no leader","code":14}', "an error message"),
             (dump([1]) + b'{"code":14,"message":"etcdserver: no leader"}', "an error message"),
-            (b"{}", "no list of etcd keys"),
+            (b"{}", "not a list of etcd keys"),
             (dump([1]).decode().encode("utf-16")[:-1], "UTF-16"),
             (dump([1, 2], value=b""), "--allow-empty-values")):
         contains(quorate_import("etcd", "-", *target, code=1, stdin=text)[1], message, text)

@@ -134,7 +134,7 @@ static bool check_quorum(const struct member_request *request,
         cluster_error(client, "forced although: %s", objection);
         return true;
     }
-    cluster_error(client, "not done: %s; --force does it all the same", objection);
+    cluster_error(client, "not done: %s; --force overrides this check", objection);
     quorum_deinit(out_quorum);
     return false;
 }

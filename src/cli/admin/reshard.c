@@ -43,7 +43,7 @@ static void show_progress(const struct cluster_client *client,
             left, sizeof left, ", about %llu s left",
             (unsigned long long)(took_ms * (uint64_t)(100 - percent) / (uint64_t)percent / 1000));
     }
-    (void)fprintf(client->errors, "\r%3lld %% of the keys are where they are to be%s   ",
+    (void)fprintf(client->errors, "\r%3lld %% of the keys are in their final shards%s   ",
                   (long long)percent, left);
     (void)fflush(client->errors);
 }

@@ -380,7 +380,7 @@ int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
         return Q_EUNAVAILABLE;
     }
     if (result == Q_EGONE) {
-        cluster_error(client, "shard %" PRId64 " was lost %d times: the cluster is too restless",
+        cluster_error(client, "shard %" PRId64 " was lost %d times: the cluster is too unstable",
                       shard->id, TRIES_MAX);
     } else if (result == Q_EIO) {
         cluster_error(client, "writing the backup failed: %s", object_store_error(backup->store));

@@ -144,7 +144,8 @@ static int explain_failure(
         return Q_EPROTO;
     }
     if (code == CURLE_PARTIAL_FILE) {
-        (void)snprintf(error, size, "%s broke off in its answer", call->address);
+        (void)snprintf(error, size, "%s closed the connection in the middle of its answer",
+                       call->address);
     } else if (code != CURLE_OPERATION_TIMEDOUT) {
         (void)snprintf(
             error, size,

@@ -198,7 +198,7 @@ int locator_check_cluster(struct locator *locator, const char *id, char *error, 
     (void)snprintf(error, error_size, "%s is no longer a node of cluster %s: %s", locator->address,
                    locator->cluster_id,
                    is_told ? "it leads to another cluster, which was left alone"
-                           : "it tells no cluster id");
+                           : "it reports no cluster id");
     return is_told ? Q_EINVAL : Q_EUNAVAILABLE;
 }
 

@@ -8,7 +8,7 @@
 
 /* One value, and what follows it stays in the stream. Revisions may be beyond 63 bits. */
 #define ONE_VALUE   (JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL)
-#define NO_KEY_LIST "this JSON is no list of etcd keys"
+#define NO_KEY_LIST "this JSON is not a list of etcd keys"
 
 struct reader {
     struct etcd_dump *dump;
@@ -226,7 +226,7 @@ int etcd_dump_read(struct etcd_dump *dump, FILE *in, char *error, size_t error_s
     }
     if (ferror(in) != 0 || !is_good || documents == 0) {
         const char *fault =
-            documents == 0 ? "there is nothing" : "this is no JSON of etcd, or broke off";
+            documents == 0 ? "there is nothing" : "this is not etcd's JSON, or it is truncated";
         (void)snprintf(error, error_size,
                        "%s at byte %lld: make it with `etcdctl get \"\" --prefix -w json`",
                        reader.fault != NULL ? reader.fault : fault, (long long)ftello(in));

@@ -110,7 +110,7 @@ static enum cli_exit may_begin(struct import *import)
                   "keyspace %s has %llu %s, and nothing was done. To keep the source's keys "
                   "apart from them, name an empty one with --keyspace. --replace lets the "
                   "source's keys take the place of those of the same name, also to go on after "
-                  "an import that broke off, and --prune then deletes the others; --skip leaves "
+                  "an interrupted import, and --prune then deletes the others; --skip leaves "
                   "every key that is there as it is",
                   import->reader.label, (unsigned long long)count, plural(count, "key", "keys"));
     return CLI_CONDITION_FAILED;
@@ -132,9 +132,8 @@ static bool write_all(struct import *import)
     if (pass(import, "import", &sink, import->reader.error)) {
         return true;
     }
-    cluster_error(&request->client,
-                  "a part of the keys is there. Repeat the command with --replace: it begins "
-                  "anew, and nothing will be there twice");
+    cluster_error(&request->client, "only some of the keys were imported. Repeat the command with "
+                                    "--replace: it starts over, and duplicates nothing");
     return false;
 }
 

@@ -168,8 +168,8 @@ static enum cli_exit run_command(struct talk *talk)
         /* What was queued went with the connection; the rest must not be done alone. */
         talk->is_in_multi =
             !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
-        print_error(talk, "nothing was done: the connection broke after MULTI, which is over with "
-                          "EXEC or DISCARD");
+        print_error(talk, "nothing was done: the connection broke after MULTI; end the transaction "
+                          "with EXEC or DISCARD");
         return CLI_ERROR;
     }
     if (!open_session(talk)) {
@@ -277,9 +277,10 @@ static void list_choices(void *context, struct bytes before, struct buf *out)
 static void print_help(const struct shell *shell)
 {
     (void)fputs("Any Redis command, e.g. SET greeting hello; `help SET` explains one. Besides:\n"
-                "  level LEVEL    of what follows: linearizable, local, one, causal, quorum, all\n"
-                "  keyspace NAME  goes there; with a number the same as SELECT\n"
-                "  timing         says how long each answer takes, or no more\n"
+                "  level LEVEL    sets the level of later commands: linearizable, local, one, "
+                "causal, quorum, all\n"
+                "  keyspace NAME  selects a keyspace by name or number\n"
+                "  timing         turns the display of each command's duration on or off\n"
                 "  exit           or Ctrl-D\n",
                 shell->out);
 }
@@ -455,7 +456,7 @@ enum cli_exit shell_run(const struct shell *shell)
     (void)snprintf(talk.session.level, sizeof talk.session.level, "%s", shell->level);
     if (shell->is_terminal) {
         shell_line_begin(list_choices, &talk);
-        (void)fputs("`help` says what there is.\n", shell->out);
+        (void)fputs("Type `help` for a list of commands.\n", shell->out);
     }
     bool goes_on = true;
     while (goes_on) {

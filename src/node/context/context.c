@@ -66,7 +66,7 @@ static void fail_engine(struct node_context *ctx,
                         const char *what)
 {
     const char *text = engine->ops->error_text(engine);
-    node_fail(ctx, err, "%s (%s)%s", what, text[0] != '\0' ? text : "no more is known",
+    node_fail(ctx, err, "%s (%s)%s", what, text[0] != '\0' ? text : "no details available",
               err == Q_ECORRUPT ? "; leave this node stopped and let the others go on" : "");
 }
 

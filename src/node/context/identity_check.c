@@ -28,11 +28,12 @@ int identity_check_map(struct node_context *ctx, char *error, size_t error_size)
     }
     ctx->has_seen_removal = self->state == CLUSTER_NODE_REMOVING;
     if (ctx->options.first_cell != 0 && self->first_cell != ctx->options.first_cell) {
-        (void)snprintf(error, error_size,
-                       "the data directory is that of node %u, which joined as part of another "
-                       "process: here it could share a fate with other replicas of its shards. Put "
-                       "it back, or move it away so that the cell joins anew",
-                       ctx->self);
+        (void)snprintf(
+            error, error_size,
+            "the data directory is that of node %u, which joined as part of another "
+            "process: here it could fail together with other replicas of its shards. Put "
+            "it back, or move it away so that the cell joins anew",
+            ctx->self);
         return Q_EINVAL;
     }
     const struct cluster_node *there =

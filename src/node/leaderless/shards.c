@@ -206,11 +206,12 @@ static int check_log_against_state(const struct leaderless_replica *replica,
     const raft_index released = replica->first - 1;
     const char *what = NULL;
     if (found->state == NULL && applied > 0) {
-        what = "db/ holds keys of it and wal/ says nothing: wal/ was lost or replaced";
+        what =
+            "db/ holds keys of this shard but wal/ has no record of it: wal/ was lost or replaced";
     } else if (log_first > replica->first) {
         what = "entries are missing in wal/: files of it were lost";
     } else if (applied < released || applied > replica->last) {
-        what = "db/ is not as old as wal/: one of them was lost or replaced by an older copy";
+        what = "db/ and wal/ do not match: one of them was lost or replaced by an older copy";
     }
     if (what != NULL) {
         (void)snprintf(error, error_size, "shard %u cannot be used: %s; " ADVICE, replica->group,

@@ -194,7 +194,7 @@ static int print_for(const char *shell)
             return EXIT_OK;
         }
     }
-    (void)fprintf(stderr, "quorate completion: there is one for bash, zsh and fish\n");
+    (void)fprintf(stderr, "quorate completion: the shell must be bash, zsh or fish\n");
     return EXIT_USAGE;
 }
 

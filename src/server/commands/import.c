@@ -173,7 +173,7 @@ static bool is_sound(const struct options *options, const struct cluster_client 
     const char *chosen = NULL;
     for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
         if (is_on(options, modes[i]) && chosen != NULL) {
-            cluster_error(client, "only one of --%s and --%s can be meant", chosen, modes[i]);
+            cluster_error(client, "give only one of --%s and --%s", chosen, modes[i]);
             return false;
         }
         chosen = is_on(options, modes[i]) ? modes[i] : chosen;
@@ -225,7 +225,7 @@ static enum cli_exit run_mode(const struct options *options,
     const bool is_all = options_switch(options, "all");
     const int pause_ms = (int)options_number(options, "pause-ms");
     if (is_all && source->database != 0) {
-        cluster_error(client, "only one of --all and --db can be meant");
+        cluster_error(client, "give only one of --all and --db");
         return CLI_USAGE;
     }
     const struct follow_request following = {.client = client,

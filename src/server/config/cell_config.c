@@ -55,7 +55,8 @@ bool cell_config_check(const struct config *process, char *error, size_t error_s
         return false;
     }
     if (own_address(process).port == 0) {
-        (void)snprintf(error, error_size, "cells: they need a fixed port in --peer, not 0");
+        (void)snprintf(error, error_size,
+                       "cells: several cells need a fixed port in --peer, not 0");
         return false;
     }
     if (!cell_config_directory(process, process->cell_count - 1, directory, sizeof directory)) {

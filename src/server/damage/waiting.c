@@ -13,7 +13,7 @@
 /* False: a signal says to stop. */
 static bool wait_and_heal(struct standby *standby, const struct config *config)
 {
-    char why[DAMAGE_TEXT_SIZE] = "they are about to be set aside";
+    char why[DAMAGE_TEXT_SIZE] = "the damaged data are about to be set aside";
     unsigned good_looks = 0;
     for (unsigned bad_looks = 0; damage_is_marked(config);) {
         bool is_fine = damage_can_heal(config, why);

@@ -336,7 +336,7 @@ void recover_print_table(const struct recover_case *all, FILE *out)
         return;
     }
     (void)fprintf(out,
-                  "\nNothing was changed. To go on so (plan %016llx): write this plan with -o json "
+                  "\nNothing was changed. To apply plan %016llx, write it with -o json "
                   "into a file, and run\n  quorate recover apply --data-dir DIRECTORY FILE\n"
                   "for each directory above, on the machine that has it. A directory that is "
                   "missing above is left behind.\n",

@@ -142,7 +142,7 @@ static int open_segment(struct recovery *r)
         return report_io_error(r, path, "get the size", err);
     }
     if (device->file_size > SEGMENT_FILE_MAX) {
-        return report_damage(r, number_of(r), 0, "no segment is that long");
+        return report_damage(r, number_of(r), 0, "the file is too large for a segment");
     }
     wal_reader_start(&r->reader, files, device->file, number_of(r), device->file_size);
     return Q_OK;
@@ -190,7 +190,8 @@ static int replay_body(struct recovery *r, const struct wal_batch *batch)
         }
     }
     if (offset != end) {
-        return report_damage(r, number_of(r), r->end, "bytes behind the last record of a batch");
+        return report_damage(r, number_of(r), r->end,
+                             "extra bytes after the last record of a batch");
     }
     wal_index_place_pending(r->wal, batch->at);
     return Q_OK;
@@ -273,7 +274,7 @@ static int replay_all(struct recovery *r)
     for (r->at = 0; r->at < r->listing.segment_count; r->at++) {
         const uint64_t number = number_of(r);
         if (number == 0 || number > WAL_SEGMENT_LAST) {
-            return report_damage(r, number, 0, "no segment has this number");
+            return report_damage(r, number, 0, "the segment number is invalid");
         }
         int err = open_segment(r);
         if (err == Q_OK && r->at > 0) {

@@ -303,11 +303,10 @@ static void check_replicas(struct doctor *doctor, int64_t node, const struct doc
              miscounted);
     }
     if (repaired > 0) {
-        find(
-            doctor, node, "replicas", WRONG,
-            "%.0f times something here differed from the other replicas, and was mended: have this "
-            "machine's memory and disk tested",
-            repaired);
+        find(doctor, node, "replicas", WRONG,
+             "%.0f times data on this node differed from the other replicas and was repaired: have "
+             "this machine's memory and disk tested",
+             repaired);
     }
     if (differing > 0) {
         find(doctor, node, "replicas", WRONG,

@@ -72,7 +72,7 @@ static int sum_shard(struct snapshot_client *snapshots, int64_t shard, struct li
         sums->keys += table.keys;
         sums->digest += table.digest;
     } else if (result != Q_EAGAIN) {
-        cluster_error(&snapshots->client, "the contents of shard %lld could not be asked for",
+        cluster_error(&snapshots->client, "the contents of shard %lld could not be read",
                       (long long)shard);
     }
     shard_table_deinit(&table);

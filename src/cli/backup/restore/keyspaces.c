@@ -149,11 +149,12 @@ bool restore_may_begin(struct restore *restore)
         cluster_error(client, "the cluster has no keyspace of number 0 yet: wait until it is "
                               "formed");
     } else if (strcmp(name_of(first), restore->marker) == 0) {
-        cluster_error(client, "a restore of this backup has broken off here: it is done again");
+        cluster_error(client,
+                      "an earlier restore of this backup was interrupted: it is done again");
         restore->is_repeated = true;
         may = true;
     } else if (restore_is_unfinished(first)) {
-        cluster_error(client, "another backup is being restored here, or was not to its end: "
+        cluster_error(client, "a restore of another backup is running here or was interrupted: "
                               "start a new cluster");
     } else {
         may = is_new(restore, keyspaces, first);

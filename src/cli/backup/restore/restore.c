@@ -208,8 +208,8 @@ static bool fill(struct restore *restore)
         result = result == Q_OK ? restore_import_state(restore, import) : result;
         if (result != Q_OK) {
             cluster_error(&restore->request->client,
-                          "writing to %s failed: %s. Repeat the command when that is over: it "
-                          "begins anew, and nothing will be there twice",
+                          "writing to %s failed: %s. Fix that and repeat the command: it starts "
+                          "over, and duplicates nothing",
                           restore->session.locator->address,
                           error[0] == '\0' ? restore->session.error : error);
             return false;

@@ -145,7 +145,7 @@ bool restore_single_may_begin(struct restore *restore)
         return false;
     }
     if (restore->is_repeated) {
-        cluster_error(client, "this restore has broken off here: it is done again");
+        cluster_error(client, "an earlier run of this restore was interrupted: it is done again");
     }
     return true;
 }

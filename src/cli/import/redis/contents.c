@@ -174,7 +174,7 @@ static int ask_stream(void *context,
     result = result == Q_OK ? redis_next(redis) : result;
     const bool is_gone = result == Q_OK && import_stream_is_gone(redis->connection);
     if (result == Q_OK && !is_gone && redis_reply(redis)->type == RESP_TYPE_ERROR) {
-        result = redis_fail(redis, Q_OK, "to tell of a stream");
+        result = redis_fail(redis, Q_OK, "a command that reads a stream");
     }
     *out_answer = is_gone ? NULL : redis->connection;
     stream->has_failed = result != Q_OK;

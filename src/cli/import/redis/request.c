@@ -24,7 +24,7 @@ int redis_fail(struct redis *redis, int result, const char *command)
         return Q_EINVAL;
     }
     (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE, "%s %s", redis->options.address,
-                   result == Q_EUNKNOWN ? "broke off, or does not answer"
+                   result == Q_EUNKNOWN ? "closed the connection, or does not answer"
                                         : "does not answer as a Redis server would");
     return result;
 }

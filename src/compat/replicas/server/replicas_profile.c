@@ -109,7 +109,7 @@ static bool offer_settings(struct options *options,
     for (size_t i = 0; i < sizeof PLACES / sizeof PLACES[0]; i++) {
         if (says_place(options, PLACES[i])) {
             (void)snprintf(error.text, error.size,
-                           "%s: profile replicas gives its nodes their places; see "
+                           "%s: profile replicas assigns its nodes' addresses itself; see "
                            "docs/reference/dialects.md",
                            PLACES[i]);
             return false;
@@ -180,7 +180,7 @@ static int serve_manager(const struct options *options, struct replicas_config *
     char error[1024];
     const char *path = options_text(options, "data-dir");
     if (path[0] != '/' && getcwd(here, sizeof here) == NULL) {
-        (void)fprintf(stderr, "quorate serve: data-dir: there is no present directory\n");
+        (void)fprintf(stderr, "quorate serve: data-dir: cannot determine the current directory\n");
         return EXIT_ERROR;
     }
     const int length = snprintf(config->directory, sizeof config->directory, "%s%s%s", here,

@@ -50,7 +50,7 @@ static bool read_start(const struct options *options,
     struct ring_servers servers;
     if (options->operand_count < 1 || options->operand_count > 2) {
         (void)snprintf(error, error_size,
-                       "profile ring needs its own port, as it stands in " RING_NODES_FILE
+                       "profile ring needs its own port, as listed in " RING_NODES_FILE
                        " or in the file that is named next: 9000");
         return false;
     }

@@ -129,10 +129,10 @@ static bool read_start(const struct options *options,
     *out_start = (struct profile_start){0};
     if (own == NULL || view_text == NULL || options->operand_count > 0 ||
         !view_peer_address(bytes_of_text(own), out_start->self)) {
-        (void)snprintf(error, error_size,
-                       "profile sharded is told by its environment who it is: SOCKET_ADDRESS, its "
-                       "own IP:PORT, VIEW, those of all nodes with commas between them, and "
-                       "SHARD_COUNT; it takes no arguments");
+        (void)snprintf(
+            error, error_size,
+            "profile sharded takes no arguments; set SOCKET_ADDRESS (its own IP:PORT), VIEW (the "
+            "addresses of all nodes, separated by commas) and SHARD_COUNT in its environment");
         return false;
     }
     struct sharded_view view;

@@ -275,7 +275,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         const int err =
             transfer_has_pending_pages(replica) ? Q_OK : stored_purge(&replica->machine, &purge);
         if (err != Q_OK) {
-            node_fail_storage(shards->ctx, err, "forgetting deleted keys in db/ failed");
+            node_fail_storage(shards->ctx, err, "purging deleted keys from db/ failed");
             return;
         }
         if (purge.stale_count > 0) {

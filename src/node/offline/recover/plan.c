@@ -207,7 +207,8 @@ int recover_plan_make(struct recover_survey *surveys,
         plan_groups(&plan);
         plan.map = recover_new_map(&plan, new_cluster_id(&plan));
         if (plan.map == NULL) {
-            (void)snprintf(error, error_size, "no cluster map can be made of what is left");
+            (void)snprintf(error, error_size,
+                           "no valid cluster map can be built from the surviving directories");
             err = Q_EINVAL;
         }
     }

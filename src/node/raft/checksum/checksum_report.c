@@ -111,7 +111,7 @@ static void report_split(struct replica *replica)
         if (!comparison->is_split) {
             log_event(LOG_ERROR, "replicas_disagree",
                       "group=%u node=%u index=%llu hash=%016llx reason=\"no majority agrees, so "
-                      "that nobody can tell which one is wrong\"",
+                      "the diverged replica cannot be identified\"",
                       replica->group, result->node, (unsigned long long)comparison->index,
                       (unsigned long long)result->hash);
         }

@@ -206,7 +206,7 @@ TEST(an_objection_keeps_the_change_from_being_asked_for_unless_it_is_forced)
     EXPECT(outcome.code == CLI_ERROR && canned.served == 2);
     EXPECT(strstr(outcome.errors, "not done: ") != NULL);
     EXPECT(strstr(outcome.errors, "3 (n3:1)") != NULL);
-    EXPECT(strstr(outcome.errors, "--force does it all the same") != NULL);
+    EXPECT(strstr(outcome.errors, "--force overrides this check") != NULL);
     forget(&outcome);
     canned.served = 0;
     begin(&outcome, &canned, CLI_TABLE);

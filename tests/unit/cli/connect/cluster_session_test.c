@@ -360,7 +360,8 @@ TEST(half_an_http_answer_is_no_answer)
     EXPECT(answer.status == 200 && bytes_equal(buf_bytes(&answer.body), bytes_of_text("hello")));
     buf_deinit(&answer.body);
     EXPECT(http_get(canned.address, "/x", 5000, &answer, error, sizeof error) == Q_EUNKNOWN);
-    EXPECT(strstr(error, "broke off") != NULL || strstr(error, "no answer") != NULL);
+    EXPECT(strstr(error, "in the middle of its answer") != NULL ||
+           strstr(error, "no answer") != NULL);
     stop(&canned);
 }
 

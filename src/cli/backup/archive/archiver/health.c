@@ -64,7 +64,7 @@ static const char *replace_file(const char *path, struct archive_health health)
 {
     char text[TEXT_SIZE];
     if (read_text(path, text) && text[0] != '\0' && !has_heading(text)) {
-        return "it is another file";
+        return "it exists and is not a health file";
     }
     char temporary[PATH_MAX + 8];
     (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
