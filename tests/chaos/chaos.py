@@ -118,8 +118,11 @@ def report_gaps(name, faults, gaps):
 
 
 def is_program_under_test(pid):
+    """The launcher of the binary archive executes lib/quorate/quorate."""
+    program = pathlib.Path(harness.QUORATE).resolve()
     try:
-        return os.path.realpath(f"/proc/{pid}/exe") == os.path.realpath(harness.QUORATE)
+        return pathlib.Path(os.path.realpath(f"/proc/{pid}/exe")) in (
+            program, program.parent.parent / "lib/quorate/quorate")
     except OSError:
         return False
 

@@ -15,7 +15,7 @@ import random
 import signal
 
 import released
-from empty_root import built_archive, must
+from empty_root import must, with_rocksdb_9
 from harness import (FOUND_AT_ONCE, QUORATE, Process, Resp, Serve, Skip, case, contains, encode,
                      equal, expect, http_get, main, new_directory, note, settled, wait_until)
 from refills import LIMIT_S, OPTIONS, expect_local, fill, interrupt_refill, wait_installed
@@ -23,14 +23,6 @@ from refills import LIMIT_S, OPTIONS, expect_local, fill, interrupt_refill, wait
 KEY_COUNT = 3000
 BATCH_COUNT = 200
 HASH_COUNT = 3
-
-
-@functools.cache
-def with_rocksdb_9():
-    home = new_directory()
-    must("tar", "-xf", built_archive("amd64"), "--strip-components=1", "-C", home)
-    expect(list(home.glob("lib/quorate/librocksdb.so.9*")), "the archive has another RocksDB")
-    return home / "bin/quorate"
 
 
 def with_rocksdb_7(release):

@@ -34,6 +34,14 @@ def built_archive(arch):
     return ROOT / out.splitlines()[-1]
 
 
+@functools.cache
+def with_rocksdb_9():
+    home = new_directory()
+    must("tar", "-xf", built_archive("amd64"), "--strip-components=1", "-C", home)
+    expect(list(home.glob("lib/quorate/librocksdb.so.9*")), "the archive has another RocksDB")
+    return home / "bin/quorate"
+
+
 class EmptyRoot:
     def __init__(self, archive, prepare="true"):
         """`prepare` is a shell command that runs in the namespaces of each process."""
