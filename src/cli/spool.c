@@ -12,7 +12,11 @@
 const char *spool_directory(void)
 {
     const char *directory = getenv("TMPDIR");
-    return directory != NULL && directory[0] != '\0' ? directory : "/tmp";
+    if (directory != NULL && directory[0] != '\0') {
+        return directory;
+    }
+    /* /tmp is in memory on many systems, but some containers have nothing else. */
+    return access("/var/tmp", W_OK | X_OK) == 0 ? "/var/tmp" : "/tmp";
 }
 
 void spool_deinit(struct spool *spool)

@@ -1,5 +1,5 @@
 /* Bytes that are appended and read back at any offset. Beyond a megabyte they move to an
- * unnamed file in $TMPDIR, or /tmp, so that memory stays bounded. */
+ * unnamed file in spool_directory(), so that memory stays bounded. */
 #ifndef Q_CLI_SPOOL_H
 #define Q_CLI_SPOOL_H
 
@@ -14,7 +14,7 @@ struct spool {
     int fd;
 };
 
-/* $TMPDIR, or /tmp. */
+/* $TMPDIR, or /var/tmp, or /tmp if that cannot be written to. */
 const char *spool_directory(void);
 /* Empties it and releases everything; it is usable again. */
 void spool_deinit(struct spool *spool);

@@ -169,6 +169,8 @@ def _():
 def _():
     for operation, fault, message in [("part", error(403, "AccessDenied"), "AccessDenied"),
                                       ("complete", error(200, "InvalidPart"), "InvalidPart"),
+                                      ("complete", error(409, "ConditionalRequestConflict"),
+                                       "must begin again"),
                                       ("complete", error(404, "NoSuchUpload"), "was aborted")]:
         with MockS3() as s3:
             s3.faults[operation] = [fault]
@@ -299,12 +301,20 @@ def _():
         equal((list(s3.objects), s3.faults["assume_role"]), (["p/x"], []))
 
 
+@case("a token that STS calls invalid is tried again")
+def _():
+    with MockS3() as s3:
+        s3.faults["assume_role"] = [sts_error(400, "InvalidIdentityToken")]
+        tool(s3, "create", "x", "small", env=web_identity(s3, "token"))
+        equal([entry.operation for entry in s3.log], ["assume_role"] * 2 + ["put"])
+
+
 @case("a refused web identity names the role and the cause, but not the token")
 def _():
     with MockS3() as s3:
         env = web_identity(s3, "secret-token")
         s3.web_token = "another"
-        get(s3, "x", env=env,
+        get(s3, "x", "--timeout", 1, env=env,
             fails=f"{ROLE} cannot be assumed at {s3.endpoint}: HTTP 400 InvalidIdentityToken")
         s3.faults["assume_role"] = [document("html")]
         get(s3, "x", env=env, fails="HTTP 200 without valid credentials")

@@ -214,6 +214,10 @@ int s3_call(struct object_store *store,
     const uint64_t until_ms =
         clock_monotonic_ms() + (request->gives_up_early ? 0 : s3->connection.config.timeout_ms);
     for (unsigned attempts = 1; err == Q_EUNAVAILABLE; attempts++) {
+        if (request->ends_at_conflict &&
+            s3_response_has_code(response, "ConditionalRequestConflict")) {
+            break;
+        }
         const uint64_t left_ms = until_ms - object_min(clock_monotonic_ms(), until_ms);
         if (left_ms == 0 && attempts >= ATTEMPTS_MIN) {
             const size_t used = strlen(store->error);

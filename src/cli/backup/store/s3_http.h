@@ -28,10 +28,11 @@ struct s3_request {
     struct s3_pair condition; /* A header that is dropped if the server does not implement it. */
     struct bytes body;
     /* For s3_call. */
-    const char *action;  /* Completes "cannot be ..." in an error. */
-    const char *root;    /* Of the XML that a success carries; NULL = it carries none. */
-    bool needs_lease;    /* It changes what readers see. */
-    bool gives_up_early; /* After two attempts, instead of the timeout. */
+    const char *action;    /* Completes "cannot be ..." in an error. */
+    const char *root;      /* Of the XML that a success carries; NULL = it carries none. */
+    bool needs_lease;      /* It changes what readers see. */
+    bool ends_at_conflict; /* After ConditionalRequestConflict a repetition is in vain. */
+    bool gives_up_early;   /* After two attempts, instead of the timeout. */
 };
 
 enum s3_transfer {

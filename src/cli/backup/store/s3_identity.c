@@ -118,10 +118,12 @@ static int report(struct object_store *store,
         (void)snprintf(cause, sizeof cause, "HTTP %ld %.64s \"%.300s\"", response->status, code,
                        strstr(message, token) != NULL ? S3_WITHHELD : message);
     }
-    /* An expired token is about to be replaced in its file. */
+    /* An expired token is about to be replaced in its file. STS also calls a token invalid when it
+     * could not fetch the provider's keys. */
     const bool is_transient = response->transfer == S3_TRANSFER_BROKEN || response->status >= 500 ||
                               response->status == 429 || object_has_prefix(code, "Throttling") ||
                               object_has_prefix(code, "ExpiredToken") ||
+                              strcmp(code, "InvalidIdentityToken") == 0 ||
                               strcmp(code, "IDPCommunicationError") == 0;
     return object_store_fail(store, is_transient ? Q_EUNAVAILABLE : Q_EINVAL, "",
                              "has no credentials: the role %.150s cannot be assumed at %.150s: %s",

@@ -119,9 +119,12 @@ static int recognise_own_object(struct upload *upload, int commit_err)
     if (err != Q_OK && err != Q_ENOTFOUND) {
         return err;
     }
-    return object_store_fail(upload->store, commit_err, upload->name, "%s",
-                             commit_err == Q_EEXIST ? "exists already"
-                                                    : "cannot be written: its upload was aborted");
+    const char *cause =
+        commit_err == Q_EEXIST ? "exists already"
+        : commit_err == Q_EUNAVAILABLE
+            ? "cannot be written: its upload conflicted with another request, and must begin again"
+            : "cannot be written: its upload was aborted";
+    return object_store_fail(upload->store, commit_err, upload->name, "%s", cause);
 }
 
 int s3_commit(void *handle)
@@ -146,9 +149,14 @@ int s3_commit(void *handle)
         request.query[0] = (struct s3_pair){"uploadId", upload->id};
         request.body = buf_bytes(&upload->completion);
         request.root = "CompleteMultipartUploadResult";
+        request.ends_at_conflict = true;
     }
     int err = s3_call(upload->store, &request, &upload->response);
-    if (err == Q_EEXIST || s3_response_has_code(&upload->response, "NoSuchUpload")) {
+    /* S3 then wants a new upload. The parts are not kept, so the caller has to write them again. */
+    const bool has_conflict = request.ends_at_conflict &&
+                              s3_response_has_code(&upload->response, "ConditionalRequestConflict");
+    if (err == Q_EEXIST || has_conflict ||
+        s3_response_has_code(&upload->response, "NoSuchUpload")) {
         err = recognise_own_object(upload, err);
     }
     if (err == Q_OK) {
