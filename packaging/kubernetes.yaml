@@ -202,6 +202,8 @@ spec:
             - {name: QUORATE_LOG_FORMAT, value: "json"}
             - {name: QUORATE_PROBE_SOCKET, value: "node"}
             - {name: QUORATE_TLS_PEER_NAMES, value: "*.$(DOMAIN)"}
+          resizePolicy:
+            - {resourceName: memory, restartPolicy: RestartContainer}
           ports:
             - {name: redis, containerPort: 7480}
             - {name: https, containerPort: 7481}

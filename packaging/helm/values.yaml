@@ -60,8 +60,8 @@ stopWaitSeconds: 300
 
 # One node per machine.
 antiAffinity: true
-# Spread pods and replicas by topology.kubernetes.io/zone. Needs the feature gate
-# PodTopologyLabelsAdmission, which is on by default from Kubernetes 1.35.
+# Spread pods and replicas by topology.kubernetes.io/zone. Needs Kubernetes 1.34 or later, and the
+# feature gate PodTopologyLabelsAdmission, which is on by default from 1.35.
 zones: false
 
 # These apply to all pods.

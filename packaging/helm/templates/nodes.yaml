@@ -44,7 +44,7 @@ spec:
           command:
             - sh
             - -c
-            - ': "${QUORATE_ZONE:?this pod has no label topology.kubernetes.io/zone; zones need the feature gate PodTopologyLabelsAdmission}"'
+            - ': "${QUORATE_ZONE:?this pod has no label topology.kubernetes.io/zone; zones need Kubernetes 1.34 or later, with the feature gate PodTopologyLabelsAdmission}"'
           {{- include "quorate.container" (list . .Values.resources) | nindent 10 }}
           env: {{- include "quorate.zoneEnv" . | nindent 12 }}
         {{- end }}
@@ -75,6 +75,9 @@ spec:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             {{- include "quorate.nodeEnv" . | nindent 12 }}
+          {{- /* The node sizes its caches by its memory limit when it starts. */}}
+          resizePolicy:
+            - {resourceName: memory, restartPolicy: RestartContainer}
           ports:
             - {name: redis, containerPort: 7480}
             - {name: https, containerPort: 7481}
