@@ -16,7 +16,7 @@ from harness import (QUORATE, ROOT, Dev, Process, Resp, case, contains, equal, e
                      free_base_port, http_get, main, need, new_directory, run, wait_until)
 
 dev = Dev(3, options=["--no-restart"])
-SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="[^"\n]*",?)*)\})? (-?[\d.e+-]+)')
+SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z]+="[^"\n]*",?)*)\})? (-?[\d.e+-]+)')
 
 
 def page(node):
