@@ -66,6 +66,11 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $labels.instance }}: one write to the log in a hundred takes over 50 ms."
+      - alert: QuorateLeaderLinksLossy
+        expr: avg by (job, instance) (quorate_peer_recent_retransmitted_ratio > bool 0.05) > 0.5 and on (job, instance) quorate_shards_led > 0
+        for: 2m
+        annotations:
+          summary: "{{ $labels.instance }} leads over links that lose packets: check its network, and see quorate leader evict."
       - alert: QuorateReplicaBehind
         expr: max by (job, node) (quorate_peer_lag_entries) > 10000
         for: 5m

@@ -206,6 +206,7 @@ static void on_housekeeping(uv_timer_t *timer)
     storage_watch_reclaim(server);
     recent_misses_sample(&server->recent_misses, read_counts_of(write_cache_stats(server->table)),
                          uv_now(timer->loop));
+    server_sample_links(server, uv_now(timer->loop));
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {
         /* Readers that are slow, and not slow enough to be closed, must not keep it for ever. */

@@ -44,10 +44,19 @@ struct client_listener {
 };
 
 /* A link that the node wants (node_link_at). */
+/* The totals of a link now, and at the starts of the last two periods (link_metrics.c). */
+struct link_usage {
+    struct tcp_usage total;
+    struct tcp_usage newer;
+    struct tcp_usage older;
+    uint64_t newer_at_ms;
+};
+
 struct server_link {
     node_id id;
     struct peer_link *link; /* NULL = it is local, or its address cannot be dialled. */
     struct control_link control;
+    struct link_usage usage;
     struct peer_link *sending;           /* The connection of the message being written. */
     bool is_cut;                         /* By a partition of the lab: it is not dialled. */
     bool is_local;                       /* To a cell of this process ... */
@@ -180,6 +189,10 @@ size_t clients_possible(size_t wanted, size_t cell_count);
 /* process_metrics.c */
 /* `context` is the server. */
 void server_print_process(void *context, struct buf *out);
+
+/* link_metrics.c */
+void server_sample_links(struct server *server, uint64_t now_ms);
+void server_print_links(const struct server *server, struct buf *out);
 
 /* tls_metrics.c */
 void server_print_tls(struct server *server, struct buf *out);

@@ -164,6 +164,17 @@ def key_count():
                   ("KeyCountWrong", "alone"))
 
 
+@case("lossy links raise their alert only at a leader, and only if most of its links are lossy")
+def lossy_links():
+    series = {}
+    for job, led, ratios in (("leader", 1, (0.2, 0.2)), ("follower", 0, (0.2, 0.2)),
+                             ("one-link", 1, (0.2, 0))):
+        series[f'quorate_shards_led{{job="{job}"}}'] = f"{led}x30"
+        series |= {f'quorate_peer_recent_retransmitted_ratio{{job="{job}", node="{peer}"}}':
+                   f"{ratio}x30" for peer, ratio in enumerate(ratios, 2)}
+    expect_firing(series, ("LeaderLinksLossy", "leader"))
+
+
 @case("the doctor's other findings raise their alerts")
 def findings():
     series, firing = {}, []

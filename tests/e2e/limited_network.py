@@ -8,8 +8,11 @@ import ctypes
 import fcntl
 import os
 import pathlib
+import random
 import re
 import select
+import signal
+import socket
 import struct
 import sys
 import time
@@ -45,7 +48,8 @@ class LimitedNetwork:
         self.holders = {}
         self.delay_line = None
         if round_trip_ms:
-            self.delay_line = self._start("delay", sys.executable, __file__, round_trip_ms / 2000)
+            self.delay_line = self._start("delay", sys.executable, __file__, round_trip_ms / 2000,
+                                          self.directory / "loss")
             batch("ip", f"link set dev delay mtu {MTU} txqueuelen 10000 up",
                   "route add default dev delay table 100")
 
@@ -98,6 +102,11 @@ class LimitedNetwork:
         statistics = do("tc", "-s", "class", "show", "dev", f"host{host}")
         return int(re.search(r"Sent (\d+) bytes", statistics)[1])
 
+    def set_loss(self, host, share):
+        """That share of the host's packets to other hosts vanishes. It needs a round trip."""
+        (self.directory / "loss").write_text(f"{self.address(host)} {share}")
+        self.delay_line.send_signal(signal.SIGUSR1)
+
     def set_cut(self, host, is_cut):
         """While a host is cut off, packets between it and other hosts vanish."""
         verb, own = "add" if is_cut else "del", self.address(host)
@@ -105,20 +114,33 @@ class LimitedNetwork:
               f"rule {verb} priority 10 from {HOSTS} to {own} blackhole")
 
 
-def delay_packets(seconds):
+def delay_packets(seconds, loss_file):
     """Hands the packets that are routed to the device `delay` back later. Not every kernel has
     netem, and a TCP relay would hide the round trip from congestion control."""
     device = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", b"delay", IFF_TUN | IFF_NO_PI))
+    losses = {}
+
+    def load_loss(*ignored):
+        address, share = loss_file.read_text().split()
+        losses[socket.inet_aton(address)] = float(share)
+
+    def is_lost(packet):
+        source, target = packet[12:16], packet[16:20]
+        return (source in losses and target != socket.inet_aton(ROUTER) and
+                random.random() < losses[source])
+    signal.signal(signal.SIGUSR1, load_loss)
     print("ready", flush=True)
     queue = collections.deque()
     while True:
         wait = max(0, queue[0][0] - time.monotonic()) if queue else None
         if select.select([device], [], [], wait)[0]:
-            queue.append((time.monotonic() + seconds, os.read(device, MTU)))
+            packet = os.read(device, MTU)
+            if not is_lost(packet):
+                queue.append((time.monotonic() + seconds, packet))
         while queue and queue[0][0] <= time.monotonic():
             os.write(device, queue.popleft()[1])
 
 
 if __name__ == "__main__":
-    delay_packets(float(sys.argv[1]))
+    delay_packets(float(sys.argv[1]), pathlib.Path(sys.argv[2]))

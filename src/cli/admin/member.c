@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "cli/admin/quorum.h"
+#include "cli/admin/status.h"
 #include "cli/connect/locator.h"
 #include "cli/text/plural.h"
 
@@ -228,6 +229,18 @@ static void print_progress(const struct cluster_client *client,
         plural((uint64_t)cluster_number(node, "load"), "group", "groups"), (double)took_ms / 1000);
 }
 
+/* Between two lines on the bytes that move. */
+#define MOVES_EVERY_MS 5000
+
+static void print_moves(const struct cluster_client *client)
+{
+    json_t *status = NULL;
+    if (cluster_ask(client, "GET", "/status", NULL, &status) == 200) {
+        status_print_moves(status, client->errors);
+    }
+    json_decref(status);
+}
+
 /* Warns, and returns true, if the replacement of node `old` does not answer. */
 static bool warn_of_dead_replacement(const struct cluster_client *client,
                                      const json_t *cluster,
@@ -256,6 +269,7 @@ static bool wait_for(const struct member_request *request,
     int64_t load_seen = -1;
     char state_seen = '\0';
     bool has_warned = false;
+    uint64_t moves_at_ms = MOVES_EVERY_MS;
     for (;;) {
         json_t *cluster = cluster_fetch(client, NULL);
         const uint64_t took_ms = clock_monotonic_ms() - began_ms;
@@ -280,6 +294,10 @@ static bool wait_for(const struct member_request *request,
         json_decref(cluster);
         if (is_done) {
             return true;
+        }
+        if (took_ms >= moves_at_ms) {
+            print_moves(client);
+            moves_at_ms = took_ms + MOVES_EVERY_MS;
         }
         if (took_ms >= request->wait_ms) {
             cluster_error(client,

@@ -50,6 +50,26 @@ static void print_time(const json_t *object, FILE *out)
     (void)fputc('\n', out);
 }
 
+void status_print_moves(const json_t *status, FILE *out)
+{
+    const json_t *moves = json_object_get(status, "moves");
+    if (!json_is_object(moves)) {
+        return;
+    }
+    char a[24];
+    char b[24];
+    (void)fprintf(out, "replicas move to other nodes: %s shards done, %s left",
+                  cluster_field(moves, "done", a), cluster_field(moves, "left", b));
+    const double mebibyte = 1024.0 * 1024.0;
+    const double done = (double)cluster_number(moves, "bytes_done") / mebibyte;
+    const double rate = (double)cluster_number(moves, "bytes_per_second") / mebibyte;
+    if (rate > 0) {
+        (void)fprintf(out, ", %.1f of about %.1f MiB, %.1f MiB/s", done,
+                      done + (double)cluster_number(moves, "bytes_left") / mebibyte, rate);
+    }
+    print_time(moves, out);
+}
+
 /* What is under way, if anything is. */
 static void print_progress(const json_t *status, FILE *out)
 {
@@ -68,12 +88,7 @@ static void print_progress(const json_t *status, FILE *out)
             print_time(reshard, out);
         }
     }
-    const json_t *moves = json_object_get(status, "moves");
-    if (json_is_object(moves)) {
-        (void)fprintf(out, "replicas move to other nodes: %s shards done, %s left",
-                      cluster_field(moves, "done", a), cluster_field(moves, "left", b));
-        print_time(moves, out);
-    }
+    status_print_moves(status, out);
 }
 
 static void print_refills(const json_t *status, FILE *out)

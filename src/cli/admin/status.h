@@ -5,6 +5,8 @@
 #include "cli/connect/cluster_client.h"
 
 enum cli_exit status_run(const struct cluster_client *client);
+/* Prints a line if a status document says that replicas move. */
+void status_print_moves(const json_t *status, FILE *out);
 /* How many shards of a keyspace a status document calls unavailable. */
 size_t status_unavailable_count(const json_t *status, const json_t *keyspace);
 

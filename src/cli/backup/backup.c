@@ -306,7 +306,11 @@ bool backup_take(const struct backup_request *request, struct backup_result *out
         backup.store = target.store;
         backup.snapshots.tick = backup_tick;
         backup.snapshots.context = &backup;
-        progress_begin(&backup.progress, request->client.errors, "backup");
+        if (request->on_progress != NULL) { /* An archiver keeps a log of its own. */
+            progress_begin(&backup.progress, request->client.errors, "backup");
+        } else {
+            progress_begin_logged(&backup.progress, request->client.errors, "backup");
+        }
         is_complete = copy_all(&backup);
         progress_end(&backup.progress);
         is_complete = is_complete && backup_target_publish(&target, &request->client);

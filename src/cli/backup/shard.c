@@ -7,6 +7,7 @@
 #include "db/archive/row_page.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 /* Leaders that die one after the other are no bad luck any more. */
@@ -16,7 +17,9 @@
 /* Well within a cut's lease of 60 s (node/control/backup/backup_snapshot.h). */
 #define RENEW_MS 15000
 /* Slots that have not changed are fetched, too, when asking twice would cost more. */
-#define GAP_MAX ((uint64_t)16 * 1024)
+#define GAP_MAX               ((uint64_t)16 * 1024)
+#define FETCH_SHARE_DIRECTORY 0.9
+#define FETCH_SHARE_S3        0.5
 
 /* A node that does not answer, or not for one of its cuts, is not asked for the others either: they
  * are made anew when their turn comes. */
@@ -49,15 +52,26 @@ static void renew_snapshots(struct backup *backup)
     }
 }
 
+/* Shards count by their size. Nodes before 0.6.0 tell none, and all count alike. */
+static double part_done(const struct backup *backup)
+{
+    const double part = backup->shard_progress < 1 ? backup->shard_progress : 1;
+    double done = 0;
+    double total = 0;
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        const double size = (double)backup->shards[i].snapshot.size + 1;
+        done += i < backup->done_count ? size : i == backup->done_count ? size * part : 0;
+        total += size;
+    }
+    return total > 0 ? done / total : 0;
+}
+
 bool backup_tick(void *context)
 {
     struct backup *backup = context;
     const struct backup_request *request = backup->request;
-    const double part = backup->shard_progress < 1 ? backup->shard_progress : 1;
     renew_snapshots(backup);
-    progress_update(&backup->progress,
-                    ((double)backup->done_count + part) / (double)backup->shard_count,
-                    backup->fetched + backup->reused);
+    progress_update(&backup->progress, part_done(backup), backup->fetched + backup->reused);
     backup->is_cancelled |= request->on_progress != NULL && !request->on_progress(request->context);
     return !backup->is_cancelled;
 }
@@ -253,6 +267,12 @@ static int copy_slots(struct backup *backup, struct backup_shard *shard)
     return result;
 }
 
+/* A guess at the share of a shard's time that goes into fetching it, before it is written. */
+static double fetch_share(const struct backup *backup)
+{
+    return object_store_is_directory(backup->store) ? FETCH_SHARE_DIRECTORY : FETCH_SHARE_S3;
+}
+
 /* Q_ESTALE: the spool has failed. */
 static int fill_spool(struct backup *backup,
                       const struct backup_shard *shard,
@@ -263,6 +283,7 @@ static int fill_spool(struct backup *backup,
     const char *placement = json_string_value(json_object_get(shard->keyspace, "placement"));
     const int64_t slot_sharers =
         strcmp(placement, "slots") == 0 ? cluster_number(shard->keyspace, "shards") : 1;
+    const uint64_t fetched_before = backup->fetched;
     struct buf page = {0};
     int result = Q_EAGAIN;
     for (uint64_t number = 0; result == Q_EAGAIN; number++) {
@@ -271,7 +292,12 @@ static int fill_spool(struct backup *backup,
             remote_snapshot_read_page(&backup->snapshots, &shard->snapshot, &run, number, &page);
         result = result == Q_OK ? shard_spool_add(spool, buf_bytes(&page), table) : result;
         backup->fetched += buf_size(&page) - (result == Q_OK ? RECORD_END_SIZE : 0);
-        backup->shard_progress = (double)table->count * (double)slot_sharers / SHARD_SLOTS_MAX;
+        /* The size is an estimate, and slots tell nothing if there are few keys. */
+        const double by_slots = (double)table->count * (double)slot_sharers / SHARD_SLOTS_MAX;
+        const double by_size =
+            (double)(backup->fetched - fetched_before) / ((double)shard->snapshot.size + 1);
+        const bool has_many_keys = shard->snapshot.size == 0 || table->keys > 2 * table->count;
+        backup->shard_progress = fetch_share(backup) * fmin(has_many_keys ? by_slots : by_size, 1);
         result = result == Q_EAGAIN && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
     }
     buf_deinit(&page);
@@ -287,6 +313,8 @@ static int drain_spool(struct backup *backup,
     int result = Q_OK;
     do {
         result = shard_spool_take(spool, &records) ? shard_writer_add(writer, records) : Q_ECORRUPT;
+        const double part = (double)writer->scan.at / (double)(writer->scan.table->count + 1);
+        backup->shard_progress = fetch_share(backup) + (1 - fetch_share(backup)) * part;
         result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
     } while (result == Q_OK && records.size > 0);
     return result == Q_ECORRUPT ? Q_ESTALE : result;
@@ -325,6 +353,8 @@ static int copy_rows(struct backup *backup, struct backup_shard *shard)
         result =
             remote_snapshot_read_page(&backup->snapshots, &shard->snapshot, &run, number, &page);
         backup->fetched += buf_size(&page);
+        backup->shard_progress +=
+            shard->snapshot.size > 0 ? (double)buf_size(&page) / (double)shard->snapshot.size : 0;
         result = result == Q_OK ? rows_file_add(&writer, buf_bytes(&page)) : result;
         result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
         is_last = result == Q_OK && row_page_is_last(buf_bytes(&page));

@@ -41,6 +41,7 @@ struct remote_snapshot {
     uint64_t index; /* What it is as of. */
     uint64_t term;
     uint64_t time_ms;
+    uint64_t size;   /* An estimate of the shard's bytes on disk; 0 = the node does not tell. */
     int64_t reshard; /* As in struct node_backup; -1 = the node is too old to tell. */
     int64_t passed;
     int64_t frozen;

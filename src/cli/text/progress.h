@@ -1,4 +1,8 @@
-/* A line on a terminal that says how far something long is: part done, bytes, rate, time left. */
+/* Says how far a long job is: the part done, bytes, their rate and the time left.
+ *
+ * A terminal gets one line, which is redrawn. Any other stream gets nothing, or with
+ * progress_begin_logged a line every PROGRESS_LOG_MS.
+ */
 #ifndef Q_CLI_TEXT_PROGRESS_H
 #define Q_CLI_TEXT_PROGRESS_H
 
@@ -6,18 +10,21 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#define PROGRESS_LOG_MS 10000
+
 struct progress {
     FILE *out; /* NULL: nobody looks. */
     const char *what;
+    bool is_terminal;
     uint64_t began_ms;
     uint64_t told_ms;
 };
 
-/* `out` gets something only if it is a terminal. */
 void progress_begin(struct progress *progress, FILE *out, const char *what);
-/* Now and then it says so; `part` is from 0 to 1. */
+void progress_begin_logged(struct progress *progress, FILE *out, const char *what);
+/* Prints if that is due. `part` is from 0 to 1. */
 void progress_update(struct progress *progress, double part, uint64_t bytes);
-/* The line goes; what comes next stands in its place. */
+/* Erases the line of a terminal. */
 void progress_end(struct progress *progress);
 /* Since progress_begin, at least 1. */
 uint64_t progress_ms(const struct progress *progress);

@@ -342,6 +342,14 @@ static void print_shards(struct buf *out, const struct front *front)
                               group.group, values[family]);
         }
     }
+    size_t led_count = 0;
+    for (size_t place = 0; place < node_group_count(front->node->groups); place++) {
+        struct node_group_status group;
+        node_group_status(front->node->groups, place, &group);
+        led_count += group.role == RAFT_LEADER;
+    }
+    metrics_number(out, "quorate_shards_led", "gauge", "Raft groups that this node leads.",
+                   (double)led_count);
 }
 
 static void print_availability(struct buf *out, const struct node *node)

@@ -62,6 +62,7 @@ struct peer_link {
     char reason[DIALER_REASON_SIZE]; /* Of the failure that was logged last. */
     uint64_t reason_at_ms;
     struct peer_link_stats stats;
+    struct tcp_baseline baseline; /* Of `socket`. */
     struct duplex duplex;
     struct peer_carrier *carrier; /* Borrowed; NULL = none. Written to only while CONNECTED. */
     struct buf input;             /* Owned. Reading also tells when the peer hangs up. */
@@ -501,6 +502,7 @@ static void on_dialled(void *context, int fd)
         return;
     }
     set_socket_options(fd);
+    link->baseline = (struct tcp_baseline){0};
     buf_clear(&link->queue);
     const bool is_plain = link->options.tls == NULL || link->tries_plain;
     link->tries_plain = false;
@@ -739,6 +741,18 @@ bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out
 const char *peer_link_tls_host(const struct peer_link *link)
 {
     return link->tls != NULL ? link->options.address.host : "";
+}
+
+void peer_link_sample(struct peer_link *link, struct tcp_usage *usage)
+{
+    uv_os_fd_t fd = -1;
+    if (link->state == LINK_CONNECTED && uv_fileno((uv_handle_t *)&link->socket, &fd) == 0) {
+        tcp_usage_sample(usage, fd, &link->baseline);
+    }
+    if (link->carrier != NULL) {
+        tcp_usage_sample(usage, connection_descriptor(link->carrier->connection),
+                         &link->carrier->baseline);
+    }
 }
 
 struct peer_link_stats peer_link_stats(const struct peer_link *link)

@@ -33,6 +33,7 @@
 #include "net/address.h"
 #include "net/loop.h"
 #include "net/peer/frame_input.h"
+#include "net/peer/tcp_usage.h"
 #include "net/tls_channel.h"
 #include "wire/frame.h"
 
@@ -75,6 +76,7 @@ struct peer_carrier {
     struct buf out;         /* Owned. The connection's output. */
     uint64_t serial;        /* A later connection has a larger one. */
     struct peer_link *link; /* That may write here; NULL = none. */
+    struct tcp_baseline baseline;
 };
 
 struct peer_link_stats {
@@ -114,6 +116,9 @@ bool peer_link_is_connected(const struct peer_link *link);
 bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address);
 /* The host that the peer's certificate names; "" if the connection is plain. Borrowed. */
 const char *peer_link_tls_host(const struct peer_link *link);
+/* Adds what its connections have sent since the last call. The end of one that has closed is lost.
+ */
+void peer_link_sample(struct peer_link *link, struct tcp_usage *usage);
 struct peer_link_stats peer_link_stats(const struct peer_link *link);
 /* Borrowed until the link is closed. */
 const struct peer_link_options *peer_link_options(const struct peer_link *link);

@@ -110,7 +110,7 @@ static bool load_shards(struct archive_replay *run, const json_t *rows)
     }
     qsort(sorted, count, sizeof(const json_t *), compare_shards);
     bool is_loaded = true;
-    progress_begin(&run->progress, run->client->errors, "base");
+    progress_begin_logged(&run->progress, run->client->errors, "base");
     for (size_t i = 0; is_loaded && i < count; i++) {
         is_loaded = load_shard(run, sorted[i]);
     }
@@ -228,7 +228,7 @@ static bool replay_log(struct archive_replay *run)
     struct archive_cursor *cursor = archive_cursor_new(run->archive, run->plan);
     run->bytes_read = 0;
     run->watermark_ms = 0;
-    progress_begin(&run->progress, run->client->errors, "log");
+    progress_begin_logged(&run->progress, run->client->errors, "log");
     const bool is_read = read_log(run, cursor);
     progress_end(&run->progress);
     archive_cursor_free(cursor);

@@ -128,6 +128,7 @@ void server_print_process(void *context, struct buf *out)
     storage_watch_print(context, out);
     print_closed(context, out);
     server_print_tls(context, out);
+    server_print_links(context, out);
     const struct server *server = context;
     if (server->place.cell > 0) {
         return; /* Or sums would count the process once for each cell. */

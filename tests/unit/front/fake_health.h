@@ -2,8 +2,15 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_HEALTH_H
 #define Q_TESTS_UNIT_FRONT_FAKE_HEALTH_H
 
+#include "node/control/health/move_progress.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
+
+struct moved_bytes node_moved_bytes(const struct control *control)
+{
+    (void)control;
+    return (struct moved_bytes){0};
+}
 
 struct replica_health node_replica_health(const struct control *control,
                                           const struct cluster_shard *shard,

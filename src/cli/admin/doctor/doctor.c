@@ -1,19 +1,18 @@
 #include "cli/admin/doctor/doctor.h"
 
-#include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/admin/doctor/backup.h"
 #include "cli/admin/doctor/bootstrap.h"
 #include "cli/admin/doctor/cluster_time.h"
 #include "cli/admin/doctor/expiry.h"
 #include "cli/admin/doctor/lagging_replicas.h"
+#include "cli/admin/doctor/links.h"
 #include "cli/admin/doctor/load.h"
+#include "cli/admin/doctor/page.h"
 #include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"
 #include "cli/admin/user.h"
-#include "cli/connect/credentials.h"
 #include "cli/connect/endpoints.h"
-#include "cli/connect/http_client.h"
 #include "cli/connect/member_addresses.h"
 
 #include <math.h>
@@ -49,13 +48,6 @@ struct doctor {
     struct doctor_backups backups;
     size_t wrong;
     size_t at_risk;
-};
-
-/* What a node's page says, and how it came. */
-struct doctor_page {
-    struct buf text;   /* Owned; with a terminator. */
-    double asked_at_s; /* By the clock here, half way of the journey. */
-    double took_s;
 };
 
 __attribute__((format(printf, 5, 6))) static void find(struct doctor *doctor,
@@ -95,27 +87,6 @@ static double metric(const struct doctor_page *page, const char *name)
     (void)snprintf(line, sizeof line, "\n%s ", name);
     const char *at = strstr(text_on(page), line);
     return at != NULL ? strtod(at + strlen(line), NULL) : -1;
-}
-
-static bool fetch(int timeout_ms, const char *address, struct doctor_page *out, char *error)
-{
-    struct http_answer answer;
-    const uint64_t began_us = clock_monotonic_us();
-    const uint64_t began_ms = clock_wall_ms();
-    if (http_get(address, "/metrics", timeout_ms, &answer, error, FINDING_SIZE) != Q_OK) {
-        return false;
-    }
-    if (answer.status != 200) {
-        (void)snprintf(error, FINDING_SIZE, "%s has no metrics: it answered %d%s", address,
-                       answer.status, credentials_hint(answer.status));
-        buf_deinit(&answer.body);
-        return false;
-    }
-    out->took_s = (double)(clock_monotonic_us() - began_us) / 1e6;
-    out->asked_at_s = (double)began_ms / 1000 + out->took_s / 2;
-    out->text = answer.body;
-    buf_append(&out->text, bytes_of("", 1));
-    return true;
 }
 
 /* ---- what may be wrong with a node ---- */
@@ -331,6 +302,23 @@ static void check_transfers(struct doctor *doctor, int64_t node, const struct do
     }
 }
 
+static void check_losses(struct doctor *doctor, int64_t node, const struct doctor_page *page)
+{
+    const struct doctor_links links = doctor_links_of(text_on(page));
+    if (doctor_links_delay_writes(&links)) {
+        find(doctor, node, "links", WRONG,
+             "it leads over lossy links, so writes wait: %zu of %zu links retransmit, %.0f %% of "
+             "the segments to node %lld. Check its network, and meanwhile run `quorate leader "
+             "evict %lld`",
+             links.lossy_count, links.count, 100 * links.worst_ratio, (long long)links.worst_peer,
+             (long long)node);
+    } else if (links.lossy_count > 0) {
+        find(doctor, node, "links", WORTH_KNOWING,
+             "it has lately retransmitted %.0f %% of its TCP segments to node %lld",
+             100 * links.worst_ratio, (long long)links.worst_peer);
+    }
+}
+
 /* Of what this node leads, whoever lacks it. */
 static void check_lag(struct doctor *doctor,
                       const json_t *nodes,
@@ -409,6 +397,7 @@ static void check_page(struct doctor *doctor,
     check_tls(doctor, number, page);
     check_replicas(doctor, number, page);
     check_transfers(doctor, number, page);
+    check_losses(doctor, number, page);
     check_lag(doctor, nodes, number, page);
     doctor_backup_collect(text_on(page), &doctor->backups);
     doctor_expiry_collect(text_on(page), doctor->held);
@@ -447,7 +436,8 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
     const int wait_ms = doctor->client->timeout_ms;
     if (address == NULL ||
-        !fetch(is_unheard && wait_ms > UNHEARD_MS ? UNHEARD_MS : wait_ms, address, &page, error)) {
+        !doctor_page_fetch(is_unheard && wait_ms > UNHEARD_MS ? UNHEARD_MS : wait_ms, address,
+                           &page, error, sizeof error)) {
         find(doctor, number, "answers", WRONG, "%.200s: start it, or look at its log and network",
              error);
         return;

@@ -131,32 +131,75 @@ static void print_result(const struct restore *restore, bool is_restored)
     }
 }
 
+struct counted_visit {
+    struct restore_pass *pass;
+    record_visit_fn visit;
+    void *context;
+};
+
+static int count_record(void *context, const struct record *record)
+{
+    const struct counted_visit *counted = context;
+    struct restore_pass *pass = counted->pass;
+    pass->keys += record->is_last;
+    pass->bytes += record->value.size + (record->is_last ? record->key.size : 0);
+    const double part = pass->total_bytes > 0 ? (double)pass->bytes / (double)pass->total_bytes
+                                              : (double)pass->keys / (double)(pass->total_keys + 1);
+    progress_update(&pass->progress, part, pass->bytes);
+    return counted->visit(counted->context, record);
+}
+
+/* The `read` of a restore_source, with a struct restore. It reports the progress of the pass. */
+static int read_counted(void *restore_context,
+                        const json_t *data,
+                        record_visit_fn visit,
+                        void *context,
+                        char *error,
+                        size_t error_size)
+{
+    const struct restore *restore = restore_context;
+    const struct restore_source *source = restore->source;
+    if (restore->pass == NULL) {
+        return source->read(source->context, data, visit, context, error, error_size);
+    }
+    struct counted_visit counted = {restore->pass, visit, context};
+    return source->read(source->context, data, count_record, &counted, error, error_size);
+}
+
+/* Runs `work`, which reads all records once. */
+static bool run_pass(struct restore *restore,
+                     const char *what,
+                     uint64_t key_count,
+                     bool (*work)(struct restore *))
+{
+    struct restore_pass pass = {.total_keys = key_count, .total_bytes = restore->record_bytes};
+    progress_begin_logged(&pass.progress, restore->request->client.errors, what);
+    restore->pass = &pass;
+    const bool is_done = work(restore);
+    restore->pass = NULL;
+    progress_end(&pass.progress);
+    /* The first pass skips the shards that a replay has surveyed. */
+    restore->record_bytes = pass.keys == restore->total_keys ? pass.bytes : 0;
+    return is_done;
+}
+
 int restore_read(const struct restore *restore,
                  const json_t *data,
                  record_visit_fn visit,
                  void *context,
                  char error[OBJECT_ERROR_SIZE])
 {
-    const struct restore_source *source = restore->source;
+    void *source = (void *)(uintptr_t)restore;
     if (restore->shift_ms == 0) {
-        return source->read(source->context, data, visit, context, error, OBJECT_ERROR_SIZE);
+        return read_counted(source, data, visit, context, error, OBJECT_ERROR_SIZE);
     }
     struct deadline_shift shift = {.by_ms = restore->shift_ms, .visit = visit, .context = context};
-    return source->read(source->context, data, deadline_shift_visit, &shift, error,
-                        OBJECT_ERROR_SIZE);
+    return read_counted(source, data, deadline_shift_visit, &shift, error, OBJECT_ERROR_SIZE);
 }
 
-/* Visits a record, and says how far it is. */
 static int take(void *context, const struct record *record)
 {
-    struct restore *restore = context;
-    const int result = restore_writer_take(&restore->writer, record);
-    const uint64_t done = restore->writer.written + restore->writer.skipped;
-    if (record->is_last && done % 256 == 0) {
-        progress_update(&restore->progress, (double)done / (double)(restore->total_keys + 1),
-                        restore->writer.bytes);
-    }
-    return result;
+    return restore_writer_take(&((struct restore *)context)->writer, record);
 }
 
 static void select_keyspace(struct restore *restore, const json_t *keyspace, uint16_t number)
@@ -288,9 +331,9 @@ static bool restore_all(struct restore *restore)
         begin_writing(restore);
     }
     progress_begin(&restore->progress, request->client.errors, "restore");
-    is_done = is_done && fill(restore);
-    progress_end(&restore->progress);
-    is_done = is_done && restore_check(restore) && restore_mark_cross_slot(restore) &&
+    is_done = is_done && run_pass(restore, "restore", restore->total_keys, fill) &&
+              run_pass(restore, "compare", restore->total_keys, restore_check) &&
+              restore_mark_cross_slot(restore) &&
               (is_single ||
                backup_scripts_restore(&request->client, &restore->session, restore->manifest)) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
@@ -385,7 +428,8 @@ int restore_survey(const struct restore_source *source,
 static bool survey_shard(struct restore *restore, json_t *data)
 {
     char error[OBJECT_ERROR_SIZE] = "";
-    if (restore_survey(restore->source, data, error, sizeof error) != Q_OK) {
+    const struct restore_source counted = {.read = read_counted, .context = restore};
+    if (restore_survey(&counted, data, error, sizeof error) != Q_OK) {
         cluster_error(&restore->request->client, "%s", error);
         return false;
     }
@@ -396,6 +440,20 @@ static bool survey_shard(struct restore *restore, json_t *data)
     restore->total_keys += (uint64_t)cluster_number(data, "keys");
     restore->total_bytes += shard_chain_size(&chain);
     return true;
+}
+
+static bool survey_shards(struct restore *restore)
+{
+    json_t *entries = manifest_entries(restore->manifest);
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        restore->pass->total_keys += (uint64_t)cluster_number(json_array_get(entries, i), "keys");
+    }
+    bool is_sound = true;
+    for (size_t i = 0; i < json_array_size(entries) && is_sound; i++) {
+        is_sound = survey_shard(restore, json_array_get(entries, i));
+    }
+    json_decref(entries);
+    return is_sound;
 }
 
 /* All of it is read before anything is written. */
@@ -412,13 +470,7 @@ static bool read_backup(struct restore *restore)
     if ((request->keyspace != NULL || request->name != NULL) && !restore_single_choose(restore)) {
         return false;
     }
-    json_t *entries = manifest_entries(restore->manifest);
-    bool is_sound = true;
-    for (size_t i = 0; i < json_array_size(entries) && is_sound; i++) {
-        is_sound = survey_shard(restore, json_array_get(entries, i));
-    }
-    json_decref(entries);
-    return is_sound;
+    return run_pass(restore, "verify", 0, survey_shards);
 }
 
 /* A backup without keys is usually that of a new cluster, and not the one that was meant. */

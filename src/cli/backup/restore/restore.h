@@ -80,6 +80,15 @@ enum cli_exit restore_from(const struct restore_request *request,
 
 #define RESTORE_MARKER_PREFIX "restoring-"
 
+/* One reading of all records. A restore has up to three: to verify, to write and to compare. */
+struct restore_pass {
+    struct progress progress;
+    uint64_t keys;
+    uint64_t bytes;
+    uint64_t total_keys;
+    uint64_t total_bytes; /* 0 = unknown, and progress goes by keys. */
+};
+
 struct restore {
     const struct restore_request *request;
     struct endpoints endpoints;
@@ -93,7 +102,9 @@ struct restore {
     uint64_t shift_ms; /* What restore_read adds to deadlines. */
     struct cluster_session session;
     struct restore_writer writer;
-    struct progress progress;
+    struct progress progress;  /* Only its clock is used. */
+    struct restore_pass *pass; /* Borrowed: the reading of the backup that is under way. */
+    uint64_t record_bytes;     /* That the first pass has read; 0 = there was none. */
     uint64_t total_keys;
     uint64_t total_bytes;
     uint16_t *numbers; /* Owned: of the keyspaces in the manifest, while they are filled. */

@@ -110,6 +110,9 @@ static json_t *make_snapshot(const struct node_context *ctx, const struct node_b
     (void)json_object_set_new(json, "reshard", http_json_of_count(cut->reshard));
     (void)json_object_set_new(json, "passed", http_json_of_count(cut->passed));
     (void)json_object_set_new(json, "frozen", http_json_of_count(cut->frozen));
+    if (cut->size > 0) {
+        (void)json_object_set_new(json, "size", http_json_of_count(cut->size));
+    }
     if (cut->record_format > 0) {
         (void)json_object_set_new(json, "record_format", http_json_of_count(cut->record_format));
     }

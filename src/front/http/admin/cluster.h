@@ -62,8 +62,6 @@ void http_cluster_print(struct buf *out, const struct front *front);
 json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace);
-/* How long something has taken, and, when some of it is done, how long it will at that rate. */
-void http_json_set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t left);
 /* This node has a cluster map. False: answered. */
 bool http_cluster_is_known(struct http_session *http);
 /* Whether type and size of the body are those of a change, and there is a map. False: answered. */

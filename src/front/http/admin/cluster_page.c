@@ -94,7 +94,8 @@ static json_t *make_node(const struct node *self,
     return json;
 }
 
-void http_json_set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t left)
+/* How long a reshard has taken, and, when some of it is done, how long it will at that rate. */
+static void set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t left)
 {
     (void)json_object_set_new(json, "seconds", http_json_of_count((size_t)(took_ms / 1000)));
     (void)json_object_set_new(json, "seconds_left",
@@ -131,7 +132,7 @@ static json_t *make_reshard(const struct control *control,
     set_prefixes(json, &keyspace->next_prefixes);
     const uint32_t percent = cluster_reshard_percent(map, keyspace);
     (void)json_object_set_new(json, "percent", http_json_of_count(percent));
-    http_json_set_time(json, node_reshard_ms(control, keyspace->id), percent, 100 - percent);
+    set_time(json, node_reshard_ms(control, keyspace->id), percent, 100 - percent);
     return json;
 }
 

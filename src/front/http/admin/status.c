@@ -1,4 +1,5 @@
 /* The JSON of /status: the cluster as this node sees it. */
+#include "base/min_max.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/split_brain.h"
 #include "front/http/admin/upgrade.h"
@@ -6,6 +7,7 @@
 #include "front/http/console/profile.h"
 #include "front/stats/lagging_replicas.h"
 #include "node/control/health/availability.h"
+#include "node/control/health/move_progress.h"
 #include "node/control/map/events.h"
 #include "node/control/membership/set_aside.h"
 #include "node/control/rebalance/resharding.h"
@@ -528,14 +530,23 @@ static json_t *make_moves(const struct overview *overview)
         return json_null();
     }
     node_move_status(control, &status);
-    const size_t left = status.moving + status.misplaced;
+    /* A replica counts as misplaced until its move has ended. */
+    const size_t waiting = max_u64(minus_u64(status.misplaced, status.moving), status.planned);
+    const size_t left = status.moving + waiting;
     json_t *json = json_object();
     (void)json_object_set_new(json, "done", http_json_of_count(moves.done));
     (void)json_object_set_new(json, "left", http_json_of_count(left));
-    http_json_set_time(json, moves.since_ms, moves.done, left);
-    if (overview->spare < 0) { /* Without a majority the moves may never end. */
-        (void)json_object_set_new(json, "seconds_left", json_null());
-    }
+    const struct moved_bytes bytes = node_moved_bytes(control);
+    const uint64_t bytes_left = bytes.left + waiting * bytes.mean_size;
+    const uint64_t rate = bytes.rate;
+    (void)json_object_set_new(json, "bytes_done", http_json_of_count(bytes.copied));
+    (void)json_object_set_new(json, "bytes_left", http_json_of_count(bytes_left));
+    (void)json_object_set_new(json, "bytes_per_second", make_known(rate, rate > 0));
+    (void)json_object_set_new(json, "seconds", http_json_of_count(moves.since_ms / 1000));
+    /* Without a majority the moves may never end. */
+    (void)json_object_set_new(
+        json, "seconds_left",
+        make_known(rate > 0 ? bytes_left / rate : 0, rate > 0 && overview->spare >= 0));
     return json;
 }
 

@@ -326,6 +326,7 @@ static struct backup_snapshot *take_snapshot(struct control *control,
     const uint64_t id = hash_bytes_seeded(bytes_of(&number, sizeof number), salt) >> (64 - ID_BITS);
     cut->about = *about;
     cut->about.id = id > 0 ? id : 1;
+    cut->about.size = disk_space_shard_size(control->groups, about->group);
     cut->is_leaderless = group_is_leaderless(control->groups, about->group);
     cut->is_of_rows = opening->is_of_rows;
     cut->control = control;

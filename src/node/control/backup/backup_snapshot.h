@@ -49,6 +49,7 @@ struct node_backup {
     uint64_t reshard;
     uint16_t passed;
     uint16_t frozen;
+    uint64_t size;          /* An estimate of the shard's bytes on disk; 0 = unknown. */
     unsigned record_format; /* The newest that a key has needed, in the pages so far. */
 };
 

@@ -179,6 +179,7 @@ void health_deinit(struct control *control)
 {
     reachability_stop(control);
     survey_deinit(&control->health->survey);
+    move_progress_deinit(&control->health->moves);
     heap_free(control->health->report.rows);
     heap_free(control->health);
 }

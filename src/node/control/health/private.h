@@ -2,6 +2,7 @@
 #ifndef Q_NODE_CONTROL_HEALTH_PRIVATE_H
 #define Q_NODE_CONTROL_HEALTH_PRIVATE_H
 
+#include "node/control/health/move_progress.h"
 #include "node/control/health/survey.h"
 #include "node/control/state.h"
 
@@ -19,6 +20,7 @@ struct health {
     struct reachability *reachability; /* Owned; NULL = links are not watched. */
     struct readiness readiness;
     struct survey survey;
+    struct move_progress moves;
     struct health_report report; /* This node's. */
     uint64_t survey_at_ms;
     uint64_t report_at_ms;

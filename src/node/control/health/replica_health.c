@@ -73,6 +73,7 @@ static void survey_and_report(struct control *control)
                         health->report.map_version != ctx->view.map->version ||
                         ctx->now_ms >= health->report_at_ms;
     health->report.map_version = ctx->view.map->version;
+    move_progress_update(&health->moves, control);
     health->report_at_ms = is_due ? ctx->now_ms + REPORT_EVERY_MS : health->report_at_ms;
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         const struct peer *peer = links_peer_at(control->links, i);
