@@ -69,7 +69,9 @@ soak          two hours of libraries, an archiver and restarts; fails unless cos
 steady        mass expiry, latency during each background job, a slow disk, 5,000 TLS clients
     tests/bench/steady.py test-all quorate loadgen
 tokens        size of causal tokens, also in a partitioned cluster of 30 nodes
-    build/release/tools/tokens test-all tools"
+    build/release/tools/tokens test-all tools
+warm-start    time until 3,000,000 keys are in memory after a restart, and the rate of GET then
+    tests/bench/warm_start.py test-all quorate loadgen"
 
 list() {
     printf 'usage: make bench NAME=name [ARGS="..."]    (without NAME: report)\n\n'

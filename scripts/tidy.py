@@ -28,7 +28,7 @@ ROOMS = {
     "store": ["base/", "store/"],
     "db": ["base/", "core/", "db/", "store/engine.h", "wire/rdb/"],
     "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal/wal.h",
-             "store/ingester.h", "store/wal/history.h"],
+             "store/ingester.h", "store/wal/history.h", "store/cache/cache_loader.h"],
     "front": ["base/", "db/", "front/", "node/", "wire/"],
     "tls": ["base/", "tls/"],
     "net": ["base/", "net/", "tls/", "wire/duplex.h", "wire/frame.h"],

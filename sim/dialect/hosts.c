@@ -26,6 +26,7 @@ static const struct node_options SERVER_DEFAULTS = {
     .quiet_after_ms = 500,
     .request_timeout_ms = 5000,
     .background_rate = UINT64_C(32) << 20,
+    .preloads = true,
     .value_size_max = VALUE_SIZE_MAX,
     .log_keep_bytes = LOG_KEEP_SIZE,
     .wal_segment_size = WAL_SEGMENT_SIZE,

@@ -153,6 +153,8 @@ void features_draw_hot_path(struct sim_options *out, uint64_t seed)
         out->snapshot_chunk = (uint32_t)draw_log_uniform(&prng, 128, 4096);
         out->staged_rot = prng_chance(&prng, 1, 2);
     }
+    /* Slices take time only with cold reads, and only then can writes overtake them. */
+    out->preload = out->table_memory > 0 && out->cold_read_ppm > 0 && prng_chance(&prng, 3, 4);
 }
 
 void features_draw_budget(struct sim_options *out, uint64_t seed)

@@ -133,6 +133,7 @@
     X(uint32_t, background_rate, "background_rate", 0, 1073741824, 0, "bytes a second; 0 = any")   \
     X(uint32_t, cold_read_ppm, "cold_read_ppm", 0, 1000000, 0, "reads that may miss the cache")    \
     X(uint32_t, table_memory, "table_memory", 0, 1073741824, 0, "of the table; 0 = there is none") \
+    X(bool, preload, "preload", 0, 1, 0, "rows are loaded into the table, which is emptied often") \
     X(uint32_t, engine_flush_polls, "engine_flush_polls", 0, 10000, 0,                             \
       "looks at a flush until it is done")                                                         \
     X(uint32_t, id_age_ms, "id_age_ms", 0, 600000, 0, "of a request id when it is first used")     \

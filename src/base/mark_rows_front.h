@@ -15,6 +15,9 @@
     X(HANDOVER_ELSEWHERE, "a shard is asked for keys that it has handed over")                     \
     X(HANDOVER_TAKEN_ALREADY, "a part of keys comes to a shard that has them")                     \
     X(HANDOVER_CLEANS_LATER, "more keys have gone than one entry deletes")                         \
+    X(PRELOAD_AFTER_EVICTION, "evicted rows are loaded again when there is room")                  \
+    X(PRELOAD_FULL, "loading pauses because the cache is full")                                    \
+    X(PRELOAD_OVER_FLUSH, "loaded rows arrive after a flush that followed their snapshot")         \
     X(HANDOVER_AWAITS_SCAN, "a follower delays a deletion until it has read the moved keys")       \
     X(ID_HALF_DONE, "a repeated request was done for some of its keys")                            \
     X(ELSEWHERE_FOLLOWED, "a request follows its key to another shard")                            \

@@ -12,6 +12,7 @@
 #include "store/engine.h"
 #include "store/file.h"
 
+struct cache_loader;
 struct wal_scan;
 
 /* A block to be read into the engine's cache, or a slice of a bulk scan. The node owns it. */
@@ -55,7 +56,8 @@ struct env {
     /* The data directory and the storage engine below it. Borrowed by the node. */
     struct files *files;
     struct engine *engine;
-    const struct fetcher *fetcher; /* Borrowed. NULL = reads wait in the node's thread. */
+    struct cache_loader *cache_loader; /* Borrowed: of `engine`. NULL = that has no cache. */
+    const struct fetcher *fetcher;     /* Borrowed. NULL = reads wait in the node's thread. */
     struct memory_ledger
         *ledger; /* Borrowed (base/resources/ledger.h). NULL = nothing waits for memory. */
     /* CLOCK_BOOTTIME-like milliseconds; never goes back. */

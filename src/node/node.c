@@ -3,6 +3,7 @@
 
 #include "base/os/heap.h"
 #include "node/background/bulk_scan.h"
+#include "node/background/preload.h"
 #include "node/context/context.h"
 #include "node/control/backup/backup_snapshot.h"
 #include "node/control/backup/log_feed.h"
@@ -29,6 +30,7 @@ int node_start(const struct node_options *options,
     node->ctx = node_context_new(options, env);
     node->ctx->pacer = pacer_new(node->ctx);
     node->ctx->scans = bulk_scans_new(node->ctx);
+    node->ctx->preload = preload_new(node->ctx);
     node->links = links_new(node->ctx, node_links_events(node));
     node->groups = groups_new(node->ctx, node->links, node_groups_events(node));
     node->router = router_new(node->ctx, node->links, node->groups);
@@ -69,6 +71,7 @@ void node_free(struct node *node)
     leaderless_shards_free(node->leaderless);
     router_free(node->router);
     groups_free(node->groups);
+    preload_free(node->ctx->preload);
     bulk_scans_free(node->ctx->scans);
     pacer_free(node->ctx->pacer);
     node_context_free(node->ctx);

@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "base/os/log.h"
 #include "node/background/bulk_scan.h"
+#include "node/background/preload.h"
 #include "node/context/context.h"
 #include "node/control/backup/backup_snapshot.h"
 #include "node/control/backup/log_feed.h"
@@ -112,6 +113,7 @@ static void start_groups(struct node *node)
     X(groups, archive_holds_tick, archive_holds_deadline)                                          \
     X(control, backup_snapshots_turn, backup_snapshots_deadline)                                   \
     X(router, scan_snapshots_turn, scan_snapshots_deadline)                                        \
+    X(ctx, preload_turn, preload_deadline)                                                         \
     X(groups, checksum_turn, checksum_deadline)                                                    \
     X(groups, quarantine_turn, quarantine_deadline)                                                \
     X(control, reconfig_turn, reconfig_deadline)                                                   \

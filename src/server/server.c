@@ -32,6 +32,7 @@
 #include "server/memory/allocator.h"
 #include "server/notify.h"
 #include "server/server_private.h"
+#include "store/cache/cache_loader.h"
 #include "store/ingester.h"
 
 #include <stdio.h>
@@ -388,6 +389,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .context = server,
         .files = server->files,
         .engine = server->table,
+        .cache_loader = cache_loader_new(server->table, rocks_measure_rows),
         .fetcher = fetch_threads_fetcher(server->fetch_threads),
         .monotonic_ms = monotonic_ms,
         .wall_ms = wall_ms,

@@ -38,7 +38,7 @@ OTHER_READS_SIZE = 64 << 10
 # A job may be ahead of its rate by its credit and its last slice.
 BURST_SIZE = 1.1 * MIB
 OPTIONS = ["--shards", 1, "--memory", "128M", "--table-memory", "4M", "--log-keep-bytes", "256K",
-           "--background-rate", RATE, "--request-timeout-ms", 60000]
+           "--background-rate", RATE, "--request-timeout-ms", 60000, "--preload=false"]
 
 
 # --- Shapes: each writes `size` values ---

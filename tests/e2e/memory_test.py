@@ -5,7 +5,6 @@
 
 The cases under load also judge resident memory; tests/dialects/image_test.py has a real limit.
 """
-import json
 import re
 import signal
 
@@ -66,27 +65,6 @@ def cells():
                  f"source=setting table={12 * MIB} block_cache={4 * MIB} log={12 * MIB}")
         equal(metric(nodes, 1, "quorate_memory_budget_bytes"), 128 * MIB)
         equal(metric(nodes, 1, "quorate_log_memory_max_bytes"), 6 * MIB)
-
-
-@case("doctor advises more memory when reads miss a full cache, and not when the keys fit")
-def cache_advice():
-    def load():
-        code, _, err = run([QUORATE, "bench", "--nodes", f"127.0.0.1:{nodes.resp(1)}", "--fill",
-                            "--keys", 15000, "--clients", 4, "--pipeline", 64, "--timeout-ms",
-                            100000], limit_s=200)
-        equal(code, 0, err)
-
-    def advice():
-        out = run([QUORATE, "doctor", "-o", "json", "--http", f"127.0.0.1:{nodes.http(1)}"])[1]
-        return [(each["result"], "raise --memory" in each["text"])
-                for each in json.loads(out)["findings"] if each["check"] == "cache"]
-
-    for settings, wanted in (({"memory": "50%"}, []), ({"table_memory": "512K"}, [("note", True)])):
-        with Serve(1, ["--shards", 1, *PATIENT]) as nodes:
-            restart(nodes, 1, **settings)
-            load()
-            load()  # Each write reads its key.
-            equal(advice(), wanted)
 
 
 @case("a log written under a larger budget is recovered within a small one, in both engines",

@@ -13,6 +13,7 @@ SHIM = pathlib.Path(__file__).resolve().parent.parent / "bench" / "preload" / "s
 COUNT = 2000
 PADDING = "x" * 300
 LARGE = b"y" * 20000
+COLD = ["--shards", 1, "--memory", "80M", "--preload=false"]
 
 
 def fetches(nodes):
@@ -61,7 +62,7 @@ READS = [[("GET", "key1")],
 
 @case("every kind of read waits in other threads, and gets the reply of a warm node")
 def reads():
-    with Serve(1, ["--shards", 1, "--memory", "80M", "--table-memory", "2M"]) as nodes:
+    with Serve(1, [*COLD, "--table-memory", "2M"]) as nodes:
         nodes.start_all()
         create = [QUORATE, "keyspace", "create", "loose", "--engine", "leaderless", "--rf", 1,
                   "--shards", 1, "--number", 1, "--http", f"127.0.0.1:{nodes.http(1)}"]
@@ -100,7 +101,7 @@ def reads():
 @case("a value that is too large for the block cache is not fetched again and again")
 def large_values():
     value = b"z" * (2 << 20)
-    with Serve(1, ["--shards", 1, "--memory", "80M", "--table-memory", "2M"]) as nodes:
+    with Serve(1, [*COLD, "--table-memory", "2M"]) as nodes:
         nodes.start_all()
         with Resp(nodes.resp(1)) as client:
             for n in range(4):
@@ -123,7 +124,7 @@ def used_memory(client):
 def memory():
     sizes = random.Random(1)
     values = {f"key{n}": b"v" * sizes.randrange(4000, 32000) for n in range(1500)}
-    with Serve(1, ["--shards", 1, "--memory", "80M", "--table-memory", "1M",
+    with Serve(1, [*COLD, "--table-memory", "1M",
                    "--checksum-every-ms", 0]) as nodes:
         nodes.start_all()
         with Resp(nodes.resp(1)) as client:
@@ -144,7 +145,7 @@ def memory():
 @case("a snapshot is read from the disk in other threads", long_only=True)
 def snapshot():
     values = {f"key{n}": random.randbytes(1000 if n > 2 else 10**6) for n in range(8000)}
-    with Serve(2, ["--shards", 1, "--memory", "80M", "--log-keep-bytes", "256K",
+    with Serve(2, [*COLD, "--log-keep-bytes", "256K",
                    "--wal-segment-size", "1M", "--checksum-every-ms", 0]) as nodes:
         first = f"127.0.0.1:{nodes.peer(1)}"
         nodes.start(1, cluster=first, replication=1)
@@ -178,7 +179,7 @@ def snapshot():
 @case("a reshard reads the keys that it moves in other threads")
 def reshard():
     values = {f"key{n}": random.randbytes(16000) for n in range(1500)}
-    with Serve(1, ["--shards", 1, "--memory", "80M", "--checksum-every-ms", 0]) as nodes:
+    with Serve(1, [*COLD, "--checksum-every-ms", 0]) as nodes:
         nodes.start(1)
         nodes.wait_ready([1])
         with Resp(nodes.resp(1)) as client:

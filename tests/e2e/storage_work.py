@@ -63,7 +63,7 @@ def steps_of(work):
 @contextlib.contextmanager
 def counted_node():
     options = ["--shards", 1, "--table-memory", "1M", "--checksum-every-ms", 0,
-               "--request-timeout-ms", 60000]
+               "--request-timeout-ms", 60000, "--preload=false"]
     with Serve(1, options) as serve:
         serve.start_all()
         with Resp(serve.resp(1), limit_s=LIMIT_S) as client:

@@ -2,6 +2,7 @@
 #ifndef Q_TESTS_HARNESS_FAKE_PARTS_H
 #define Q_TESTS_HARNESS_FAKE_PARTS_H
 
+#include "node/background/preload.h"
 #include "node/node.h"
 
 struct fake_node;
@@ -23,6 +24,12 @@ static inline struct fake_node *fake_of(const void *part)
 static inline const struct node *fake_parts_of(const void *part)
 {
     return part;
+}
+
+struct preload_status preload_status(const struct node_context *ctx)
+{
+    (void)ctx;
+    return (struct preload_status){.residency.is_known = true};
 }
 
 #endif

@@ -87,6 +87,7 @@ static void set_node_options(struct host *host, struct node_options *out)
         .snapshot_chunk_size = options->snapshot_chunk,
         .background_rate = options->background_rate,
         .quiet_after_ms = options->quiet_after_ms,
+        .preloads = options->preload,
         .lease_ms = lease_ms_of(host),
         .request_timeout_ms = options->request_timeout_ms,
         .value_size_max = VALUE_SIZE_DEFAULT,
@@ -222,6 +223,7 @@ static bool start_node(struct host *host)
     char error[512] = "";
     host->env.files = disk_files(host->disk);
     host->env.engine = host->engine;
+    host->env.cache_loader = world->options.preload ? sim_engine_loader(host->engine) : NULL;
     cold_engine_attach(host);
     host_memory_start(host, &options);
     host->is_in_start = true;

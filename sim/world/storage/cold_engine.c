@@ -281,6 +281,7 @@ void cold_engine_fetched(struct host *host)
     fetch->has_failed = prng_chance(prng, 1, 32);
     if (fetch->run != NULL) {
         end_slice(cold, fetch);
+        sim_engine_squeeze(cold->wrapped.inner);
     }
     sim_engine_deliver_fetched(cold->wrapped.inner);
     router_fetched(host->node->router, fetch);

@@ -9,13 +9,20 @@
 #include "sim/audit/digest.h"
 #include "sim/world/draw.h"
 #include "sim/world/storage/wrapped_engine.h"
+#include "store/cache/cache_loader.h"
 #include "store/cache/fetched_rows.h"
 #include "store/cache/write_cache.h"
+
+/* Below the size of a layer. */
+#define SQUEEZED_MEMORY 1024
+/* One in so many writes comes with memory pressure. */
+#define SQUEEZE_EVERY_WRITES 32
 
 struct sim_engine {
     struct wrapped_engine wrapped; /* Around `memory`, or a table in front of that, owned. */
     struct engine *memory;         /* Owned. */
     uint32_t table_memory;
+    struct cache_loader *loader; /* Owned by the write-back cache; may be NULL. */
     struct fetched_rows fetched;
     int (*job)(void *argument); /* Of the table's flusher; NULL: it has run. */
     void *job_argument;
@@ -71,6 +78,7 @@ static void open_write_cache(struct sim_engine *sim)
 static void close_write_cache(struct sim_engine *sim)
 {
     fetched_rows_deinit(&sim->fetched);
+    sim->loader = NULL;
     if (sim->wrapped.inner != sim->memory) {
         sim->wrapped.inner->ops->close(sim->wrapped.inner);
     }
@@ -126,6 +134,9 @@ static int sim_write(struct engine *engine, const struct engine_operation *opera
         return Q_EIO;
     }
     const int err = digest_write(&sim->digest, sim->wrapped.inner, operations, count);
+    if (sim->loader != NULL && prng_chance(&sim->prng, 1, SQUEEZE_EVERY_WRITES)) {
+        sim_engine_squeeze(engine);
+    }
     if (err == Q_OK && draw_ppm(&sim->prng, sim->flush_ppm)) {
         return sim->wrapped.inner->ops->flush(sim->wrapped.inner, false);
     }
@@ -235,6 +246,41 @@ void sim_engine_fetch(struct engine *engine, struct bytes key)
 void sim_engine_deliver_fetched(struct engine *engine)
 {
     fetched_rows_deliver(&of(engine)->fetched, of(engine)->wrapped.inner);
+}
+
+static bool measure_rows(struct engine *memory, struct row_total *out_total)
+{
+    const struct engine_ops *ops = memory->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(memory, NULL, (struct bytes){0}, (struct bytes){0});
+    *out_total = (struct row_total){0};
+    while (ops->iterator_next(iterator)) {
+        out_total->count++;
+        out_total->size += ops->iterator_key(iterator).size + ops->iterator_value(iterator).size;
+    }
+    ops->iterator_free(iterator);
+    return true;
+}
+
+struct cache_loader *sim_engine_loader(struct engine *engine)
+{
+    struct sim_engine *sim = of(engine);
+    if (sim->loader == NULL && sim->table_memory > 0) {
+        sim->loader = cache_loader_new(sim->wrapped.inner, measure_rows);
+    }
+    return sim->loader;
+}
+
+void sim_engine_squeeze(struct engine *engine)
+{
+    struct sim_engine *sim = of(engine);
+    if (sim->loader == NULL || sim->is_off || prng_chance(&sim->prng, 1, 2)) {
+        return;
+    }
+    struct engine *cache = sim->wrapped.inner;
+    (void)cache->ops->flush(cache, true); /* A failure stays, for the next write. */
+    write_cache_resize(cache, SQUEEZED_MEMORY);
+    write_cache_resize(cache, sim->table_memory);
 }
 
 void sim_engine_rot(struct engine *engine, uint64_t which, uint64_t of_count)

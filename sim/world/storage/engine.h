@@ -24,6 +24,11 @@ struct engine *sim_engine_copy(struct engine *engine);
 void sim_engine_fetch(struct engine *engine, struct bytes key);
 /* Offers the rows of sim_engine_fetch to the table. They may be outdated by now. */
 void sim_engine_deliver_fetched(struct engine *engine);
+/* The loader of its write-back cache, borrowed until the next power cycle; NULL without a cache.
+ * From now on, some writes are followed by sim_engine_squeeze. */
+struct cache_loader *sim_engine_loader(struct engine *engine);
+/* If it has a loader, it may flush and then evict all that it can, as for a large command. */
+void sim_engine_squeeze(struct engine *engine);
 /* From now on a part of its keys (the `which`-th of `of_count` parts) reads as Q_ECORRUPT. No
  * parts: all is well. */
 void sim_engine_rot(struct engine *engine, uint64_t which, uint64_t of_count);

@@ -251,6 +251,20 @@ static void print_leader_zones(const json_t *status, FILE *out)
     }
 }
 
+/* Of the node that has answered. Earlier releases do not tell. */
+static void print_memory(const json_t *status, FILE *out)
+{
+    const json_t *memory = json_object_get(status, "memory");
+    char a[24];
+    char b[24];
+    if (json_is_integer(json_object_get(memory, "data_percent"))) {
+        (void)fprintf(out, "node %s has %s %% of its data in memory%s\n",
+                      cluster_field(status, "self", a), cluster_field(memory, "data_percent", b),
+                      json_is_true(json_object_get(memory, "loading")) ? ", and is loading more"
+                                                                       : "");
+    }
+}
+
 static void print_nodes(const json_t *nodes, FILE *out)
 {
     const int width = cluster_address_width(nodes, 24);
@@ -291,6 +305,7 @@ static void print_table(const json_t *status, FILE *out)
     print_refills(status, out);
     print_backlog(status, out);
     print_differences(status, out);
+    print_memory(status, out);
     print_nodes(json_object_get(status, "nodes"), out);
     print_keyspaces(json_object_get(status, "keyspaces"), out);
     const json_t *shards = json_object_get(status, "shards");

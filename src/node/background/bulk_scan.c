@@ -232,6 +232,11 @@ void bulk_scan_count_file_bytes(struct bulk_scan *scan, uint64_t size)
     scan->all->totals.file_bytes += size;
 }
 
+const char *bulk_scan_error_text(const struct bulk_scan *scan)
+{
+    return scan->view.reader->ops->error_text(scan->view.reader);
+}
+
 void bulk_scan_count_expired_hold(struct bulk_scan *scan)
 {
     scan->all->totals.expired_holds++;
@@ -257,7 +262,9 @@ void bulk_scans_finish(struct bulk_scans *scans)
     while (!list_is_empty(&scans->read) && scans->ctx->failure == Q_OK) {
         struct bulk_scan *scan = scan_at(scans->read.next);
         make_idle(scan);
-        node_check_read_of(scans->ctx, scan->view.reader, scan->result);
+        if (scan->pace.job != JOB_PRELOAD) {
+            node_check_read_of(scans->ctx, scan->view.reader, scan->result);
+        }
         scan->ops->end(scan->owner, scan->result);
     }
 }

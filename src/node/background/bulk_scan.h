@@ -25,7 +25,8 @@ struct bulk_scan_ops {
     /* In a worker thread. It may use only `view`, and state that the event loop leaves alone while
      * the slice runs. Only a pinned scan may keep iterators and values for the next slice. */
     int (*read)(void *owner, struct engine *view);
-    /* In the event loop, with the result of `read`. Q_ECORRUPT has stopped the node by then. */
+    /* In the event loop, with the result of `read`. Q_ECORRUPT has stopped the node by then,
+     * unless the job is JOB_PRELOAD, whose rows nobody has asked for. */
     void (*end)(void *owner, int err);
 };
 
@@ -63,6 +64,8 @@ bool bulk_scan_is_full(const struct bulk_scan *scan);
 void bulk_scan_set_output(struct bulk_scan *scan, size_t size);
 /* For `end`: the slice has also read so much from files other than the engine's. */
 void bulk_scan_count_file_bytes(struct bulk_scan *scan, uint64_t size);
+/* For `end`, after an error: the engine's text about it. Borrowed until the next slice. */
+const char *bulk_scan_error_text(const struct bulk_scan *scan);
 /* The event loop has stopped waiting for a slice, and reads the rows itself. */
 void bulk_scan_count_expired_hold(struct bulk_scan *scan);
 

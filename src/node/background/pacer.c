@@ -72,6 +72,7 @@ static uint64_t rate_of(const struct pacer *pacer, const struct pace *pace)
     case JOB_RESHARD:
     case JOB_BACKUP:
     case JOB_COUNT:
+    case JOB_PRELOAD:
     case JOB_FOLLOWER: break;
     }
     return 0;

@@ -23,6 +23,7 @@ enum background_job {
     JOB_CHECKSUM,
     JOB_SCRUB,
     JOB_COUNT,
+    JOB_PRELOAD,
     JOB_FOLLOWER /* Its pace is set by a job on another node. */
 };
 

@@ -34,8 +34,9 @@ struct node_context {
     struct files *files;   /* Borrowed. */
     struct engine *engine; /* Borrowed. */
     struct wal *wal;       /* Owned. */
-    struct pacer *pacer;   /* Borrowed, like the next: see node/background. */
+    struct pacer *pacer;   /* Borrowed, like the next two: see node/background. */
     struct bulk_scans *scans;
+    struct preload *preload;
     struct memory_ledger *ledger; /* Borrowed: that of `env`, or `no_ledger`. */
     struct prng prng;
     struct identity identity;

@@ -156,7 +156,8 @@ struct node_options {
     /* For tests: the node behaves like a program that supports no newer cluster version than this;
      * 0 = CLUSTER_VERSION_MAX. */
     uint16_t version_max;
-    bool scripts_off;            /* The node neither accepts nor runs scripts. */
+    bool preloads;    /* Stored rows are loaded into free memory (node/background/preload.h). */
+    bool scripts_off; /* The node neither accepts nor runs scripts. */
     uint32_t script_time_ms;     /* 0 = SCRIPT_TIME_DEFAULT_MS. */
     uint32_t script_slice_steps; /* For tests: a script is suspended this often; 0 = by time. */
     size_t script_memory_max;    /* 0 = SCRIPT_MEMORY_DEFAULT. */

@@ -336,6 +336,7 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->prefer_after_ms = (uint32_t)options_number(options, "prefer-leader-ms");
     node->reshard_pace = (uint32_t)options_number(options, "reshard-pace");
     node->parked_max = options_number(options, "waiting-max");
+    node->preloads = options_switch(options, "preload");
     node->rejoin = true;
     node->resume_alone = options_switch(options, "resume-alone");
     node->hint_bytes_max = options_number(options, "hint-bytes-max");

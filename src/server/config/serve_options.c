@@ -140,6 +140,9 @@ static const struct option_spec specs[] = {
     {"table-memory", OPTION_SIZE, false, "128M",
      "memory for writes that are not flushed yet; if set, it also limits all data in memory",
      UINT64_C(65536), (uint64_t)1 << 30, NULL},
+    {"preload", OPTION_SWITCH, false, "true",
+     "load stored rows into free cache memory in the background; false loads only what is read", 0,
+     0, NULL},
     {"client-memory-max", OPTION_SIZE, false, "512M",
      "memory for all clients' unread replies and incomplete commands; above it, the clients that "
      "have gone longest without reading are disconnected",

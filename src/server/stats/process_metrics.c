@@ -1,6 +1,8 @@
 /* Metrics of the process, under the names that all exporters use. */
+#include "base/min_max.h"
 #include "front/stats/metrics.h"
 #include "node/background/bulk_scan.h"
+#include "node/background/preload.h"
 #include "node/context/log_memory.h"
 #include "node/router/read/async_read.h"
 #include "server/memory/allocator.h"
@@ -9,9 +11,12 @@
 
 #include <dirent.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
+
+#define LARGE_BUDGET_SIZE (1024.0 * 1024 * 1024)
 
 static double open_files(void)
 {
@@ -103,6 +108,39 @@ static void print_table(const struct server *server, struct buf *out)
                    (double)scans.expired_holds);
 }
 
+/* Rows may take three quarters of a budget from LARGE_BUDGET_SIZE up. Their share of a smaller one
+ * grows with it, so scaling the present budget is enough there. */
+static double budget_for_rows(const struct server *server, const struct residency *residency)
+{
+    const double needed = (double)residency->memory_needed;
+    const double large =
+        fmax(LARGE_BUDGET_SIZE, needed * (double)server->config.cell_count * 4 / 3);
+    const double present = (double)server->config.memory.size;
+    const double scaled = present * fmax(1, needed / (double)max_u64(1, residency->memory_max));
+    return present > 0 && scaled < LARGE_BUDGET_SIZE ? scaled : large;
+}
+
+static void print_residency(const struct server *server, struct buf *out)
+{
+    const struct preload_status status = preload_status(server->node->ctx);
+    const struct residency *residency = &status.residency;
+    metrics_number(out, "quorate_data_in_memory_ratio", "gauge",
+                   "Share of the node's keys and values that is in memory, by bytes.",
+                   residency_ratio(residency));
+    metrics_number(out, "quorate_table_max_bytes", "gauge", "Memory that the table may take now.",
+                   (double)residency->memory_max);
+    metrics_number(out, "quorate_table_needed_bytes", "gauge",
+                   "Estimate of the memory that it needs to hold all data.",
+                   (double)residency->memory_needed);
+    metrics_number(out, "quorate_memory_budget_needed_bytes", "gauge",
+                   "A memory budget for the process that would give it so much.",
+                   budget_for_rows(server, residency));
+    metrics_number(out, "quorate_preload_active", "gauge",
+                   "1 while stored rows are being loaded into free memory.", status.is_loading);
+    metrics_number(out, "quorate_preload_rows_total", "counter",
+                   "Rows that were loaded in this way.", (double)residency->loaded_count);
+}
+
 static void print_memory(const struct server *server, struct buf *out)
 {
     const struct memory_budget *budget = &server->config.memory;
@@ -125,6 +163,7 @@ void server_print_process(void *context, struct buf *out)
 {
     print_memory(context, out);
     print_table(context, out);
+    print_residency(context, out);
     storage_watch_print(context, out);
     print_closed(context, out);
     server_print_tls(context, out);

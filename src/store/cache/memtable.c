@@ -184,6 +184,7 @@ void memtable_put(struct memtable *memtable,
     memtable->rewritten_count += is_again && !old->is_rewritten;
     const bool fits = old != NULL && (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
                       can_reuse(old, value.size);
+    row_cache_uncount(memtable->cache, row_slot_total(slot));
     struct row *row = fits ? old : row_cache_new_fixed_row(memtable->cache, key, value.size);
     row_set(row, is_put ? ROW_VALUE : ROW_TOMBSTONE, value, memtable->epoch);
     row->is_rewritten = is_again;

@@ -34,6 +34,12 @@ struct row {
     uint8_t data[]; /* Key, then value. */
 };
 
+/* A number of rows, and the bytes of their keys and values. */
+struct row_total {
+    uint64_t count;
+    uint64_t size;
+};
+
 #define ROW_PINS_MAX          31
 #define ROW_SLAB_POSITION_MAX 63
 #define ROW_KEY_SIZE_MAX      UINT16_MAX

@@ -240,6 +240,8 @@ void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash
                               .row = row};
     cache->large_size += large_size_of(slot);
     cache->disposable_count += slot->is_disposable;
+    cache->values.count += row_slot_total(slot).count;
+    cache->values.size += row_slot_total(slot).size;
     if (is_new) {
         cache->key_count++;
         row_directory_note_added(&cache->directory, hash);
@@ -288,6 +290,14 @@ static struct slot_group advance_hand(const struct row_directory *directory, siz
     }
 }
 
+static void count_evicted(struct row_cache *cache, struct row_total rows)
+{
+    row_cache_uncount(cache, rows);
+    cache->missing.count += rows.count;
+    cache->missing.size += rows.size;
+    cache->evicted_count += rows.count;
+}
+
 /* Moves the hand of the large rows, or that of the small ones, over one group. */
 static void move_hand(struct row_cache *cache, bool of_large, row_test_fn must_stay, void *context)
 {
@@ -306,6 +316,7 @@ static void move_hand(struct row_cache *cache, bool of_large, row_test_fn must_s
         if (row->is_used) {
             row->is_used = false;
         } else {
+            count_evicted(cache, row_slot_total(&slots[at - 1]));
             row_cache_free(cache, row);
             remove_at(cache, group.segment, at - 1);
         }
@@ -398,7 +409,9 @@ void row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context)
     prefetch_heads(segment->slots, 0, directory->slot_mask + 1);
     for (size_t at = 0; at <= directory->slot_mask;) {
         struct row *row = segment->slots[at].row;
+        const struct row_total total = row_slot_total(&segment->slots[at]);
         if (row != NULL && takes(context, row)) {
+            row_cache_uncount(cache, total);
             remove_at(cache, segment, at);
         } else {
             at++;

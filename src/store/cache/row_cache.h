@@ -42,7 +42,26 @@ struct row_cache {
     size_t disposable_hand;
     uint64_t sweep_position; /* Only grows. Its low 32 bits are the next hash to be swept. */
     struct row_slabs slabs;
+    /* These count the rows that are not disposable, for store/cache/cache_loader.h. */
+    struct row_total values;  /* In the hash table. */
+    struct row_total missing; /* Only in the engine below. */
+    uint64_t evicted_count;
 };
+
+/* The slot's part of `values`. */
+static inline struct row_total row_slot_total(const struct row_slot *slot)
+{
+    return slot->row == NULL || slot->is_disposable
+               ? (struct row_total){0}
+               : (struct row_total){1, (uint64_t)slot->row->key_size + slot->row->value_size};
+}
+
+/* For rows that are about to be overwritten, replaced or removed. row_cache_put counts new ones. */
+static inline void row_cache_uncount(struct row_cache *cache, struct row_total rows)
+{
+    cache->values.count -= rows.count;
+    cache->values.size -= rows.size;
+}
 
 typedef bool (*row_test_fn)(void *context, struct row *row);
 

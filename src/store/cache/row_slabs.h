@@ -16,7 +16,7 @@
 #include "store/cache/row.h"
 
 /* Larger rows come from malloc, which gives each its own pages. */
-#define ROW_SLAB_ROW_MAX (16 * 1024)
+#define ROW_SLAB_ROW_MAX ((size_t)16 * 1024)
 /* The results of row_slab_size_for up to ROW_SLAB_ROW_MAX. */
 #define ROW_SLAB_CLASSES 72
 

@@ -88,6 +88,7 @@ static void note_flushed(struct write_cache *write_cache)
     }
     write_cache_scans_note_flush(&write_cache->scans, layer);
     atomic_fetch_add(&write_cache->below_version, 1);
+    cache_loader_note_flush(write_cache->loader, layer);
     write_cache->sealed_count--;
     drop_layer(write_cache, layer);
 }
@@ -365,6 +366,7 @@ static void write_cache_close(struct engine *engine)
     for (size_t i = 0; i < write_cache->pinned_count; i++) {
         memtable_release(write_cache->pinned[i]);
     }
+    cache_loader_free(write_cache->loader);
     write_cache_end_vacancy(engine);
     row_cache_deinit(&write_cache->cache);
     heap_free(write_cache->pinned);
@@ -466,6 +468,8 @@ int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to
 void write_cache_end_vacancy(struct engine *engine)
 {
     struct write_cache *write_cache = write_cache_of(engine);
+    cache_loader_note_ingestion(write_cache->loader, buf_bytes(&write_cache->vacant_from),
+                                buf_bytes(&write_cache->vacant_to));
     buf_deinit(&write_cache->vacant_from);
     buf_deinit(&write_cache->vacant_to);
     reset_gaps(&write_cache->scans, false);

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/inline.h"
+#include "base/min_max.h"
 #include "store/cache/write_cache_private.h"
 
 Q_NOINLINE bool write_cache_ranges_hide(const struct write_cache *write_cache,
@@ -40,19 +41,31 @@ Q_NOINLINE static struct engine_value copy_of(struct write_cache *write_cache, s
     return copy;
 }
 
-/* Keeps what the engine below said of a key that has no row. */
+struct row *write_cache_add_row(struct write_cache *write_cache,
+                                uint64_t hash,
+                                struct bytes key,
+                                enum row_kind kind,
+                                struct bytes value)
+{
+    struct row_cache *cache = &write_cache->cache;
+    const struct row_total before = cache->values;
+    struct row *row = row_cache_new_row(cache, key, value.size);
+    row_set(row, kind, value, memtable_epoch(write_cache->layers[0]));
+    row_cache_put(cache, row_cache_find(cache, hash, key), hash, row);
+    cache->missing.count = minus_u64(cache->missing.count, cache->values.count - before.count);
+    cache->missing.size = minus_u64(cache->missing.size, cache->values.size - before.size);
+    return row;
+}
+
+/* As write_cache_add_row, after making room for it. */
 static struct row *cache_row(struct write_cache *write_cache,
                              uint64_t hash,
                              struct bytes key,
                              enum row_kind kind,
                              struct bytes value)
 {
-    struct row_cache *cache = &write_cache->cache;
     write_cache_evict(write_cache, 1);
-    struct row *row = row_cache_new_row(cache, key, value.size);
-    row_set(row, kind, value, memtable_epoch(write_cache->layers[0]));
-    row_cache_put(cache, row_cache_find(cache, hash, key), hash, row);
-    return row;
+    return write_cache_add_row(write_cache, hash, key, kind, value);
 }
 
 static void count_found_below(struct write_cache *write_cache)

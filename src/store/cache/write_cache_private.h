@@ -2,6 +2,7 @@
 #ifndef Q_STORE_CACHE_WRITE_CACHE_PRIVATE_H
 #define Q_STORE_CACHE_WRITE_CACHE_PRIVATE_H
 
+#include "store/cache/cache_loader.h"
 #include "store/cache/write_cache.h"
 #include "store/cache/write_cache_reader.h"
 
@@ -48,6 +49,7 @@ struct write_cache {
     struct write_cache_stats stats;
     struct write_cache_scans scans;
     struct layer_lock lock;
+    struct cache_loader *loader; /* Owned; may be NULL. */
 };
 
 static inline struct write_cache *write_cache_of(struct engine *engine)
@@ -96,6 +98,13 @@ int write_cache_get_persisted(struct engine *engine,
                               struct engine_value *out_value);
 void write_cache_prefetch(struct engine *engine, const struct bytes *keys, size_t count);
 void write_cache_value_release(struct engine_value *value);
+
+/* Caches what the engine below has for a key without a row. Evicts nothing. */
+struct row *write_cache_add_row(struct write_cache *write_cache,
+                                uint64_t hash,
+                                struct bytes key,
+                                enum row_kind kind,
+                                struct bytes value);
 
 /* The slow path of write_cache_hides. */
 bool write_cache_ranges_hide(const struct write_cache *write_cache,

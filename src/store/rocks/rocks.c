@@ -18,6 +18,7 @@
 #include "store/rocks/rocks_ingester.h"
 #include "store/rocks/rocks_load.h"
 #include "store/rocks/rocks_options.h"
+#include "store/rocks/rocks_properties.h"
 #include "store/rocks/rocks_reclaim.h"
 
 #include <rocksdb/c.h>
@@ -34,6 +35,8 @@
 #define AHEAD_PART 16
 /* Below the table, this part of the cache's memory goes to the filter of all keys. */
 #define FILTER_PART 4
+/* RocksDB keeps so many files open, so their properties are in memory. */
+#define MEASURED_FILES_MAX 400
 
 /* Between rocks_begin_try and rocks_end_try. */
 struct attempt {
@@ -715,6 +718,11 @@ bool rocks_is_behind(struct engine *engine, bool is_strict)
     const struct rocks *rocks = rocks_of(engine);
     return rocks_loader_backlog(rocks->loader, rocks->db) >=
            (is_strict ? BACKLOG_LATE : BACKLOG_BEHIND);
+}
+
+bool rocks_measure_rows(struct engine *engine, struct row_total *out_total)
+{
+    return rocks_sum_rows(rocks_of(engine)->db, MEASURED_FILES_MAX, out_total);
 }
 
 uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to)

@@ -43,6 +43,10 @@ int rocks_open_below_cache(const char *directory,
                            char *error,
                            size_t error_size);
 
+/* A row_measure_fn (store/cache/cache_loader.h). */
+struct row_total;
+bool rocks_measure_rows(struct engine *engine, struct row_total *out_total);
+
 /* What the calling thread has read from RocksDB's files, whether the kernel had cached it or not.
  */
 struct rocks_reads {

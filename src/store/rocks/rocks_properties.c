@@ -1,6 +1,7 @@
 #include "store/rocks/rocks_properties.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/thread.h"
 #include "store/rocks/rocks_below_cache.h"
 #include "store/rocks/rocks_cursor.h"
@@ -11,11 +12,14 @@
 
 #define LEVEL_STATS      "rocksdb.levelstats"
 #define TABLE_PROPERTIES "rocksdb.aggregated-table-properties"
+#define LEVEL_PROPERTIES TABLE_PROPERTIES "-at-level"
+#define LEVEL_FILES      "rocksdb.num-files-at-level"
+#define LEVEL_COUNT      7
+#define KEY_SUFFIX_SIZE  8 /* RocksDB appends it to each key. */
 
-/* The sample has one file, with a deletion of "a" and a value for "b". RocksDB appends 8 bytes to
- * each key. */
+/* The sample has one file, with a deletion of "a" and a value for "b". */
 #define SAMPLE_VALUE    "value"
-#define SAMPLE_RAW_SIZE (2 * (size_t)(1 + 8) + sizeof SAMPLE_VALUE)
+#define SAMPLE_RAW_SIZE (2 * (size_t)(1 + KEY_SUFFIX_SIZE) + sizeof SAMPLE_VALUE)
 
 static const char *const NAMES[ROCKS_PROPERTY_COUNT] = {
     [ROCKS_BACKGROUND_ERRORS] = "rocksdb.background-errors",
@@ -52,13 +56,72 @@ struct level0_size rocks_level0_measure(rocksdb_t *db)
     return level;
 }
 
+static uint64_t raw_size_in(const char *text)
+{
+    return (uint64_t)strtod(text_after(text, "raw key size="), NULL) +
+           (uint64_t)strtod(text_after(text, "raw value size="), NULL);
+}
+
 uint64_t rocks_raw_size(rocksdb_t *db)
 {
     char *text = rocksdb_property_value(db, TABLE_PROPERTIES);
-    const uint64_t size = (uint64_t)strtod(text_after(text, "raw key size="), NULL) +
-                          (uint64_t)strtod(text_after(text, "raw value size="), NULL);
+    const uint64_t size = raw_size_in(text);
     rocksdb_free(text);
     return size;
+}
+
+/* From a text of aggregated properties. */
+static struct row_total rows_in(const char *text)
+{
+    const uint64_t count = (uint64_t)strtod(text_after(text, "# entries="), NULL);
+    return (struct row_total){count, minus_u64(raw_size_in(text), count * KEY_SUFFIX_SIZE)};
+}
+
+static uint64_t files_at_level(rocksdb_t *db, int level)
+{
+    char name[sizeof LEVEL_FILES + 12];
+    (void)snprintf(name, sizeof name, LEVEL_FILES "%d", level);
+    char *text = rocksdb_property_value(db, name);
+    const uint64_t count = text != NULL ? (uint64_t)strtod(text, NULL) : 0;
+    rocksdb_free(text);
+    return count;
+}
+
+/* Assumes that all files compress like those of that level, or not at all if it is negative. */
+static struct row_total extrapolate_rows(rocksdb_t *db, int level)
+{
+    const uint64_t all_size = rocks_number(db, ROCKS_LIVE_SIZE);
+    char name[sizeof LEVEL_PROPERTIES + 12];
+    (void)snprintf(name, sizeof name, LEVEL_PROPERTIES "%d", level);
+    char *text = level >= 0 ? rocksdb_property_value(db, name) : NULL;
+    const struct row_total sample = rows_in(text);
+    const double sample_size = strtod(text_after(text, "data block size="), NULL);
+    rocksdb_free(text);
+    if (sample_size < 1) {
+        return (struct row_total){rocks_number(db, ROCKS_KEYS), all_size};
+    }
+    const double factor = (double)all_size / sample_size;
+    return (struct row_total){(uint64_t)((double)sample.count * factor),
+                              (uint64_t)((double)sample.size * factor)};
+}
+
+bool rocks_sum_rows(rocksdb_t *db, uint64_t files_max, struct row_total *out_total)
+{
+    uint64_t file_count = 0;
+    int sampled_level = -1;
+    for (int level = 0; level < LEVEL_COUNT; level++) {
+        const uint64_t count = files_at_level(db, level);
+        file_count += count;
+        sampled_level = count > 0 && count <= files_max ? level : sampled_level;
+    }
+    if (file_count > files_max) {
+        *out_total = extrapolate_rows(db, sampled_level);
+        return false;
+    }
+    char *text = rocksdb_property_value(db, TABLE_PROPERTIES);
+    *out_total = rows_in(text);
+    rocksdb_free(text);
+    return true;
 }
 
 /* ---- the check of the library ---- */
@@ -129,7 +192,10 @@ static const char *find_mismatch(rocksdb_t *db)
     if (level.files != 1 || level.mib != 0) {
         return LEVEL_STATS;
     }
-    return rocks_raw_size(db) != SAMPLE_RAW_SIZE ? TABLE_PROPERTIES : find_wrong_statistic(db);
+    struct row_total rows;
+    (void)rocks_sum_rows(db, 1, &rows);
+    return rocks_raw_size(db) != SAMPLE_RAW_SIZE || rows.count != 2 ? TABLE_PROPERTIES
+                                                                    : find_wrong_statistic(db);
 }
 
 int rocks_check_library(char *error, size_t error_size)

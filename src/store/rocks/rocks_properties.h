@@ -6,6 +6,8 @@
 #ifndef Q_STORE_ROCKS_ROCKS_PROPERTIES_H
 #define Q_STORE_ROCKS_ROCKS_PROPERTIES_H
 
+#include "store/cache/row.h"
+
 #include <rocksdb/c.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,5 +44,9 @@ struct level0_size rocks_level0_measure(rocksdb_t *db);
 
 /* Bytes of all keys and values before compression. It may open every table file. */
 uint64_t rocks_raw_size(rocksdb_t *db);
+/* The rows in all files, with overwritten ones and deletions. RocksDB looks at each file under its
+ * mutex, so with more than `files_max` the result is estimated from one level, and this is false.
+ */
+bool rocks_sum_rows(rocksdb_t *db, uint64_t files_max, struct row_total *out_total);
 
 #endif

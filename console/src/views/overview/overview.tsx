@@ -22,6 +22,11 @@ async function loadMetrics({ base }: Member): Promise<Metrics> {
   return parseMetrics((await request(base, "/metrics")).text);
 }
 
+// Rounded down, so that 100 % means all.
+function percent(ratio: number): string {
+  return `${Math.floor(ratio * 100)} %`;
+}
+
 function NodeRow({
   member,
   readings,
@@ -61,6 +66,7 @@ function NodeRow({
         </>
       )}
       <td>{optional(metric("process_resident_memory_bytes"), size)}</td>
+      <td>{optional(metric("quorate_data_in_memory_ratio"), percent)}</td>
       <td>{optional(metric("quorate_disk_free_bytes"), size)}</td>
       <td>{optional(metric("quorate_uptime_seconds"), (seconds) => duration(seconds * 1000))}</td>
     </tr>
@@ -112,6 +118,7 @@ export function Overview(props: ViewProps) {
             ...(status.profile ? ["Member"] : []),
             ...(showsRaft ? ["Leads", "Lag", "Raft keys"] : []),
             "Memory",
+            "Data in memory",
             "Disk free",
             "Uptime",
           ]}

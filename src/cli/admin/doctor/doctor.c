@@ -197,14 +197,9 @@ static void check_load(struct doctor *doctor, int64_t node, const struct doctor_
 
 static void check_cache(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
-    const double share = doctor_load_miss_share(text_on(page));
-    if (share > 0) {
-        find(doctor, node, "cache", WORTH_KNOWING,
-             "in the last five minutes %.0f %% of its reads of rows missed the full cache of %.0f "
-             "MiB, with %.0f MiB of data on disk: if the host has memory to spare, raise --memory "
-             "(a size or a percentage), or --table-memory if that is set",
-             share * 100, metric(page, "quorate_table_bytes") / (1 << 20),
-             metric(page, "quorate_data_bytes") / (1 << 20));
+    struct doctor_cache cache;
+    if (doctor_load_check_cache(text_on(page), &cache)) {
+        find(doctor, node, "cache", cache.is_too_small ? WORTH_KNOWING : FINE, "%s", cache.text);
     }
 }
 

@@ -2,12 +2,14 @@
 
 #include "cli/connect/metrics_page.h"
 
+#include <math.h>
+#include <stdio.h>
+
 /* The work of a start would dominate a shorter time. */
 #define UPTIME_S_MIN 60
-/* Fewer misses in five minutes, or a smaller share of the reads, cost too little time to mention.
- */
-#define MISSES_MIN     10000
-#define MISS_SHARE_MIN 0.05
+#define MIB          (1024.0 * 1024)
+/* An advised size is rounded up to a multiple of so many MiB. */
+#define ADVICE_STEP_MIB 16
 
 /* -1 if the page lacks it. */
 static double value_of(struct bytes page, const char *name)
@@ -35,11 +37,37 @@ static double total_p99_s(struct bytes page)
     return 0;
 }
 
-double doctor_load_miss_share(const char *metrics)
+static double advised_mib(double size)
 {
-    const double misses = value_of(bytes_of_text(metrics), "quorate_recent_table_capacity_misses");
-    const double reads = value_of(bytes_of_text(metrics), "quorate_recent_table_reads");
-    return misses >= MISSES_MIN && misses >= reads * MISS_SHARE_MIN ? misses / reads : 0;
+    return ceil(size / MIB / ADVICE_STEP_MIB) * ADVICE_STEP_MIB;
+}
+
+bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache)
+{
+    const struct bytes page = bytes_of_text(metrics);
+    const double ratio = value_of(page, "quorate_data_in_memory_ratio");
+    if (ratio < 0) {
+        return false;
+    }
+    const double max = value_of(page, "quorate_table_max_bytes");
+    const double needed = value_of(page, "quorate_table_needed_bytes");
+    const bool is_loading = value_of(page, "quorate_preload_active") > 0;
+    out_cache->is_too_small = ratio < 1 && needed > max && !is_loading;
+    if (out_cache->is_too_small) {
+        (void)snprintf(out_cache->text, sizeof out_cache->text,
+                       "%.0f %% of its data fits into its cache of %.0f MiB, and the rest is read "
+                       "from disk: if the host has memory to spare, "
+                       "raise --memory to %.0fM for this process, and leave --table-memory unset",
+                       floor(ratio * 100), max / MIB,
+                       advised_mib(value_of(page, "quorate_memory_budget_needed_bytes")));
+    } else {
+        (void)snprintf(out_cache->text, sizeof out_cache->text,
+                       "%.0f %% of its data is in memory%s", floor(ratio * 100),
+                       is_loading  ? ", and it is loading more"
+                       : ratio < 1 ? ", and the rest would fit"
+                                   : "");
+    }
+    return true;
 }
 
 struct doctor_load doctor_load_of(const char *metrics)

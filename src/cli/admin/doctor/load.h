@@ -1,7 +1,9 @@
-/* A node's disk latency, busy time and cache misses, for the doctor's checks `disk`, `sharding`
+/* A node's disk latency, busy time and data in memory, for the doctor's checks `disk`, `sharding`
  * and `cache`. */
 #ifndef Q_CLI_ADMIN_DOCTOR_LOAD_H
 #define Q_CLI_ADMIN_DOCTOR_LOAD_H
+
+#include <stdbool.h>
 
 struct doctor_load {
     const char *period;     /* A static phrase for the time that the figures cover. */
@@ -11,8 +13,13 @@ struct doctor_load {
 
 /* From the text of /metrics. Releases before 0.5.0 have only totals since their start. */
 struct doctor_load doctor_load_of(const char *metrics);
-/* The share of recent reads that missed a full cache. 0 if they are too few to be worth more
- * memory, or the release does not count them. */
-double doctor_load_miss_share(const char *metrics);
+
+struct doctor_cache {
+    bool is_too_small; /* For the node's data. */
+    char text[256];
+};
+
+/* False for releases before 0.6.0, which do not tell how much data is in memory. */
+bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache);
 
 #endif

@@ -6,6 +6,7 @@
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
 #include "front/stats/lagging_replicas.h"
+#include "node/background/preload.h"
 #include "node/control/health/availability.h"
 #include "node/control/health/move_progress.h"
 #include "node/control/map/events.h"
@@ -571,6 +572,21 @@ static json_t *make_handed_over(const struct control *control)
     return json;
 }
 
+/* How much of this node's data is in its memory. */
+static json_t *make_memory(const struct node_context *ctx)
+{
+    const struct preload_status status = preload_status(ctx);
+    const struct residency *residency = &status.residency;
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "data_percent",
+                              make_known(residency_percent(residency), residency->is_known));
+    (void)json_object_set_new(json, "cache_max_bytes", http_json_of_count(residency->memory_max));
+    (void)json_object_set_new(json, "cache_needed_bytes",
+                              make_known(residency->memory_needed, residency->is_known));
+    (void)json_object_set_new(json, "loading", json_boolean(status.is_loading));
+    return json;
+}
+
 void http_status_print(struct buf *out, const struct front *front)
 {
     struct overview overview = {.front = front, .map = node_map(front->node->ctx)};
@@ -597,6 +613,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "moves", make_moves(&overview));
     (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));
     (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));
+    (void)json_object_set_new(root, "memory", make_memory(front->node->ctx));
     (void)json_object_set_new(root, "listeners", listeners);
     (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));
     (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));

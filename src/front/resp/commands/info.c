@@ -14,6 +14,7 @@
 #include "front/resp/slow_commands.h"
 #include "front/stats/metrics.h"
 #include "front/tracking/tracking.h"
+#include "node/background/preload.h"
 #include "node/control/health/placement_view.h"
 
 #include <inttypes.h>
@@ -170,6 +171,12 @@ static void info_memory(struct buf *out, const struct report *report)
                       functions->count, functions->library_count);
     buf_append_format(out, "mem_clients_normal:%" PRIu64 "\r\n", info_client_memory(report->front));
     buf_append_format(out, "number_of_cached_scripts:%zu\r\n", resp_scripts_cached(report->front));
+    const struct preload_status preload = preload_status(report->front->node->ctx);
+    /* Rounded down, so that 100 means all. */
+    buf_append_format(out, "data_in_memory_perc:%.2f%%\r\npreloading:%d\r\n",
+                      (unsigned)(10000 * residency_ratio(&preload.residency)) / 100.0,
+                      preload.is_loading);
+    print_size(out, "cache_needed", preload.residency.memory_needed);
     print_size(out, "maxmemory", report->front->settings.memory_max);
     buf_append_text(out, "maxmemory_policy:noeviction\r\n");
 }

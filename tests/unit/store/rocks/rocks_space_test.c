@@ -359,6 +359,26 @@ static uint64_t flush_zeros(struct bench *bench, uint8_t shard)
     return rocks_usage(bench->rocks).size - before;
 }
 
+TEST(rows_are_summed_before_compression_and_estimated_if_there_are_too_many_files)
+{
+    struct bench bench;
+    temporary_directory_make(&bench.directory);
+    open_engines_with(&bench, true);
+    for (uint8_t shard = 1; shard <= 3; shard++) {
+        EXPECT(flush_zeros(&bench, shard) < ALL / 10);
+    }
+    rocksdb_t *db = rocks_handles_of(bench.rocks).db;
+    struct row_total rows;
+    EXPECT(rocks_sum_rows(db, 3, &rows) && rows.count == (uint64_t)3 * ROWS &&
+           is_about(rows.size, 6 * ALL));
+    rocksdb_compact_range(db, NULL, 0, NULL, 0);
+    (void)flush_zeros(&bench, 2);
+    EXPECT(!rocks_sum_rows(db, 1, &rows) && rows.size > 6 * ALL && rows.size < 16 * ALL);
+    EXPECT(!rocks_sum_rows(db, 0, &rows) && rows.size == rocks_number(db, ROCKS_LIVE_SIZE));
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
 TEST(seven_flushes_skip_compression_after_one_that_did_not_shrink)
 {
     struct bench bench;
@@ -553,6 +573,7 @@ TEST_MAIN(CASE(the_input_of_a_compaction_that_ended_during_a_flush_is_deleted),
           CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion),
           CASE(level_0_collects_twelve_flushes_until_batching_ends),
           CASE(the_engine_is_behind_while_seven_flushes_wait_for_compaction),
+          CASE(rows_are_summed_before_compression_and_estimated_if_there_are_too_many_files),
           CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),

@@ -22,16 +22,23 @@ TEST(totals_count_only_for_a_release_without_recent_figures)
     EXPECT((int)(now.log_write_p99_s * 100) == 25 && (int)(now.busy_share * 100) == 50);
 }
 
-#define READS(all, missed)                                                                         \
-    "quorate_recent_table_reads " #all "\nquorate_recent_table_capacity_misses " #missed "\n"
+#define CACHE(ratio, needed, active)                                                               \
+    "quorate_data_in_memory_ratio " #ratio "\nquorate_table_max_bytes 104857600\n"                 \
+    "quorate_table_needed_bytes " #needed "\nquorate_memory_budget_needed_bytes 2000000000\n"      \
+    "quorate_preload_active " #active "\n"
 
-TEST(more_cache_is_advised_only_for_many_misses_that_are_a_large_share)
+TEST(a_budget_is_advised_only_for_data_that_does_not_fit)
 {
-    EXPECT((int)(doctor_load_miss_share(READS(40000, 10000)) * 100) == 25);
-    EXPECT(doctor_load_miss_share(READS(9999, 9999)) <= 0);
-    EXPECT(doctor_load_miss_share(READS(1000000, 49000)) <= 0);
-    EXPECT(doctor_load_miss_share(TOTALS) <= 0);
+    struct doctor_cache cache;
+    EXPECT(!doctor_load_check_cache(TOTALS, &cache));
+    EXPECT(doctor_load_check_cache(CACHE(0.079, 1500000000, 0), &cache) && cache.is_too_small);
+    EXPECT(strstr(cache.text, "7 % of its data") == cache.text &&
+           strstr(cache.text, "--memory to 1920M") != NULL);
+    EXPECT(doctor_load_check_cache(CACHE(0.079, 1500000000, 1), &cache) && !cache.is_too_small);
+    EXPECT(doctor_load_check_cache(CACHE(1, 110000000, 0), &cache) && !cache.is_too_small);
+    EXPECT(doctor_load_check_cache(CACHE(0.999, 1000, 0), &cache) && !cache.is_too_small);
+    EXPECT(strcmp(cache.text, "99 % of its data is in memory, and the rest would fit") == 0);
 }
 
-TEST_MAIN(CASE(more_cache_is_advised_only_for_many_misses_that_are_a_large_share),
+TEST_MAIN(CASE(a_budget_is_advised_only_for_data_that_does_not_fit),
           CASE(totals_count_only_for_a_release_without_recent_figures))

@@ -1,0 +1,440 @@
+#include "store/cache/cache_loader.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
+#include "store/cache/write_cache_private.h"
+
+/* If more layers are flushed during one slice, it is repeated, so that it pins no more memory. */
+#define HELD_LAYERS_MAX 4
+/* Loading leaves this part of the memory free, so that the next writes need not evict. */
+#define SPARE_PART 32
+/* Less free memory than this part is not worth a pass, unless all missing rows fit into it. */
+#define WORTHWHILE_PART 16
+/* A slice has at most this part of the cache's memory. */
+#define SLICE_PART 16
+/* A larger row is left to the first read, because the event loop would copy it for too long. */
+#define LOADED_ROW_SIZE_MAX ((size_t)4 * 1024 * 1024)
+/* Rows whose slots are fetched from memory together. */
+#define GROUP_COUNT 16
+/* For estimates: the hash's bytes for each row, and the part that rounding of row sizes may add. */
+#define SLOT_SIZE_MEAN 32
+#define ROUNDING_PART  8
+
+/* The keys [from, to). An empty `to` means no end. */
+struct key_range {
+    bool is_set;
+    struct buf from; /* Owned, like `to`. */
+    struct buf to;
+};
+
+/* In a slice's buffer, it is followed by the key and, unless that is left out, the value. */
+struct slice_row_head {
+    uint32_t key_size;
+    uint32_t value_size;
+};
+
+struct slice_row {
+    struct bytes key;
+    struct bytes value; /* `data` is NULL if it is too large to be loaded. */
+};
+
+/* The reading thread's, from cache_loader_begin to cache_loader_end. */
+struct load_slice {
+    struct load_order order;
+    bool (*is_scan_only)(struct bytes key); /* Such rows are skipped. May be NULL. */
+    size_t value_size_max;
+    struct buf rows;     /* Owned. */
+    struct buf next_key; /* Owned: where the next slice begins; empty = the pass is over. */
+    struct row_total below;
+    bool is_below_bound;
+};
+
+struct cache_loader {
+    struct write_cache *cache;
+    row_measure_fn measure;
+    struct key_range pass;     /* What is left of the present pass. */
+    struct key_range ingested; /* Covers all ingestions since that pass began. */
+    bool has_read_all;         /* A pass over all keys has begun, ... */
+    uint64_t evicted_before;   /* ... at this count of evicted rows. */
+    struct row_total left_out; /* The large rows that passes have found missing since then. */
+    bool is_missing_known;
+    uint64_t loaded_count;
+
+    /* Of the open slice. */
+    bool is_open;
+    bool is_outdated;                       /* Its rows must not be inserted. */
+    struct memtable *held[HELD_LAYERS_MAX]; /* Flushed since it began. */
+    size_t held_count;
+    struct row_total unflushed; /* When it began, like `written`. */
+    uint64_t written;
+    struct load_slice slice;
+};
+
+/* ---- passes ---- */
+
+static void replace_bytes(struct buf *buf, struct bytes bytes)
+{
+    buf_clear(buf);
+    buf_append(buf, bytes);
+}
+
+static void key_range_clear(struct key_range *range)
+{
+    buf_deinit(&range->from);
+    buf_deinit(&range->to);
+    *range = (struct key_range){0};
+}
+
+static bool needs_whole_pass(const struct cache_loader *loader)
+{
+    return !loader->has_read_all || loader->cache->cache.evicted_count != loader->evicted_before;
+}
+
+bool cache_loader_wants_pass(const struct cache_loader *loader)
+{
+    return loader->pass.is_set || loader->ingested.is_set || needs_whole_pass(loader);
+}
+
+static void begin_pass(struct cache_loader *loader)
+{
+    if (needs_whole_pass(loader)) {
+        Q_MARK_IF(PRELOAD_AFTER_EVICTION, loader->has_read_all);
+        key_range_clear(&loader->ingested);
+        loader->pass.is_set = true;
+        loader->has_read_all = true;
+        loader->evicted_before = loader->cache->cache.evicted_count;
+        loader->left_out = (struct row_total){0};
+    } else {
+        loader->pass = loader->ingested;
+        loader->ingested = (struct key_range){0};
+    }
+}
+
+static void end_pass(struct cache_loader *loader)
+{
+    key_range_clear(&loader->pass);
+    if (!cache_loader_wants_pass(loader)) {
+        loader->cache->cache.missing = loader->left_out;
+        loader->is_missing_known = true;
+    }
+}
+
+/* ---- memory ---- */
+
+static uint64_t memory_of_row(const struct write_cache *cache, size_t data_size)
+{
+    const size_t size = sizeof(struct row) + data_size;
+    return cache->options.uses_slabs && size <= ROW_SLAB_ROW_MAX ? row_slab_size_for(size)
+                                                                 : row_malloc_size_for(size);
+}
+
+static uint64_t memory_for(const struct write_cache *cache, struct row_total rows)
+{
+    const uint64_t count = max_u64(rows.count, rows.size > 0);
+    const uint64_t mean = count > 0 ? memory_of_row(cache, rows.size / count) : 0;
+    return count * (mean + mean / ROUNDING_PART + SLOT_SIZE_MEAN);
+}
+
+/* Bytes that new rows may take, if the hash table also grows by a step. Free slots of slabs count
+ * as free, because the cache turns them into memory for rows of any size without evicting. */
+static uint64_t free_memory(const struct write_cache *cache)
+{
+    const struct row_cache *rows = &cache->cache;
+    const uint64_t max = cache->options.memory_max;
+    const uint64_t growth = (rows->directory.slot_mask + 1) * sizeof(struct row_slot);
+    return minus_u64(max - max / SPARE_PART,
+                     write_cache_memory(cache) - rows->slabs.free_size + growth);
+}
+
+/* ---- inserting ---- */
+
+/* Takes a row from the front of `rows`. False at the end. */
+static bool take_row(const struct load_slice *slice, struct bytes *rows, struct slice_row *out_row)
+{
+    struct slice_row_head head;
+    if (rows->size == 0) {
+        return false;
+    }
+    memcpy(&head, rows->data, sizeof head);
+    const bool has_value = head.value_size <= slice->value_size_max;
+    const uint8_t *key = rows->data + sizeof head;
+    out_row->key = bytes_of(key, head.key_size);
+    out_row->value = bytes_of(has_value ? key + head.key_size : NULL, head.value_size);
+    const size_t size = sizeof head + head.key_size + (has_value ? head.value_size : 0);
+    *rows = bytes_of(rows->data + size, rows->size - size);
+    return true;
+}
+
+/* Whether a range with this key, which has no row, may have been deleted since the snapshot. */
+static bool is_deleted(const struct cache_loader *loader, struct bytes key)
+{
+    for (size_t i = 0; i < loader->held_count; i++) {
+        if (memtable_hides_until(loader->held[i], key, MEMTABLE_NOW).size > 0) {
+            return true;
+        }
+    }
+    return write_cache_hides(loader->cache, key, NULL) || write_cache_is_vacant(loader->cache, key);
+}
+
+/* False if the row is missing and does not fit into `room`, which is reduced by its size. */
+static bool insert_row(struct cache_loader *loader,
+                       const struct slice_row *row,
+                       uint64_t hash,
+                       uint64_t *room)
+{
+    struct row_cache *rows = &loader->cache->cache;
+    if (row_cache_find(rows, hash, row->key)->row != NULL || is_deleted(loader, row->key)) {
+        return true;
+    }
+    if (row->value.data == NULL) {
+        loader->left_out.count++;
+        loader->left_out.size += row->key.size + row->value.size;
+        return true;
+    }
+    const size_t size = memory_of_row(loader->cache, row->key.size + row->value.size);
+    if (size > *room) {
+        return false;
+    }
+    *room -= size;
+    (void)write_cache_add_row(loader->cache, hash, row->key, ROW_CACHED, row->value);
+    loader->loaded_count++;
+    return true;
+}
+
+/* False if the memory is full. The pass then resumes at the row that did not fit. */
+static bool insert_rows(struct cache_loader *loader)
+{
+    const struct row_cache *cache = &loader->cache->cache;
+    for (struct bytes rest = buf_bytes(&loader->slice.rows); rest.size > 0;) {
+        struct slice_row rows[GROUP_COUNT];
+        uint64_t hashes[GROUP_COUNT];
+        size_t count = 0;
+        for (; count < GROUP_COUNT && take_row(&loader->slice, &rest, &rows[count]); count++) {
+            hashes[count] = row_cache_hash(cache, rows[count].key);
+        }
+        (void)row_cache_prefetch(cache, hashes, count);
+        uint64_t room = free_memory(loader->cache);
+        for (size_t i = 0; i < count; i++) {
+            if (!insert_row(loader, &rows[i], hashes[i], &room)) {
+                replace_bytes(&loader->pass.from, rows[i].key);
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool advance_pass(struct cache_loader *loader)
+{
+    Q_MARK_IF(PRELOAD_OVER_FLUSH, loader->held_count > 0 && buf_size(&loader->slice.rows) > 0);
+    if (!insert_rows(loader)) {
+        Q_MARK(PRELOAD_FULL);
+        return false;
+    }
+    if (buf_size(&loader->slice.next_key) > 0) {
+        replace_bytes(&loader->pass.from, buf_bytes(&loader->slice.next_key));
+    } else {
+        end_pass(loader);
+    }
+    return true;
+}
+
+/* ---- measuring ---- */
+
+static struct row_total unflushed_rows(const struct write_cache *cache)
+{
+    struct row_total total = {0};
+    for (size_t i = 0; i <= cache->sealed_count; i++) {
+        total.count += memtable_key_count(cache->layers[i]);
+        total.size += memtable_written_size(cache->layers[i]);
+    }
+    return total;
+}
+
+/* Every row was below when the slice measured, or in a layer when it began, or is newer. The sum
+ * counts overwritten rows too, so an earlier bound is kept if it is tighter. */
+static void bound_missing_rows(struct cache_loader *loader)
+{
+    struct row_cache *rows = &loader->cache->cache;
+    const struct load_slice *slice = &loader->slice;
+    const uint64_t written = loader->cache->stats.written - loader->written;
+    const struct row_total missing = {
+        .count = minus_u64(slice->below.count + loader->unflushed.count, rows->values.count),
+        .size = minus_u64(slice->below.size + loader->unflushed.size + written, rows->values.size)};
+    if (!loader->is_missing_known || !slice->is_below_bound || missing.size < rows->missing.size) {
+        rows->missing = missing;
+    }
+    loader->is_missing_known = true;
+}
+
+/* ---- reading, in another thread ---- */
+
+static void append_row(struct load_slice *slice, struct bytes key, struct bytes value)
+{
+    const struct slice_row_head head = {(uint32_t)key.size, (uint32_t)value.size};
+    buf_append(&slice->rows, bytes_of(&head, sizeof head));
+    buf_append(&slice->rows, key);
+    if (value.size <= slice->value_size_max) {
+        buf_append(&slice->rows, value);
+    }
+}
+
+static int read_rows(struct load_slice *slice, const struct key_range *pass, struct engine *view)
+{
+    const struct engine_ops *ops = view->ops;
+    const struct load_order *order = &slice->order;
+    struct engine_iterator *iterator =
+        ops->iterator_new(view, NULL, buf_bytes(&pass->from), buf_bytes(&pass->to));
+    struct row_total read = {0};
+    while (buf_size(&slice->next_key) == 0 && ops->iterator_next(iterator)) {
+        const struct bytes key = ops->iterator_key(iterator);
+        const struct bytes value = ops->iterator_value(iterator);
+        if (slice->is_scan_only == NULL || !slice->is_scan_only(key)) {
+            append_row(slice, key, value);
+        }
+        read.count++;
+        read.size += key.size + value.size;
+        if (read.size >= order->size_max || read.count >= order->count_max) {
+            /* A key with a zero byte appended is the smallest key after it. */
+            buf_append(&slice->next_key, key);
+            buf_append_uint(&slice->next_key, 0, 1);
+        }
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    return err;
+}
+
+/* ---- what others call ---- */
+
+struct cache_loader *cache_loader_new(struct engine *cache, row_measure_fn measure)
+{
+    struct cache_loader *loader = heap_alloc(sizeof *loader);
+    loader->cache = write_cache_of(cache);
+    loader->measure = measure;
+    Q_CHECK(loader->cache->loader == NULL);
+    loader->cache->loader = loader;
+    return loader;
+}
+
+struct residency cache_loader_residency(const struct cache_loader *loader)
+{
+    const struct row_cache *rows = &loader->cache->cache;
+    const uint64_t max = loader->cache->options.memory_max;
+    const uint64_t for_missing = memory_for(loader->cache, rows->missing);
+    const uint64_t worthwhile =
+        min_u64(max / WORTHWHILE_PART, loader->is_missing_known ? for_missing : UINT64_MAX);
+    return (struct residency){.resident = rows->values,
+                              .missing = rows->missing,
+                              .is_known = loader->is_missing_known,
+                              .wants_pass = cache_loader_wants_pass(loader),
+                              .has_room = free_memory(loader->cache) > worthwhile,
+                              .memory_max = max,
+                              .memory_needed =
+                                  memory_for(loader->cache, rows->values) + for_missing,
+                              .evicted_count = rows->evicted_count,
+                              .loaded_count = loader->loaded_count};
+}
+
+double residency_ratio(const struct residency *residency)
+{
+    if (!residency->is_known) {
+        return 0;
+    }
+    const uint64_t all = residency->resident.size + residency->missing.size;
+    return all > 0 ? (double)residency->resident.size / (double)all : 1;
+}
+
+unsigned residency_percent(const struct residency *residency)
+{
+    return (unsigned)(100 * residency_ratio(residency));
+}
+
+void cache_loader_begin(struct cache_loader *loader, struct load_order order)
+{
+    const struct write_cache *cache = loader->cache;
+    Q_CHECK(!loader->is_open && (order.size_max == 0 || cache_loader_wants_pass(loader)));
+    if (order.size_max > 0 && !loader->pass.is_set) {
+        begin_pass(loader);
+    }
+    order.size_max = min_u64(order.size_max, cache->options.memory_max / SLICE_PART + 1);
+    loader->slice = (struct load_slice){.order = order,
+                                        .is_scan_only = cache->options.is_scan_only,
+                                        .value_size_max =
+                                            min_u64(LOADED_ROW_SIZE_MAX, write_cache_share(cache))};
+    loader->is_open = true;
+    loader->is_outdated = false;
+    loader->unflushed = unflushed_rows(cache);
+    loader->written = cache->stats.written;
+}
+
+int cache_loader_read(struct cache_loader *loader, struct engine *view)
+{
+    struct load_slice *slice = &loader->slice;
+    if (slice->order.measures) {
+        slice->is_below_bound = loader->measure(loader->cache->below, &slice->below);
+    }
+    return slice->order.size_max > 0 ? read_rows(slice, &loader->pass, view) : Q_OK;
+}
+
+bool cache_loader_end(struct cache_loader *loader, bool is_read)
+{
+    Q_CHECK(loader->is_open);
+    const struct load_order *order = &loader->slice.order;
+    const bool is_valid = is_read && !loader->is_outdated;
+    if (is_valid && order->measures) {
+        bound_missing_rows(loader);
+    }
+    const bool had_room = !is_valid || order->size_max == 0 || advance_pass(loader);
+    while (loader->held_count > 0) {
+        memtable_release(loader->held[--loader->held_count]);
+    }
+    buf_deinit(&loader->slice.rows);
+    buf_deinit(&loader->slice.next_key);
+    loader->is_open = false;
+    return had_room;
+}
+
+void cache_loader_free(struct cache_loader *loader)
+{
+    if (loader != NULL) {
+        Q_CHECK(!loader->is_open);
+        key_range_clear(&loader->pass);
+        key_range_clear(&loader->ingested);
+        loader->cache->loader = NULL;
+        heap_free(loader);
+    }
+}
+
+void cache_loader_note_flush(struct cache_loader *loader, struct memtable *layer)
+{
+    if (loader == NULL || !loader->is_open || loader->slice.order.size_max == 0) {
+        return;
+    }
+    if (loader->held_count == HELD_LAYERS_MAX) {
+        loader->is_outdated = true;
+        return;
+    }
+    (void)memtable_hold(layer);
+    loader->held[loader->held_count++] = layer;
+}
+
+void cache_loader_note_ingestion(struct cache_loader *loader, struct bytes from, struct bytes to)
+{
+    if (loader == NULL || to.size == 0) {
+        return;
+    }
+    struct key_range *range = &loader->ingested;
+    if (!range->is_set || bytes_compare(from, buf_bytes(&range->from)) < 0) {
+        replace_bytes(&range->from, from);
+    }
+    if (!range->is_set || bytes_compare(to, buf_bytes(&range->to)) > 0) {
+        replace_bytes(&range->to, to);
+    }
+    range->is_set = true;
+    loader->is_outdated = true;
+    loader->is_missing_known = false;
+}
