@@ -116,7 +116,8 @@ static size_t close_slow_readers(struct budget *budget, size_t slow_size, uint64
     while (link != &budget->holders && slow_size > ledger->accounts[LEDGER_CLIENTS].limit) {
         struct connection *connection = connection_at(link);
         link = link->next;
-        if (connection->held.size <= ledger->room && is_slow(connection, now_ms, ledger->room)) {
+        if (connection->held.size <= ledger->room_max &&
+            is_slow(connection, now_ms, ledger->room_max)) {
             slow_size -= connection->held.size - BUDGET_FREE;
             close_for_command(connection);
             link = budget->holders.next; /* Its owner may have changed the list. */
@@ -135,7 +136,7 @@ bool connections_drain(struct budget *budget, uint64_t *flooded_drain)
     for (struct list *link = budget->holders.next; link != &budget->holders; link = link->next) {
         struct connection *connection = connection_at(link);
         const size_t size = connection->held.size;
-        if (!is_slow(connection, now_ms, ledger->room)) {
+        if (!is_slow(connection, now_ms, ledger->room_max)) {
             continue;
         }
         slow_size += size - BUDGET_FREE;

@@ -95,6 +95,11 @@ void allocator_disable_thread_cache(void)
     }
 }
 
+void allocator_disable_huge_pages(void)
+{
+    (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
+}
+
 void allocator_configure(uint64_t budget)
 {
     if (budget == 0) {
@@ -105,8 +110,7 @@ void allocator_configure(uint64_t budget)
     ssize_t decay_ms = DECAY_MS;
     control("arena.0.dirty_decay_ms", &decay_ms);
     control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */
-    /* Transparent huge pages would fill the holes that trimming makes. */
-    (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
+    allocator_disable_huge_pages();
 }
 
 uint64_t allocator_near_size(uint64_t budget)

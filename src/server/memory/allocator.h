@@ -21,6 +21,8 @@ void allocator_take_own_arena(void);
 /* For a thread that is often idle. jemalloc keeps freed objects of up to 32 KiB for each thread,
  * and only that thread's further allocations release them. */
 void allocator_disable_thread_cache(void);
+/* For a process that must shrink: the kernel would fill the freed parts of huge pages again. */
+void allocator_disable_huge_pages(void);
 /* In the thread of the first event loop, before any other starts. */
 void allocator_configure(uint64_t budget);
 

@@ -89,19 +89,31 @@ static void sync_accounts(void *context)
                                            host->clients_drain != ledger->drain_number;
 }
 
-/* Cells divide it as they do the budget. Free pages go first where they would matter. */
+/* A cell's rows and logs are its own, and the cells divide the rest of the process's memory. */
+static uint64_t own_resident_size(struct server *server)
+{
+    const uint64_t size = allocator_anonymous_size();
+    const size_t cells = server->config.cell_count;
+    if (cells == 1) {
+        return size;
+    }
+    const uint64_t of_all_cells = row_limit_shrinkable(server);
+    return server->row_limit.shrinkable + minus_u64(size, of_all_cells) / cells;
+}
+
+/* Free pages are released first where they would matter. */
 static uint64_t measure_resident(void *context)
 {
     struct server *server = context;
     const struct memory_ledger *ledger = &server->memory.ledger;
-    const uint64_t size = allocator_anonymous_size() / server->config.cell_count;
+    const uint64_t size = own_resident_size(server);
     if (size >= allocator_near_size(ledger->capacity)) {
         server->memory.near_until_ms = ledger->tick_at_ms + NEAR_MS;
     } else if (ledger->claim_count == 0 && !server->memory.is_short) {
         return size;
     }
     allocator_release();
-    return allocator_anonymous_size() / server->config.cell_count;
+    return own_resident_size(server);
 }
 
 void memory_host_init(struct server *server)

@@ -1,6 +1,7 @@
 #include "server/memory/row_limit.h"
 
 #include "base/min_max.h"
+#include "base/os/clock.h"
 #include "node/context/log_memory.h"
 #include "server/memory/allocator.h"
 #include "server/memory/pressure.h"
@@ -8,7 +9,10 @@
 
 #define SAMPLE_EVERY_MS 100
 #define STEP_EVERY_MS   2
-#define STEP_SIZE       ((uint64_t)1024 * 1024)
+/* A large cache shrinks by this much in a millisecond, and by at most the second size in one step.
+ */
+#define SHRINK_PER_MS ((uint64_t)512 * 1024)
+#define STEP_SIZE_MAX ((uint64_t)2 * 1024 * 1024)
 /* Between two samples, the rows may grow by this part of the headroom. Other nodes on the host may
  * be growing into the same memory. */
 #define HEADROOM_PART 4
@@ -36,6 +40,9 @@ static void sample_pressure(struct server *server, uint64_t size)
         const uint64_t allowed = headroom >= 0 ? size + (uint64_t)headroom / HEADROOM_PART / cells
                                                : minus_u64(size, (uint64_t)-headroom / cells);
         limit->by_pressure = max_u64(allowed, floor);
+        if (headroom < 0) {
+            allocator_disable_huge_pages();
+        }
     }
 }
 
@@ -44,11 +51,11 @@ static void sample_maxmemory(struct server *server)
     struct row_limit *limit = &server->row_limit;
     struct process_memory *process = server->place.memory;
     struct node_context *ctx = server->node->ctx;
-    if (limit->own_maxmemory != server->front.settings.memory_max) {
-        limit->own_maxmemory = server->front.settings.memory_max;
-        atomic_store(&process->max, limit->own_maxmemory);
+    atomic_store(&process->max[server->place.cell], server->front.settings.memory_max);
+    uint64_t max = 0;
+    for (size_t cell = 0; cell < server->config.cell_count; cell++) {
+        max = min_nonzero(max, atomic_load(&process->max[cell]));
     }
-    const uint64_t max = atomic_load(&process->max);
     const uint64_t shrinkable = row_limit_shrinkable(server);
     if (max == 0) {
         limit->by_maxmemory = UINT64_MAX;
@@ -81,13 +88,16 @@ void row_limit_apply(struct server *server)
     const uint64_t before = rows_size(server);
     /* A command that cannot wait gets its memory at once, and so does a node that is starting. */
     const bool takes_steps = planned >= ROW_LIMIT_LARGE && server->node != NULL;
-    const uint64_t step = takes_steps ? STEP_SIZE + ledger->taken + ledger->taken / 4 : UINT64_MAX;
+    const uint64_t now_ms = clock_monotonic_ms();
+    const uint64_t due = min_u64((now_ms - limit->applied_ms) * SHRINK_PER_MS, STEP_SIZE_MAX);
+    const uint64_t step = takes_steps ? due + ledger->taken + ledger->taken / 4 : UINT64_MAX;
+    limit->applied_ms = now_ms;
     limit->current = max_u64(goal, minus_u64(min_u64(limit->current, before), step));
     limit->is_shrinking = limit->current > goal;
     write_cache_resize(server->table, limit->current);
     /* Freed pages that the allocator kept would look like memory that others use, and lower the
      * limit again. */
-    if (before > limit->current && rows_size(server) + STEP_SIZE / 2 <= before) {
+    if (before > limit->current && rows_size(server) + SHRINK_PER_MS / 2 <= before) {
         allocator_release();
     }
 }
@@ -122,7 +132,8 @@ uint64_t row_limit_shrinkable(void *context)
 {
     struct server *server = context;
     struct row_limit *limit = &server->row_limit;
-    const uint64_t own = rows_size(server) + log_memory_stats(server->node->ctx).size;
+    const uint64_t own =
+        rows_size(server) + (server->node != NULL ? log_memory_stats(server->node->ctx).size : 0);
     const uint64_t change = own - limit->shrinkable; /* It wraps around for a decrease. */
     limit->shrinkable = own;
     return atomic_fetch_add(&server->place.memory->shrinkable, change) + change;

@@ -6,34 +6,35 @@
  *   - their planned size (server/config/memory_budget.h), less what the ledger lends to others;
  *   - what the host and the enclosing cgroups can spare (server/memory/pressure.h);
  *   - what CONFIG SET maxmemory leaves, which also lowers the size of the log in memory.
- * A higher limit takes effect at once. A large cache approaches a lower one in steps, so that no
- * turn of the event loop evicts more than a few thousand rows.
+ * A higher limit takes effect at once. A large cache approaches a lower one in steps, unless a
+ * command that cannot wait needs the memory.
  */
 #ifndef Q_SERVER_MEMORY_ROW_LIMIT_H
 #define Q_SERVER_MEMORY_ROW_LIMIT_H
 
+#include "server/config/config.h"
 #include "server/memory/cgroup.h"
 
 #include <stdatomic.h>
 
 /* A smaller cache uses no slabs (store/cache/row_slabs.h), and shrinks at once. */
-#define ROW_LIMIT_LARGE ((size_t)64 * 1024 * 1024)
+#define ROW_LIMIT_LARGE ((size_t)48 * 1024 * 1024)
 
 struct server;
 
 /* CONFIG SET maxmemory limits the whole process, so its cells share this. */
 struct process_memory {
-    _Atomic uint64_t max;        /* The last value that a cell was given; 0 = none. */
-    _Atomic uint64_t shrinkable; /* The sum of the cells' `shrinkable`. */
+    _Atomic uint64_t max[PROCESS_CELLS_MAX]; /* Each cell's setting; 0 = none. The lowest counts. */
+    _Atomic uint64_t shrinkable;             /* The sum of the cells' `shrinkable`. */
 };
 
 struct row_limit {
     struct cgroup_paths cgroups;
-    uint64_t current;       /* The limit that the cache has. */
-    uint64_t by_pressure;   /* The limit by the last look at the host and the cgroups. */
-    uint64_t by_maxmemory;  /* The limit by the last look at maxmemory. */
-    uint64_t own_maxmemory; /* This cell's setting when it was last seen. */
-    uint64_t shrinkable;    /* Bytes of this cell's rows and logs when they were last counted. */
+    uint64_t current;      /* The limit that the cache has. */
+    uint64_t by_pressure;  /* The limit by the last look at the host and the cgroups. */
+    uint64_t by_maxmemory; /* The limit by the last look at maxmemory. */
+    uint64_t shrinkable;   /* Bytes of this cell's rows and logs when they were last counted. */
+    uint64_t applied_ms;   /* When the cache was last resized. */
     uint64_t sample_at_ms;
     uint64_t step_at_ms;
     bool is_shrinking; /* `current` is still above the limit. */

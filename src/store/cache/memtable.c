@@ -338,6 +338,11 @@ void memtable_move_rows(struct memtable *memtable)
     memtable->rows_size -= row_cache_move_rows(memtable->cache, rows, count);
 }
 
+void memtable_skip_moves(struct memtable *memtable)
+{
+    memtable->moved_count = memtable->written.count;
+}
+
 bool memtable_is_dirty(const struct memtable *memtable)
 {
     return memtable_key_count(memtable) + memtable->ranges.count > 0;

@@ -35,6 +35,8 @@ bool memtable_is_spent(const struct memtable *memtable);
 /* Moves the next few rows of a flushed layer that nobody else holds into the row cache's slabs. The
  * layer cannot be read afterwards. */
 void memtable_move_rows(struct memtable *memtable);
+/* Leaves the remaining rows where they are, because they are about to be evicted. */
+void memtable_skip_moves(struct memtable *memtable);
 
 /* The epoch of what is written now. */
 uint64_t memtable_epoch(const struct memtable *memtable);

@@ -114,7 +114,8 @@ void row_cache_evict(struct row_cache *cache, row_test_fn must_stay, void *conte
 /* Frees the disposable rows of a few slots: those of deleted, absent and scan-only keys. */
 void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, void *context);
 /* Copies up to ROW_MOVE_BATCH flushed rows into free slots of slabs, as cached rows, and frees the
- * originals. Rows that are too large, or not in the hash table, stay. Returns the bytes freed. */
+ * originals. Rows that are too large, or not in the hash table, stay. Returns the size of the
+ * originals. */
 size_t row_cache_move_rows(struct row_cache *cache, const struct row *const *rows, size_t count);
 /* Frees a slab by moving its rows to other slabs. False if the free slots suffice for none. */
 bool row_cache_free_slab(struct row_cache *cache);

@@ -10,8 +10,7 @@
  * keep being overwritten), or a flush is asked for, it is sealed between two batches, and the
  * flusher writes it below as one sorted batch: so what is persistent is still a prefix of the
  * batches, and a key that was written a thousand times is written below once. Its rows then stay in
- * the hash, beside what reads have found below, until they are evicted one by one. Writing such a
- * key again uses its row again, so a key takes memory twice only while it is being flushed.
+ * the hash, beside what reads have found below, until they are evicted one by one.
  *
  * When all memory is in layers that are not flushed yet, a write waits for the flusher. A flush
  * that has failed is final: every later write and flush says so.
@@ -88,7 +87,8 @@ uint64_t write_cache_below_version(struct engine *engine);
 void write_cache_offer(struct engine *engine, struct write_cache_offer row);
 /* Takes note of a flush that has ended and starts the next, as a write would. */
 void write_cache_poll(struct engine *engine);
-/* Makes one short step of the work that returns memory after deletions. True if more is left. */
+/* Makes one short step of the background work: sweeping deleted ranges, moving flushed rows into
+ * slabs, and freeing sparse slabs. True if more is left. */
 bool write_cache_maintain(struct engine *engine);
 /* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */
 void write_cache_resize(struct engine *engine, size_t memory_max);

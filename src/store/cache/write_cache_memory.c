@@ -52,6 +52,12 @@ static bool is_in_layer(void *context, struct row *row)
     return write_cache_owner_of(context, row) != NULL;
 }
 
+static bool has_evictable_rows(const struct write_cache *write_cache, struct layer_sizes layers)
+{
+    return write_cache->cache.rows_size >
+           layers.rows + write_cache->options.memory_max / EVICTABLE_PART;
+}
+
 static void evict_disposable(struct write_cache *write_cache, size_t layer_keys, size_t steps)
 {
     struct row_cache *cache = &write_cache->cache;
@@ -89,7 +95,7 @@ Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
         rows_max, cache->options.uses_slabs ? min_u64(max / FREE_SLOTS_PART, FREE_SLOTS_MAX) : 0);
     row_cache_free_dead(cache);
     evict_disposable(write_cache, layers.key_count, more);
-    while (cache->rows_size > layers.rows + max / EVICTABLE_PART &&
+    while (has_evictable_rows(write_cache, layers) &&
            row_cache_size(cache) - cache->slabs.free_size > used_max) {
         if (cache->dead_size > 0) {
             row_cache_free_dead(cache);
@@ -145,6 +151,17 @@ void write_cache_poll(struct engine *engine)
 
 void write_cache_resize(struct engine *engine, size_t memory_max)
 {
-    write_cache_of(engine)->options.memory_max = memory_max;
+    struct write_cache *write_cache = write_cache_of(engine);
+    write_cache->options.memory_max = memory_max;
     write_cache_poll(engine);
+    /* If only layers are left, those that just wait for their rows to move must go too. */
+    if (write_cache->pinned_count > 0 && write_cache_memory(write_cache) > memory_max &&
+        !has_evictable_rows(write_cache, layer_sizes_of(write_cache))) {
+        for (size_t i = 0; i < write_cache->pinned_count; i++) {
+            if (!memtable_is_shared(write_cache->pinned[i])) {
+                memtable_skip_moves(write_cache->pinned[i]);
+            }
+        }
+        write_cache_poll(engine);
+    }
 }

@@ -55,6 +55,14 @@ static inline uint64_t meter_whole_claim(const struct command_memory *node)
     return min_u64(node->limit, (uint64_t)1 << 30);
 }
 
+/* The claim of such a command once it holds `used` bytes, which is more than the ledger's room. It
+ * first claims the largest room, so that a moderate command does not empty a full cache. */
+static inline uint64_t meter_held_claim(const struct command_memory *node, uint64_t used)
+{
+    const uint64_t room_max = node->ledger->room_max;
+    return min_u64(meter_whole_claim(node), used <= room_max ? room_max : UINT64_MAX);
+}
+
 struct meter {
     /* Set by the machine's owner. */
     struct command_memory *node;   /* Borrowed; may be NULL. */

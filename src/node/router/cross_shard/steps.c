@@ -343,10 +343,12 @@ static bool reserve_memory(struct coordination *transaction)
     }
     struct memory_ledger *ledger = workspace->memory->ledger;
     const uint64_t rows = workspace_bytes(workspace);
-    const uint64_t bytes = rows > ledger_room(ledger, 0) ? meter_whole_claim(workspace->memory) : 0;
+    const uint64_t bytes =
+        rows > ledger_room(ledger, 0) ? meter_held_claim(workspace->memory, rows) : 0;
     const uint32_t patience_ms =
         LARGE_PATIENCE_FACTOR * transaction->coordinator->host->patience_ms;
-    if (rows > workspace->memory->limit / 4 && transaction->head.patience_ms < patience_ms) {
+    if ((bytes > 0 || rows > workspace->memory->limit / 4) &&
+        transaction->head.patience_ms < patience_ms) {
         transaction->head.patience_ms = patience_ms;
     }
     if (yields_to_compaction(transaction, ledger) ||

@@ -45,9 +45,9 @@ static size_t small_memory(const struct router *router)
 static size_t large_memory(const struct router *router, ledger_claim_id claim)
 {
     const struct node_context *ctx = router->ctx;
-    return ledger_room(ctx->ledger, claim) >= meter_whole_claim(&ctx->shared.memory)
-               ? SIZE_MAX
-               : ctx->ledger->room;
+    const uint64_t granted = ledger_room(ctx->ledger, claim);
+    return granted >= meter_whole_claim(&ctx->shared.memory) ? SIZE_MAX
+                                                             : max_u64(granted, ctx->ledger->room);
 }
 
 /* ---- direct runs ---- */
@@ -126,7 +126,8 @@ static bool give_memory(struct long_script *script)
     struct router *router = script->router;
     struct node_context *ctx = router->ctx;
     if (script->wanted_memory > ledger_room(ctx->ledger, 0) &&
-        !ledger_reserve(ctx->ledger, script->claim, meter_whole_claim(&ctx->shared.memory), 0)) {
+        !ledger_reserve(ctx->ledger, script->claim,
+                        meter_held_claim(&ctx->shared.memory, script->wanted_memory), 0)) {
         return false;
     }
     script->wanted_memory = 0;

@@ -209,6 +209,19 @@ TEST(a_snapshot_of_scattered_overwrites_does_not_keep_the_cache_from_shrinking)
     fixture_free(fixture);
 }
 
+TEST(rows_that_have_just_been_flushed_can_be_evicted_at_once)
+{
+    struct fixture *fixture = fixture_new(128 * MIB);
+    for (uint32_t number = 0; number < 200; number++) {
+        set(fixture, number, 1000);
+    }
+    flush(fixture);
+    write_cache_resize(fixture->cache, MIB / 16);
+    EXPECT(memory_of(fixture) <= MIB / 16);
+    check_all(fixture);
+    fixture_free(fixture);
+}
+
 TEST(a_full_cache_stays_within_its_limit_while_values_change_size)
 {
     const size_t limit = 12 * MIB;
@@ -302,6 +315,7 @@ TEST_MAIN(CASE(no_write_adds_more_than_one_segment_to_the_hash_table),
           CASE(deleted_ranges_are_swept_in_steps_and_their_memory_is_given_back),
           CASE(a_lower_limit_frees_slabs_and_keeps_as_many_rows_as_fit),
           CASE(a_snapshot_of_scattered_overwrites_does_not_keep_the_cache_from_shrinking),
+          CASE(rows_that_have_just_been_flushed_can_be_evicted_at_once),
           CASE(a_full_cache_stays_within_its_limit_while_values_change_size),
           CASE(deleted_absent_and_scan_only_keys_do_not_fill_the_memory),
           CASE(values_pins_and_snapshots_are_right_while_rows_move))
