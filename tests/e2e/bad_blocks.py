@@ -19,7 +19,7 @@ KEY_COUNT = 120
 VALUE_SIZE = 20_000
 BOTTOM_FILE_SIZE = 50 * VALUE_SIZE
 OPTIONS = ["--shards", 1, "--table-memory", "1M", "--heal-damage=false", "--election-min-ms", 300,
-           "--election-max-ms", 400, "--request-timeout-ms", 60000]
+           "--election-max-ms", 400, "--request-timeout-ms", 60000, "--preload=false"]
 
 # `is_live`: the block holds a key's current value, so every whole scan reads it.
 Block = collections.namedtuple("Block", "level file name place offset is_live")
