@@ -72,9 +72,9 @@ struct node_options {
     size_t pieces_bytes_max;  /* Of large messages that wait for one peer; 0 = their default. */
     /* Bytes of stream entries kept for moving readers; 0 = STREAM_HISTORY_BYTES_MAX. */
     size_t stream_history_max;
+    uint32_t replication; /* Replicas of each group; 0 = on every node. The same on all nodes. */
     /* Groups that the keys are dealt out to, 1..SHARDS_MAX; 0 = 1. The same on all nodes and at
      * each start, until a cluster map says it. */
-    uint32_t replication; /* Replicas of each group; 0 = on every node. The same on all nodes. */
     uint32_t shard_count;
     /* How often a group that was written to compares a part of its replicas' states; 0 = never. */
     uint32_t checksum_every_ms;

@@ -47,9 +47,9 @@ bool node_finalize_command(const struct links *links,
 /* Reads the version of the data directory. Q_OK or Q_EIO. */
 int upgrade_start(struct links *links, char *error, size_t error_size);
 void upgrade_stop(struct links *links);
+#define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
 /* Raises the version of the data directory to that of the map: call it before anything is stored or
  * sent under a new one. Q_OK, Q_EIO or Q_ENOSPC. */
-#define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
 int upgrade_follow_map(struct links *links);
 /* Sends the announcements that are due. */
 void upgrade_turn(struct links *links);

@@ -1,0 +1,124 @@
+/* The state of one Raft replica. raft.h has the design, and the functions that change the state. */
+#ifndef Q_CORE_RAFT_STATE_H
+#define Q_CORE_RAFT_STATE_H
+
+#include "base/ids.h"
+#include "base/limits.h"
+#include "base/prng.h"
+#include "core/raft/config.h"
+#include "core/raft/configuration.h"
+#include "core/raft/effect.h"
+#include "core/raft/lease.h"
+#include "core/raft/log.h"
+#include "core/raft/message.h"
+#include "core/raft/pacing.h"
+#include "core/raft/progress.h"
+
+enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
+
+/* Why a leader has stepped down without a successor. */
+enum raft_step_down { RAFT_STEP_DOWN_NONE, RAFT_STEP_DOWN_QUORUM, RAFT_STEP_DOWN_DISK };
+
+#define RAFT_OUTBOX_MAX 22 /* Replies waiting for collect; beyond it messages are dropped. */
+#define RAFT_SAVES_MAX  40 /* SAVE effects in flight; at the limit collect emits none. */
+
+struct raft_outgoing {
+    struct raft_message message;
+    bool gated; /* Waits for the newest SAVE there is when it is collected. */
+};
+
+/* One SAVE in flight. Saves complete in order, so its completion makes the log durable up to
+ * `last_index` as it was then. What has been replaced since is not what was written: a truncation
+ * lowers `last_index` of every save in flight, so that a late completion can never mark a newer
+ * tail durable, even when the same entries came back in between ("append ABA"). */
+struct raft_save {
+    raft_term term;        /* Term that is durable with it: tells a candidate its vote is. */
+    raft_index last_index; /* 0 = nothing of the present log. */
+    raft_term last_term;   /* Its term, compared again at completion. */
+    uint64_t emitted_at_ms;
+};
+
+struct raft {
+    struct raft_config config;
+    struct raft_log log;
+    struct prng prng;
+    uint64_t now_ms;
+
+    enum raft_role role;
+    struct raft_hard_state hard;
+    node_id leader;            /* NODE_NONE when unknown. */
+    raft_index leader_session; /* Of its last append; 0 = none yet. */
+    raft_index commit_index;
+    raft_index applied_index;          /* Told by raft_applied. */
+    raft_index applying_index;         /* Handed out for APPLY. */
+    raft_index stable_index;           /* Durable here; <= log.last_index. */
+    raft_index saving_index;           /* Handed out in SAVE effects; stable <= saving <= last. */
+    struct raft_hard_state saved_hard; /* As in the last SAVE; differs from `hard` = must save. */
+    raft_term durable_term;            /* The term a crash now would leave. */
+    struct raft_configuration base;    /* As of log.start_index. */
+    struct raft_configuration configuration; /* In force. */
+    raft_index configuration_index; /* Of the entry that brought it; <= log.start_index: base. */
+    hlc_time last_hlc;              /* Largest ever seen in this log. */
+    /* Last term and largest index of the logs that this replica held in earlier lives, while its
+     * own log, durable, does not reach as far; 0, 0 = none. */
+    raft_term promised_term;
+    raft_index promised_index;
+    uint64_t save_number; /* Last SAVE emitted. */
+    uint64_t save_done;   /* Last SAVE completed. */
+    struct raft_save saves[RAFT_SAVES_MAX];
+    size_t save_first;
+    size_t save_count;
+
+    uint64_t election_timeout_ms; /* Drawn anew at each change of role or term. */
+    uint64_t election_deadline_ms;
+    uint64_t heartbeat_deadline_ms;
+    uint64_t committed_at_ms; /* When the leader's commit index moved last. */
+    uint64_t check_quorum_deadline_ms;
+    uint64_t leader_heard_at_ms;
+    raft_term exited_term;  /* The leader of that term has exited (suspect.h); 0 = none. */
+    uint64_t elected_at_ms; /* When it last became leader. For status. */
+    uint64_t busy_at_ms;    /* Last time there was something to do; for quiet_after_ms. */
+    struct raft_progress progress[REPLICAS_MAX]; /* Of all members, sorted by id. */
+    size_t progress_count;
+
+    raft_index term_start_index; /* Leader: index of its no-op; reads wait for its commit. */
+    size_t uncommitted_bytes;
+    struct raft_pacing pacing;
+    raft_index history_start; /* See history.h, also for the next. */
+    raft_index replicated_index;
+
+    /* ReadIndex. Rounds are numbered; the number is the context and is never used again, not for a
+     * retry either. A read gets the number of the next round, so it is confirmed by
+     * acknowledgements of heartbeats sent after it arrived. A round is in flight while confirmed <
+     * round. */
+    uint64_t read_context;       /* Largest context given to a caller: <= round + 1. */
+    uint64_t read_round_context; /* Context of the newest round started. */
+    raft_index read_round_index; /* Commit index when that round started. */
+    uint64_t read_confirmed;     /* Largest context confirmed by a quorum ... */
+    raft_index read_ready_index; /* ... and the index it may be served at. */
+    uint64_t read_round_at_ms;   /* When the newest round started. */
+    bool read_round_is_narrow;   /* It has not asked all followers yet. */
+    bool read_ready_pending;     /* A READ effect is due. */
+
+    struct raft_lease lease;
+
+    /* The last tick at which the followers were not storing entries ahead of their leader. */
+    uint64_t kept_up_at_ms;
+    enum raft_step_down step_down; /* Of its last leadership. */
+    node_id transfer_target;
+    node_id preferred_successor; /* Set by the caller; NODE_NONE = the longest log decides. */
+    bool has_applying_follower;  /* Set by the caller: the group must not go quiet. */
+    uint64_t transfer_deadline_ms;
+    bool transfer_sent;
+    bool was_voter;       /* Of the configuration before the entry at configuration_index. */
+    bool quiet;           /* Timers stand still until something wakes it. */
+    bool forced_election; /* The election under way was asked for by TIMEOUT_NOW. */
+    bool is_fenced;       /* raft_quarantine. */
+
+    struct raft_outgoing outbox[RAFT_OUTBOX_MAX];
+    size_t outbox_count;
+    uint64_t dropped_messages; /* For metrics. */
+    bool role_changed;
+};
+
+#endif
