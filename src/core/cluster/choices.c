@@ -53,7 +53,7 @@ const char *cluster_level_text(enum cluster_level level)
     return "unknown";
 }
 
-/* Ignores the case of `text`; a word is lower case. */
+/* Compares `text` with the lower-case `word`, ignoring case. */
 static bool is_word(struct bytes text, const char *word)
 {
     size_t i = 0;

@@ -1,4 +1,5 @@
-/* What can be chosen for a keyspace, with the words that users know. */
+/* The choices that define a keyspace (engine, consistency level and placement), and their
+ * user-visible names. */
 #ifndef Q_CORE_CLUSTER_CHOICES_H
 #define Q_CORE_CLUSTER_CHOICES_H
 
@@ -11,12 +12,13 @@ enum cluster_engine {
     CLUSTER_ENGINE_LEADERLESS /* Each replica takes writes (core/leaderless). */
 };
 
-/* Weakest first is not the order of the numbers: ask cluster_level_is_below. */
+/* Consistency levels. The values are not ordered by strength: compare with
+ * cluster_level_is_below. */
 enum cluster_level {
-    CLUSTER_LEVEL_LINEARIZABLE = 1, /* These two: raft. */
+    CLUSTER_LEVEL_LINEARIZABLE = 1, /* LINEARIZABLE and LOCAL are Raft levels. */
     CLUSTER_LEVEL_LOCAL,
-    CLUSTER_LEVEL_ONE,    /* These four: leaderless. */
-    CLUSTER_LEVEL_CAUSAL, /* This one: raft as well. */
+    CLUSTER_LEVEL_ONE,    /* ONE, CAUSAL, QUORUM and ALL are leaderless levels. */
+    CLUSTER_LEVEL_CAUSAL, /* Also a Raft level. */
     CLUSTER_LEVEL_QUORUM,
     CLUSTER_LEVEL_ALL
 };
@@ -31,15 +33,15 @@ enum cluster_placement {
     CLUSTER_PLACEMENT_RENDEZVOUS
 };
 
-/* Levels of one engine. */
+/* Whether `level` is weaker than `floor`. Both must belong to the same engine. */
 bool cluster_level_is_below(enum cluster_level level, enum cluster_level floor);
 bool cluster_engine_serves(enum cluster_engine engine, enum cluster_level level);
 
-/* "slots", "causal". Static texts, never NULL. */
+/* Each returns the user-visible name, such as "slots" or "causal": a static string, never NULL. */
 const char *cluster_placement_text(enum cluster_placement placement);
 const char *cluster_level_text(enum cluster_level level);
 const char *cluster_engine_text(enum cluster_engine engine);
-/* False when there is none of that name. */
+/* Each returns false if `text` names no value. */
 bool cluster_level_parse(struct bytes text, enum cluster_level *out_level);
 bool cluster_engine_parse(struct bytes text, enum cluster_engine *out_engine);
 bool cluster_placement_parse(struct bytes text, enum cluster_placement *out_placement);

@@ -1,3 +1,5 @@
+/* Rebuilds the cluster map in a new epoch after group 0 has lost a majority of its disks (epoch.h).
+ * A nonce is the random id of a node's data directory. */
 #include "core/cluster/epoch.h"
 
 #include "base/check.h"
@@ -8,7 +10,8 @@ _Static_assert(CLUSTER_KEYSPACES_MAX <= 64, "a set of keyspaces is a uint64_t");
 
 uint64_t cluster_lost_nonce(node_id id)
 {
-    /* A nonce of version 2 has another tag; a random one of version 1 matches once in 2^64. */
+    /* Tagged nonces (version.h) have a different prefix. A random nonce of cluster version 1
+     * collides with probability 2^-64. */
     return UINT64_C(0x4c6f737400000000) | id;
 }
 
@@ -68,7 +71,7 @@ void node_set_read(struct reader *r, struct node_set *out_set)
     }
 }
 
-/* ---- what is left ---- */
+/* ---- survivors ---- */
 
 static size_t count_lost(const struct cluster_members *members, const struct node_set *lost)
 {
@@ -170,7 +173,8 @@ uint64_t cluster_next_epoch(const struct cluster_map *map, const struct node_set
     return cluster_epoch_of(map->version) + 1 + (uint64_t)(rebuilder - map->nodes);
 }
 
-/* They may be given replicas at once, so none of them is joining any more. */
+/* Chooses the voters of group 0 among the survivors. The rebuild may also place new shard groups on
+ * these nodes, so a voter in the joining state is changed to the normal state. */
 static struct cluster_members choose_voters(struct cluster_map *map, const struct node_set *lost)
 {
     struct cluster_members voters = {0};
@@ -220,7 +224,8 @@ static uint64_t keyspaces_to_renew(const struct cluster_map *map,
     return keyspaces;
 }
 
-/* All shards of a keyspace, in order, because group ids ascend with the index. */
+/* Gives new groups to all shards of the given keyspaces, in index order, because group ids must
+ * ascend with the index. */
 static void renew_groups(struct cluster_map *map, uint64_t keyspaces)
 {
     const group_id first_new = map->next_group;
@@ -245,7 +250,8 @@ void cluster_map_rebuild(struct cluster_map *map, const struct node_set *lost, u
     const uint64_t epoch = cluster_next_epoch(map, lost);
     Q_CHECK(epoch <= CLUSTER_EPOCH_MAX);
     map->version = epoch << CLUSTER_EPOCH_SHIFT;
-    /* A map of an earlier epoch may be of another history, so it is never sent a delta. */
+    /* A map of an earlier epoch may have diverged from this one. Raising `forgotten` makes a node
+     * with such a map get the whole map, never a delta. */
     map_edit_forget(map, map->version);
     map->forgotten = map->version;
     for (size_t i = 0; i < map->node_count; i++) {

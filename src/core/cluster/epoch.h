@@ -1,15 +1,15 @@
-/* Map epochs and lost members: how a cluster map is rebuilt when its Raft group has lost a majority
- * of its disks (decision 0048).
+/* Rebuilds the cluster map in a new epoch after its Raft group, group 0, has lost a majority of its
+ * disks (decision 0048).
  *
  * The epoch is the upper part of a map's version, so a rebuilt map is newer than every map of an
- * earlier epoch, including those that only lost nodes have seen. Group 0 begins anew in each epoch,
- * with terms that no earlier one has used.
+ * earlier epoch, including maps that only lost nodes have seen. Group 0 starts afresh in each
+ * epoch, with terms that no earlier epoch has used.
  *
- * A member whose data directory is gone has the lost nonce. No directory has that nonce, so the
- * member's process stops when it sees the map. The member keeps its seats until a successor at its
- * address has taken them over.
+ * A nonce identifies a node's data directory. A member whose directory is gone gets a reserved
+ * "lost" nonce. No directory has that nonce, so the member's process stops when it sees the map.
+ * The member stays in its groups until a new node at its address has replaced it.
  *
- * Pure. The caller owns everything.
+ * The functions are pure, and the caller owns all memory.
  */
 #ifndef Q_CORE_CLUSTER_EPOCH_H
 #define Q_CORE_CLUSTER_EPOCH_H
@@ -26,7 +26,7 @@ static inline uint64_t cluster_epoch_of(uint64_t map_version)
     return map_version >> CLUSTER_EPOCH_SHIFT;
 }
 
-/* The terms of group 0 under this map are not below it, and those of earlier epochs are. */
+/* The lowest term that group 0 may use under this map. All terms of earlier epochs are below it. */
 static inline uint64_t cluster_epoch_term(const struct cluster_map *map)
 {
     return cluster_epoch_of(map->version) << CLUSTER_EPOCH_SHIFT;
@@ -45,23 +45,25 @@ struct node_set {
 };
 
 bool node_set_has(const struct node_set *set, node_id id);
-/* True when it was not in the set before. There must be room. */
+/* Adds `id`, and returns true if it was not in the set before. The set must have room. */
 bool node_set_add(struct node_set *set, node_id id);
 
-/* count u8, ids u32 */
+/* Encoding: a u8 count, then a u32 for each id. */
 #define NODE_SET_ENCODED_MAX (1 + 4 * CLUSTER_NODES_MAX)
 void node_set_write(struct writer *w, const struct node_set *set);
-/* Sets r->failed on too many ids, on NODE_NONE and on an id that is there twice. */
+/* Sets r->failed on too many ids, on NODE_NONE and on a duplicate id. */
 void node_set_read(struct reader *r, struct node_set *out_set);
 
-/* Without the lost nodes, the replicas or the target of that Raft group are no majority. */
+/* Whether the shard's replicas or its target have no majority left without the lost nodes. */
 bool cluster_shard_lacks_quorum(const struct cluster_shard *shard, const struct node_set *lost);
 
-/* The bit of the shard's keyspace in a set of keyspaces: that of its place in the map. */
+/* Returns the bit for the shard's keyspace in a keyspace bit set. Bit i stands for
+ * map->keyspaces[i]. */
 uint64_t cluster_keyspace_bit(const struct cluster_map *map, const struct cluster_shard *shard);
 
-/* A rebuild gives this shard a new, empty group: it is of a Raft keyspace that is not being
- * resharded and is not among `with_data`. */
+/* Whether a rebuild may give the shard a new, empty group. Its keyspace must use Raft, must not be
+ * resharding, and must not be in `with_data`, the bit set (cluster_keyspace_bit) of keyspaces that
+ * hold data. */
 bool cluster_shard_is_renewable(const struct cluster_map *map,
                                 const struct cluster_shard *shard,
                                 uint64_t with_data);
@@ -82,8 +84,10 @@ uint64_t cluster_next_epoch(const struct cluster_map *map, const struct node_set
 bool cluster_maps_have_diverged(const struct cluster_map *a, const struct cluster_map *b);
 
 /* Makes `map` the first map of the next epoch. The lost members get the lost nonce, and survivors
- * become the voters of group 0. A renewable keyspace with a lost replica gets new groups on the
- * survivors. All other shards stay as they are. There must be a rebuilder and a next epoch. */
+ * become the voters of group 0. If a shard passes cluster_shard_is_renewable and has a lost
+ * replica, all shards of its keyspace get new, empty groups on those voters. All other shards stay
+ * as they are. cluster_rebuilder must find a member, and the epoch must be below
+ * CLUSTER_EPOCH_MAX. */
 void cluster_map_rebuild(struct cluster_map *map, const struct node_set *lost, uint64_t with_data);
 
 #endif

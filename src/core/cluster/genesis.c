@@ -13,7 +13,7 @@ struct address_parts {
     uint32_t port;
 };
 
-/* strlen would be a library call that the purity check does not allow; memchr is. */
+/* Uses memchr, because scripts/purity.sh does not allow strlen. */
 struct bytes cluster_address_bytes(const struct cluster_address *address)
 {
     const char *end = memchr(address->text, '\0', sizeof address->text);

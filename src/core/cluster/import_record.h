@@ -1,7 +1,8 @@
-/* The cluster map's record of the last import into a keyspace. Cluster version 4.
+/* The cluster map's record of the last import from another server (the source) into a keyspace.
+ * Available since cluster version 4.
  *
- * It outlives FLUSHDB and is copied into backups, so `quorate export` can tell whether a keyspace
- * may replace a database of the server that it came from.
+ * The record outlives FLUSHDB and is copied into backups. `quorate export` uses it to tell whether
+ * the keyspace may be written back over the source's database.
  */
 #ifndef Q_CORE_CLUSTER_IMPORT_RECORD_H
 #define Q_CORE_CLUSTER_IMPORT_RECORD_H
@@ -17,12 +18,14 @@ enum import_state {
     IMPORT_STATE_MAX = IMPORT_PARTIAL
 };
 
-/* All zero with IMPORT_NONE. */
+/* All fields are zero in state IMPORT_NONE. */
 struct import_record {
-    uint16_t database;     /* The source's database that filled the keyspace. */
-    uint8_t state;         /* An enum import_state. */
-    bool is_all;           /* The import covered every database of the source. */
-    uint32_t write_digest; /* Of the source at the cut-over: cli/import/redis/write_digest.h. */
+    uint16_t database; /* The source's database that filled the keyspace. */
+    uint8_t state;     /* An enum import_state. */
+    bool is_all;       /* The import covered every database of the source. */
+    /* Digest of the source's write counters when clients were switched over to Quorate. It shows
+     * whether the source was written to later (cli/import/redis/write_digest.h). */
+    uint32_t write_digest;
 };
 
 /* The state's name in Q.IMPORT and in JSON. */

@@ -188,7 +188,7 @@ bool cluster_reshard_has_begun(const struct cluster_map *map,
     return false;
 }
 
-/* Of the replicas that a successor has, how many have everything. */
+/* Percentage of the replicas of the keyspace's successor that are filled. */
 static uint32_t filled_percent(const struct cluster_map *map, keyspace_id id)
 {
     const struct cluster_keyspace *successor = cluster_map_successor(map, id);

@@ -1,26 +1,27 @@
-/* The cluster map: who is in the cluster, which keyspaces there are, and where their shards live.
+/* The cluster map: the cluster's nodes and keyspaces, and where their shards live.
  *
  * DESIGN
  *
- * The map is a value. Group 0 replicates commands that change it (core/cluster/change); every other
- * node pulls the newer map from any peer. It says what is wanted, not how to get there: a shard has
- * `replicas`, which are in force, and a `target`, which its leader works towards and then reports
- * as placed. Versions count changes, one each. Every item carries the version in which it was
- * changed last, so the difference between two versions is the items with a larger one.
+ * The map is a value. Group 0 replicates the commands that change it (core/cluster/change); every
+ * other node pulls a newer map from any peer. The map describes the desired state, not the steps
+ * towards it: a shard has `replicas`, which are in force, and a `target`, which its leader works
+ * towards and then reports as placed. Each change increments the version. Every item records in
+ * `changed` the version that last changed it, so the delta since version v consists of the items
+ * with `changed` > v.
  *
- * Ids of nodes, keyspaces and groups are never given twice. So an id below the next one that is not
- * in the map is gone for good; cluster_map_is_gone says so without keeping every id for ever. What
- * went is listed in `gone` until room is needed; `forgotten` is the version up to which the list is
- * incomplete, and a difference from before it is the whole map.
+ * Ids of nodes, keyspaces and groups are never reused. So an id that is below the next free id and
+ * is not in the map has been removed for good; cluster_map_is_gone needs no list for that. For
+ * deltas, removed items are listed in `gone` until room is needed. `forgotten` is the version up to
+ * which that list is incomplete; a delta since an older version is the whole map.
  *
- * Nodes that take the same differences in any grouping hold the same map, byte for byte of its
- * encoding (docs/formats/cluster-map.md).
+ * Nodes that merge the same changes, however these are grouped into deltas, hold maps with
+ * identical encodings (docs/formats/cluster-map.md).
  *
  * OWNERSHIP
  *
- * A struct cluster_map is about 2 MiB, of which an empty one touches little: keep it on the heap,
+ * A struct cluster_map is about 2 MiB, of which an empty map touches little: keep it on the heap,
  * zeroed (version 0 = there is no map). Nothing here allocates. Copy with cluster_map_copy, which
- * copies only what is used. Pointers into a map are good until it is changed.
+ * copies only the used part. Pointers into a map are valid until it is changed.
  */
 #ifndef Q_CORE_CLUSTER_MAP_H
 #define Q_CORE_CLUSTER_MAP_H
@@ -33,7 +34,7 @@
 #include "core/cluster/user.h"
 #include "core/cluster/version.h"
 
-/* A terminated text, zeroed behind its end. */
+/* A NUL-terminated string, padded with zeros. */
 struct cluster_name {
     char text[CLUSTER_NAME_SIZE_MAX];
 };
@@ -41,14 +42,15 @@ struct cluster_name {
 enum cluster_node_state {
     CLUSTER_NODE_JOINING = 1, /* Has its id, holds nothing yet. */
     CLUSTER_NODE_NORMAL,
-    CLUSTER_NODE_DRAINING, /* What it holds is moved away; it stays a member. */
-    CLUSTER_NODE_REMOVING, /* Likewise, and it leaves when it holds nothing. */
+    CLUSTER_NODE_DRAINING, /* Its replicas are moved away; it stays a member. */
+    CLUSTER_NODE_REMOVING, /* Its replicas are moved away, then it leaves the map. */
     CLUSTER_NODE_LEFT      /* Not among map.nodes; its id is never used again. */
 };
 
 enum cluster_listener_kind { CLUSTER_LISTENER_RESP = 1, CLUSTER_LISTENER_HTTP };
 
-/* A door for clients. One name has one kind on all nodes, e.g. "resp", "http", "resp-outside". */
+/* An endpoint for clients. A name, such as "resp", "http" or "resp-outside", has the same kind on
+ * all nodes. */
 struct cluster_listener {
     struct cluster_name name;
     enum cluster_listener_kind kind;
@@ -59,13 +61,13 @@ struct cluster_node {
     node_id id;
     enum cluster_node_state state;
     uint64_t changed;
-    uint64_t nonce; /* Of its data directory; never 0. */
-    /* It runs in the process of the node with that nonce (processes.h); 0 = it is the first cell
-     * of its own. Never changes. */
+    uint64_t nonce; /* Identifies the node's data directory; never 0. */
+    /* With --cells, a process runs several nodes (processes.h). This is the nonce of the process's
+     * first node, or 0 if this node is the first. Never changes. */
     uint64_t first_cell;
-    node_id replaces;    /* This node takes over the replicas of that one, which is removing. */
+    node_id replaces;    /* The removing node whose replicas this node takes over. */
     bool evicts_leaders; /* core/cluster/leadership.h; since cluster version 3. */
-    bool is_given_up;    /* Removing, and named while dead (planner/last_replica.h); version 5. */
+    bool is_given_up;    /* May leave with data loss (planner/last_replica.h); cluster version 5. */
     struct cluster_name zone; /* May be empty: all such nodes are in one zone. */
     struct cluster_address peer;
     uint8_t listener_count;
@@ -74,39 +76,42 @@ struct cluster_node {
 
 struct cluster_keyspace {
     keyspace_id id;
-    uint16_t number; /* For SELECT; CLUSTER_NUMBER_NONE = not to be selected. */
+    uint16_t number; /* For SELECT; CLUSTER_NUMBER_NONE = cannot be selected. */
     struct cluster_name name;
-    uint64_t created; /* Version. */
+    uint64_t created; /* Map version. */
     uint64_t changed;
     enum cluster_engine engine;
     enum cluster_placement placement;
-    enum cluster_level level; /* Of requests that name none; not below floor. */
+    enum cluster_level level; /* Default for requests; not below `floor`. */
     enum cluster_level floor; /* The weakest level a request may ask for. */
-    bool keeps_siblings;      /* Leaderless: of two writes at the same time both stay. */
+    bool keeps_siblings;      /* Leaderless: concurrent writes are all kept. */
     bool is_fully_ordered;    /* A connection's commands keep their order across shards and keys. */
     /* Made by SELECT and never written to: a new keyspace may take its name or number. */
     bool is_provisional;
-    /* With one shard, it has served an atomic operation that several shards would refuse. */
+    /* The keyspace has one shard, and has served an atomic operation that would be refused with
+     * several shards. */
     bool has_cross_slot;
     bool has_legacy_numbers;  /* Scripts get numbers with 17 digits. Cluster version 5. */
     bool refuses_cross_shard; /* Atomic operations stay in one slot. Cluster version 3. */
     uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
-    uint16_t virtual_nodes; /* Ring: tokens of each shard; 0 otherwise. */
+    uint16_t virtual_nodes; /* Ring: tokens per shard; 0 otherwise. */
     uint32_t value_size_max;
     struct import_record import;
-    /* A reshard: the number of shards that it will have (0 = there is none), and the version in
-     * which that began. Until it is over the map has the shards of both numbers. */
+    /* During a reshard, `reshard` is the map version in which it began, and `next_count` the new
+     * number of shards (0 = no reshard). Until it ends, the map holds both the old and the new
+     * shards. */
     uint64_t reshard;
     uint16_t next_count;
-    /* A leaderless keyspace is resharded by a successor: one without a name that is filled beside
-     * it and then gives it its shards (change_successor.c). Of the successor: whose it is, and
-     * since which version that one takes no writes (0 = it does). */
+    /* A leaderless keyspace is resharded through a successor: an unnamed keyspace that is filled
+     * alongside it, and whose shards then replace the old ones (change_successor.c). Only a
+     * successor sets these fields. `succeeds` is the original keyspace, and `sealed` the map
+     * version since which the original refuses writes (0 = it still accepts them). */
     keyspace_id succeeds;
     uint64_t sealed;
-    /* Its present shards took over with that value of `sealed`; 0 = they are the first. Every
-     * replica of them has what was written up to `since`, and what they take is stamped above. */
+    /* `filled` is the `sealed` of the successor that supplied the current shards (0 = none). Their
+     * replicas have all writes up to time `since`, and give new writes later timestamps. */
     uint64_t filled;
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
@@ -121,8 +126,8 @@ struct cluster_split {
     uint8_t bytes[CLUSTER_SPLIT_SIZE_MAX];
 };
 
-/* Distinct nodes; as replicas or a target, of distinct processes. The first one is preferred as
- * leader. */
+/* A list of distinct nodes. In replicas and targets, they are also in distinct processes. The first
+ * node is the preferred leader. */
 struct cluster_members {
     uint8_t count;
     node_id nodes[CLUSTER_REPLICAS_MAX];
@@ -131,22 +136,24 @@ struct cluster_members {
 struct cluster_shard {
     group_id group;
     keyspace_id keyspace; /* KEYSPACE_NONE for group 0. */
-    uint16_t index;       /* Among the shards of its keyspace. Invariant: ids ascend with it. */
+    uint16_t index; /* Position in the keyspace. Invariant: group ids ascend with the index. */
     uint64_t changed;
-    uint64_t epoch; /* From 1; one more with each change of `replicas`. */
+    uint64_t epoch; /* Starts at 1, and increases with each change of `replicas`. */
     struct cluster_members replicas;
     struct cluster_members target;
-    /* Nodes of targets given up in this epoch: they may hold something of the group until the next
-     * placement, and are not to be removed from the cluster before. */
+    /* Nodes of targets that were given up in this epoch. They may hold data of the group until the
+     * next placement, and must not be removed from the cluster before then. */
     struct cluster_members abandoned;
-    /* The replicas of epoch 1, some of which may have left the cluster: every replica of the group,
-     * whenever it is started, begins with these, because members are part of its state. */
+    /* The replicas of epoch 1, some of which may have left the cluster. Every replica, however late
+     * it is created, starts with this membership, because the membership is part of the replicated
+     * state. */
     struct cluster_members first;
     struct cluster_split split; /* Ranges: the first key; empty for index 0. */
-    /* While its keyspace is resharded. It hands over its keys in the order of their hash slots:
-     * those below `passed` were reported to be where they are to be, and more may be. */
-    bool is_giving; /* It has begun, or is about to: there is no way back. */
-    /* Of a successor: bit i stands for replicas.nodes[i], which has everything. */
+    /* During a reshard, a Raft shard migrates its keys in the order of their hash slots. Slots
+     * below `passed` have been reported as migrated; later ones may have been migrated too. */
+    bool is_giving; /* Migration has begun or is about to, and cannot be cancelled. */
+    /* In a successor keyspace this is a bit set instead: bit i means that replicas.nodes[i] is
+     * filled. */
     uint16_t passed;
     node_id pinned_leader; /* core/cluster/leadership.h; since cluster version 3. */
 };
@@ -160,8 +167,8 @@ enum cluster_gone_kind {
 struct cluster_gone {
     enum cluster_gone_kind kind;
     uint32_t id;
-    uint64_t changed; /* Version in which it went. */
-    uint64_t nonce;   /* Of a node: its directory may not join again. 0 otherwise. */
+    uint64_t changed; /* Map version that removed the item. */
+    uint64_t nonce;   /* A removed node's nonce, which may not join again. 0 for other kinds. */
 };
 
 /* Invariants: cluster_map_is_valid. Arrays ascend by id, `gone` by version, `users` by name. */
@@ -169,7 +176,7 @@ struct cluster_map {
     uint64_t cluster_id;
     uint64_t version;
     uint64_t forgotten;
-    uint16_t cluster_version; /* At which the cluster is finalized (version.h); never decreases. */
+    uint16_t cluster_version; /* The finalized version (version.h); never decreases. */
     node_id next_node;
     keyspace_id next_keyspace;
     group_id next_group;
@@ -179,7 +186,7 @@ struct cluster_map {
     size_t shard_count;
     size_t gone_count;
     size_t user_count;
-    uint64_t users_changed; /* The version in which any did last; 0 = never. */
+    uint64_t users_changed; /* Map version of the last change to any user; 0 = never. */
     struct cluster_keyspace keyspaces[CLUSTER_KEYSPACES_MAX];
     struct cluster_gone gone[CLUSTER_GONE_MAX];
     struct cluster_node nodes[CLUSTER_NODES_MAX];
@@ -187,22 +194,25 @@ struct cluster_map {
     struct cluster_user users[CLUSTER_USERS_MAX];
 };
 
-/* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
+/* Encoded size of the largest whole map. A delta of one change is about 100 bytes to 2 KiB. */
 #define CLUSTER_MAP_ENCODED_MAX ((size_t)2281 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
- * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on
- * every node. shard_count in 1..CLUSTER_SHARDS_MAX, replication in 1..CLUSTER_REPLICAS_MAX. */
+ * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. Every node
+ * computes the same map. shard_count in 1..CLUSTER_SHARDS_MAX, replication in
+ * 1..CLUSTER_REPLICAS_MAX. */
 void cluster_map_from_genesis(struct cluster_map *map,
                               const struct cluster_genesis *genesis,
                               uint16_t shard_count,
                               uint8_t replication);
 
-/* True when all invariants hold; `map->version` may not be 0. For tests, and for what came in. */
+/* Whether all invariants hold; a map of version 0 is invalid. Used by tests and on received
+ * maps. */
 bool cluster_map_is_valid(const struct cluster_map *map);
 void cluster_map_copy(struct cluster_map *to, const struct cluster_map *from);
 
-/* Lookups: NULL when it is not in the map. O(log n), by name and number O(keyspaces). */
+/* Lookups return NULL if the item is not in the map. They take O(log n), or O(keyspaces) by name
+ * and number. */
 const struct cluster_node *cluster_map_node(const struct cluster_map *map, node_id id);
 const struct cluster_node *cluster_map_node_by_nonce(const struct cluster_map *map, uint64_t nonce);
 const struct cluster_node *cluster_map_node_by_peer(const struct cluster_map *map,
@@ -212,64 +222,68 @@ const struct cluster_keyspace *cluster_map_keyspace_by_number(const struct clust
                                                               uint16_t number);
 const struct cluster_keyspace *cluster_map_keyspace_by_name(const struct cluster_map *map,
                                                             struct bytes name);
-/* The one that is to take over from that keyspace. */
+/* Returns the successor that is to take over from keyspace `id` in a leaderless reshard. */
 const struct cluster_keyspace *cluster_map_successor(const struct cluster_map *map, keyspace_id id);
-/* Group 0 included. */
+/* Also finds group 0. */
 const struct cluster_shard *cluster_map_shard(const struct cluster_map *map, group_id group);
-/* The address of a node's listener of that name; NULL when it has none. */
+/* Returns the node's listener of that name, or NULL. */
 const struct cluster_listener *cluster_node_listener(const struct cluster_node *node,
                                                      struct bytes name);
 
-/* True when the cluster had it and never will again: its data may be deleted. False also for ids
- * that this version does not know yet. */
+/* Whether the node, keyspace or shard was removed for good, so that its data may be deleted. False
+ * for ids that this map version does not know yet. */
 bool cluster_map_is_gone(const struct cluster_map *map, enum cluster_gone_kind kind, uint32_t id);
 
-/* Groups, group 0 included, that have the node among their replicas, their target or what was
- * given up. O(shards). */
+/* Counts the groups, including group 0, that list the node as replica, target or abandoned.
+ * O(shards). */
 size_t cluster_map_node_load(const struct cluster_map *map, node_id id);
-/* Processes that may be given a replica of a group: those with a normal node. */
+/* Counts the processes that may be given a replica: those with a node in the normal state. */
 size_t cluster_map_normal_count(const struct cluster_map *map);
-/* Shards that the map has of it: more than shard_count while it grows. */
+/* Number of the keyspace's shards in the map. It exceeds shard_count while a Raft keyspace
+ * grows. */
 size_t cluster_keyspace_shards(const struct cluster_keyspace *keyspace);
-/* Of a reshard that is under way: whether keys may have moved, and how many of a hundred have, as
- * was reported. */
+/* Progress of a running reshard: whether any key may have moved, and the percentage reported as
+ * moved. */
 bool cluster_reshard_has_begun(const struct cluster_map *map,
                                const struct cluster_keyspace *keyspace);
 uint32_t cluster_reshard_percent(const struct cluster_map *map,
                                  const struct cluster_keyspace *keyspace);
-/* The replicas that each shard of the keyspace is to have; CLUSTER_RF_ALL is worked out, and
- * CLUSTER_RF_GIVEN is as many as any of its shards has. */
+/* Returns the number of replicas that each shard should have. CLUSTER_RF_ALL is resolved from the
+ * number of processes, and CLUSTER_RF_GIVEN to the size of the keyspace's largest target. */
 size_t cluster_map_replication(const struct cluster_map *map, const struct cluster_keyspace *of);
 
-/* The voters of group 0: 1 with up to two nodes, 3 with up to four, and otherwise 5. */
+/* The number of voters that group 0 should have: 1 with up to two nodes, 3 with up to four, and
+ * otherwise 5. */
 size_t cluster_voters_wanted(size_t nodes);
 
 bool cluster_members_have(const struct cluster_members *members, node_id node);
-/* The same nodes, in whatever order. */
+/* Whether both lists have the same nodes, in any order. */
 bool cluster_members_same(const struct cluster_members *a, const struct cluster_members *b);
-/* Its target is another set of nodes than its replicas, or something was given up. */
+/* Whether the shard's target differs from its replicas as a set, or it has abandoned nodes. */
 bool cluster_shard_is_moving(const struct cluster_shard *shard);
 bool cluster_shard_is_leaderless(const struct cluster_map *map, const struct cluster_shard *shard);
 
-/* Q_OK; Q_EINVAL unless it is [A-Za-z0-9._-]{0,63} and does not begin with '.' or '-'. */
+/* Returns Q_EINVAL unless `text` matches [A-Za-z0-9._-]{0,63} and does not begin with '.' or
+ * '-'. */
 int cluster_name_set(struct cluster_name *name, struct bytes text);
 struct bytes cluster_name_bytes(const struct cluster_name *name);
 
-/* Words for users: "draining". Static, never NULL. */
+/* Returns the user-visible name, such as "draining": a static string, never NULL. */
 const char *cluster_node_state_text(enum cluster_node_state state);
 
-/* What changed after version `since`, or the whole map when that is 0, or so long ago that not all
- * that went since is known, or not a version of this map. At most CLUSTER_MAP_ENCODED_MAX bytes. */
+/* Encodes the changes after version `since`. Encodes the whole map if `since` is 0, older than
+ * `forgotten`, or newer than the map. Writes at most CLUSTER_MAP_ENCODED_MAX bytes. */
 void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct writer *w);
 
-/* Takes a delta in. `scratch` is memory for one map, whose contents are lost.
- *
- * Q_OK: the map is now at least at the delta's version (one that is not newer changes nothing).
- * Q_EAGAIN: it begins after this map's version; ask for one since map->version.
- * Q_EINVAL: it is of another cluster (a map with cluster_id 0 is of none yet, and takes any).
- * Q_EPROTO: malformed, or what it makes is no valid map. In all but Q_OK nothing has changed. */
+/* Merges a delta into the map. `scratch` is memory for one map, and is overwritten. On failure the
+ * map is unchanged. Returns:
+ * - Q_OK: the map is at least at the delta's version. A delta that is not newer changes nothing.
+ * - Q_EAGAIN: the delta begins after the map's version; ask for a delta since map->version.
+ * - Q_EINVAL: the delta is from another cluster. A map with cluster_id 0 accepts any cluster.
+ * - Q_EPROTO: the delta is malformed, or the result would be an invalid map. */
 int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluster_map *scratch);
 
-/* Cluster and version of an encoded delta, without the rest. False when it is too short. */
+/* Reads only the cluster id and version of an encoded delta. Returns false if its header is
+ * truncated or malformed. */
 bool cluster_map_peek(struct bytes delta, uint64_t *out_cluster_id, uint64_t *out_version);
 #endif

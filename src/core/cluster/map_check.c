@@ -1,4 +1,4 @@
-/* The invariants of a cluster map, looked at one by one. */
+/* Checks the invariants of a cluster map. */
 #include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
 #include "core/cluster/placement.h"
@@ -9,9 +9,10 @@ static bool name_is_in_use(const struct cluster_name *name)
     return name->text[0] != '\0';
 }
 
-/* Ids ascend, and no nonce and no address is there twice, but for the address of a node that this
- * one replaces or that is lost; since cluster version 3, of any removing one. Quadratic, of at most
- * 128 nodes. */
+/* Whether nodes[at] has a higher id than all nodes before it, and a nonce and address that none of
+ * them has. It may share the address of a node that it replaces or whose data directory is lost
+ * (epoch.h), and since cluster version 3 of any node that is being removed. Quadratic overall, for
+ * at most 128 nodes. */
 static bool node_is_new(const struct cluster_map *map, size_t at)
 {
     const struct cluster_node *node = &map->nodes[at];
@@ -97,8 +98,9 @@ static bool reshard_is_valid(const struct cluster_keyspace *keyspace)
            keyspace->reshard <= keyspace->changed && placement_fits(&next);
 }
 
-/* Whoever has no name is the successor of one that is leaderless and resharded, and has the number
- * of shards that it is to have. */
+/* Checks the rules for a successor: the temporary keyspace whose shards replace those of a
+ * leaderless keyspace in a reshard. Only a successor has no name. It must belong to a leaderless
+ * keyspace that is being resharded, and have that reshard's new number of shards. */
 static bool succession_is_valid(const struct cluster_map *map,
                                 const struct cluster_keyspace *keyspace)
 {
@@ -144,7 +146,7 @@ static bool members_are_valid(const struct cluster_map *map, const struct cluste
     return true;
 }
 
-/* Distinct nodes that are, or were, of the cluster. */
+/* The shard's first replicas must be distinct nodes that are or were members. */
 static bool first_is_valid(const struct cluster_map *map, const struct cluster_shard *shard)
 {
     const struct cluster_members *first = &shard->first;
@@ -180,10 +182,10 @@ static struct bytes split_of(const struct cluster_shard *shard)
     return bytes_of(shard->split.bytes, shard->split.size);
 }
 
-/* The shards of one keyspace as they are met, in order of index. */
+/* State per keyspace while its shards are visited in index order. */
 struct row {
     const struct cluster_shard *last;
-    const struct cluster_shard *highest; /* Ranges: the one with the highest first key. */
+    const struct cluster_shard *highest; /* Ranges: the shard with the highest first key. */
 };
 
 static bool label_is_valid(const struct cluster_map *map, const struct cluster_shard *shard)
@@ -198,10 +200,10 @@ static bool label_is_valid(const struct cluster_map *map, const struct cluster_s
     return shard->split.size <= 1;
 }
 
-/* The first range begins with the empty key, no two with the same one, and only a label is a split
- * besides. Mostly they ascend; one that came later, into the middle, is compared with all before
- * it.
- */
+/* With placement by ranges, a shard's `split` is its first key. The first range begins with the
+ * empty key, and no two ranges begin with the same key. Other placements leave `split` empty,
+ * except that rendezvous hashing stores the shard's label there. Splits usually ascend; a split
+ * that was later added in the middle is compared with all splits before it. */
 static bool split_is_valid(const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace,
                            const struct cluster_shard *shard,
@@ -226,7 +228,7 @@ static bool split_is_valid(const struct cluster_map *map,
     return true;
 }
 
-/* What a shard says of a reshard fits what its keyspace says. */
+/* Whether the shard's reshard progress (`is_giving`, `passed`) is consistent with its keyspace. */
 static bool passing_is_valid(const struct cluster_keyspace *keyspace,
                              const struct cluster_shard *shard)
 {
@@ -272,7 +274,8 @@ static bool gone_is_valid(const struct cluster_map *map)
     uint64_t before = map->forgotten;
     for (size_t i = 0; i < map->gone_count; i++) {
         const struct cluster_gone *gone = &map->gone[i];
-        /* Several may go in one version, but none in one that is forgotten. */
+        /* Several items may be removed in one version. Removals up to version `forgotten` must have
+         * been dropped from the list. */
         if (gone->changed < before || gone->changed <= map->forgotten ||
             gone->changed > map->version || gone->kind < CLUSTER_GONE_NODE ||
             gone->kind > CLUSTER_GONE_SHARD || !cluster_map_is_gone(map, gone->kind, gone->id)) {

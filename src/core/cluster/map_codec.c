@@ -1,4 +1,4 @@
-/* Encoding of the cluster map: deltas, and what takes them in. docs/formats/cluster-map.md. */
+/* Encodes, decodes and merges deltas of the cluster map (docs/formats/cluster-map.md). */
 #include "core/cluster/map_codec.h"
 
 #include "base/check.h"
@@ -9,23 +9,23 @@
 #include "core/cluster/placement.h"
 
 #define DELTA_FORMAT 3
-/* The same with all users at its end: written only when one of them has changed. */
+/* DELTA_FORMAT followed by all users. Written only if a user has changed. */
 #define DELTA_FORMAT_USERS 4
-/* Added to either from cluster version 2 on: that version follows. */
+/* Flag in the format number, since cluster version 2: the cluster version follows. */
 #define HAS_CLUSTER_VERSION 0x100
-/* Added to the number of a node's listeners: the nonce of its first cell follows. */
+/* Flag in a node's listener count: the node's `first_cell` follows. */
 #define HAS_FIRST_CELL 0x80
-/* Added to a node's state; since cluster version 3. */
+/* Flags in a node's state byte; since cluster version 3. */
 #define EVICTS_LEADERS 0x80U
 #define GIVEN_UP       0x40U
 /* Flags of a shard. */
 #define SHARD_IS_GIVING 1U
-#define SHARD_IS_PINNED 2U /* Since cluster version 3: the node follows. */
+#define SHARD_IS_PINNED 2U /* Since cluster version 3: the pinned node's id follows. */
 
-/* What stands before the items. */
+/* The header of a delta. */
 struct head {
     uint64_t cluster_id;
-    uint64_t since; /* 0 = whole. */
+    uint64_t since; /* 0 = the whole map. */
     uint64_t version;
     uint64_t forgotten;
     node_id next_node;
@@ -77,13 +77,13 @@ static void write_node(struct writer *w, const struct cluster_node *node)
     map_write_places(w, node);
 }
 
-/* A leaderless keyspace that keeps siblings. */
+/* Engine value of a leaderless keyspace that keeps siblings. */
 #define ENGINE_WITH_SIBLINGS 3
 /* Added to the engine of a keyspace with full order; since cluster version 2. */
 #define ENGINE_FULL_ORDER 3
 /* Added to the engine: the leader zone follows; since cluster version 4. */
 #define ENGINE_LEADER_ZONE 0x80
-/* Likewise: the present and the next prefix rules follow. */
+/* Added to the engine: the current and the next prefix rules follow. */
 #define ENGINE_PREFIXES 0x40
 /* Added to the engine for has_legacy_numbers; since cluster version 5. */
 #define ENGINE_LEGACY_NUMBERS 0x20
@@ -216,7 +216,7 @@ static void write_head(struct writer *w, const struct cluster_map *map, uint64_t
     write_u32(w, map->next_group);
 }
 
-/* Lists of items begin with their number, which is known last. */
+/* A list begins with its item count. This reserves the count, and end_list fills it in. */
 static size_t begin_list(struct writer *w)
 {
     write_u16(w, 0);
@@ -503,11 +503,11 @@ bool cluster_map_peek(struct bytes delta, uint64_t *out_cluster_id, uint64_t *ou
     return true;
 }
 
-/* --- Taking in -------------------------------------------------------------------------------- */
+/* --- Merging ---------------------------------------------------------------------------------- */
 
-/* Reads a list of items into the map. False when an item is malformed or finds no room. What went
- * up to version `known` is listed already: a delta may begin before the version of the map that it
- * meets, e.g. when two answers to one question come. */
+/* Merges the list of removed items. Returns false if an item is malformed or there is no room.
+ * Removals up to version `known` are skipped, because the map already has them: a delta may begin
+ * before the map's version, for example if one request is answered twice. */
 static bool merge_gone(struct cluster_map *map, uint64_t known, struct reader *r)
 {
     const size_t count = read_u16(r);
@@ -598,14 +598,15 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
     map->next_keyspace = head->next_keyspace;
     map->next_group = head->next_group;
     read_shard(r, &map->root);
-    /* Before the new ones come in, so that there is room for them. */
+    /* First drop the removals up to version `forgotten` from the `gone` list, to make room for new
+     * ones. */
     map_edit_forget(map, head->forgotten);
     return merge_gone(map, known, r) && merge_nodes(map, r) && merge_keyspaces(map, r) &&
            merge_shards(map, r) && (!head->has_users || replace_users(map, r)) && reader_is_done(r);
 }
 
-/* Ids are never given twice, so what is given next never goes back. Only a rebuilt map may lack
- * changes of the earlier epoch: those that no survivor had seen. */
+/* Whether an id counter has decreased, which is invalid because ids are never reused. Only a map
+ * rebuilt in a new epoch may lack earlier changes: those that no survivor had seen. */
 static bool goes_back(const struct cluster_map *map, const struct cluster_map *next)
 {
     return cluster_epoch_of(next->version) == cluster_epoch_of(map->version) &&

@@ -1,13 +1,11 @@
-/* Parts of encodings that deltas of the map and commands that change it have in common.
- *
- * Readers set r->failed on anything malformed. docs/formats/cluster-map.md.
- */
+/* Encodings that are shared by map deltas and by the commands that change the map
+ * (docs/formats/cluster-map.md). Readers set r->failed on malformed input. */
 #ifndef Q_CORE_CLUSTER_MAP_CODEC_H
 #define Q_CORE_CLUSTER_MAP_CODEC_H
 
 #include "core/cluster/map.h"
 
-/* Zone, peer address and listeners; reading needs a zeroed node. */
+/* Encode and decode a node's zone, peer address and listeners. The reader needs a zeroed node. */
 void map_write_places(struct writer *w, const struct cluster_node *node);
 void map_read_places(struct reader *r, struct cluster_node *out_node);
 
@@ -18,7 +16,7 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace);
 void map_write_members(struct writer *w, const struct cluster_members *members);
 void map_read_members(struct reader *r, struct cluster_members *out_members);
 
-/* A byte that must be in [1, last], so that no value outside an enum is ever made. */
+/* Reads an enum value from one byte. Fails the reader unless the value is in [1, last]. */
 int map_read_choice(struct reader *r, int last);
 
 #endif

@@ -1,4 +1,5 @@
-/* The initial cluster map, derived from map 1. */
+/* Builds the initial cluster map from the genesis record of the founding nodes (map 1,
+ * genesis.h). */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/map_edit.h"
@@ -21,8 +22,9 @@ static void add_nodes(struct cluster_map *map, const struct cluster_genesis *gen
     }
 }
 
-/* The founders' version if they all have the same, else version 1 (core/cluster/version.h). A
- * vacant seat has no founder. */
+/* A founder's nonce (the id of its data directory) includes the cluster version of its program
+ * (core/cluster/version.h). Returns that version if all founders agree, else version 1. Placeholder
+ * nonces of absent nodes are ignored. */
 static uint16_t founding_version(const struct cluster_genesis *genesis)
 {
     uint16_t version = 0;

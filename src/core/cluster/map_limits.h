@@ -6,30 +6,31 @@
 
 #include <stdint.h>
 
-/* Limits, with their reasons; docs/reference/limits.md. A node is about 1.5 KiB, a shard 230. */
+/* docs/reference/limits.md explains the limits. A node takes about 1.5 KiB, a shard 230 bytes. */
 #define CLUSTER_KEYSPACES_MAX 64
-/* Of a node: two doors, each seen from inside and from outside. */
+/* Per node: RESP and HTTP, each with an internal and an external address. */
 #define CLUSTER_LISTENERS_MAX 4
-/* What went and is still listed, so that those who are that far behind need not take the whole. */
+/* Removed items that stay listed, so that a lagging node can get a delta instead of the whole
+ * map. */
 #define CLUSTER_GONE_MAX      256
 #define CLUSTER_NAME_SIZE_MAX 64 /* With its terminator. */
-/* A split point of ranges; every shard has room for one. */
+/* Longest split point in placement by ranges. Every shard has room for one. */
 #define CLUSTER_SPLIT_SIZE_MAX 63
-/* For SELECT. */
+/* Highest keyspace number for SELECT. */
 #define CLUSTER_NUMBER_MAX 9999
 
 typedef uint32_t keyspace_id;
 #define KEYSPACE_NONE ((keyspace_id)0)
 
-/* The group that replicates the map; shards of keys come after it. */
+/* Group 0 replicates the map. Data shards have the ids after it. */
 #define CLUSTER_GROUP_ROOT  ((group_id)0)
 #define CLUSTER_GROUP_FIRST ((group_id)1)
 
 #define CLUSTER_NUMBER_NONE UINT16_MAX
 /* A replication factor: every node holds a replica, up to CLUSTER_REPLICAS_MAX. */
 #define CLUSTER_RF_ALL 0xff
-/* Likewise: whoever made the keyspace says where the replicas of each shard are, and how many. The
- * planner moves only those of nodes that leave. */
+/* A replication factor: the keyspace's creator chooses the number and location of each shard's
+ * replicas. The planner moves replicas only off nodes that leave. */
 #define CLUSTER_RF_GIVEN 0xfe
 
 #endif

@@ -1,3 +1,6 @@
+/* Builds and searches the tables that map a key to its shard (placement.h). A table divides the
+ * space of points, such as hash slots or positions on a ring, into ranges that each belong to one
+ * shard. */
 #include "core/cluster/placement.h"
 
 #include "base/check.h"
@@ -79,13 +82,13 @@ struct slot_run {
     uint16_t length;
 };
 
-/* The parts of the lent memory, those with the strictest alignment first. */
+/* Byte offsets of the arrays in the caller's memory, strictest alignment first. */
 struct layout {
-    size_t lengths; /* Ring: of each token's arc. */
-    size_t shares;  /* Ring: of each shard. */
+    size_t lengths; /* Ring: length of each token's arc. */
+    size_t shares;  /* Ring: total arc length of each shard. */
     size_t groups;
-    size_t counts; /* Ring: a heap of shards; slots: what each may still keep. */
-    size_t runs;   /* Slots. */
+    size_t counts; /* Ring: a heap of shards. Slots: how many slots each shard may still keep. */
+    size_t runs;   /* Slots: the slot_run array. */
     size_t prefixes;
     size_t splits;
     size_t end;
@@ -94,7 +97,7 @@ struct layout {
 static struct layout layout_of(const struct cluster_keyspace *keyspace)
 {
     const size_t shards = keyspace->shard_count;
-    /* Slots begin with first_count shards, whatever comes of them. */
+    /* A slot table is derived from first_count shards, even if fewer remain. */
     const size_t most = shards > keyspace->first_count ? shards : keyspace->first_count;
     const size_t points = points_max(keyspace);
     const bool is_ring = keyspace->placement == CLUSTER_PLACEMENT_RING;
@@ -116,7 +119,7 @@ size_t placement_size(const struct cluster_keyspace *keyspace)
     return layout_of(keyspace).end;
 }
 
-/* What is under way while a table is made; all in the lent memory. */
+/* Working state while a table is built. The arrays are in the caller's memory. */
 struct build {
     struct placement *placement;
     const struct cluster_keyspace *keyspace;
@@ -127,7 +130,7 @@ struct build {
     struct slot_run *runs;
 };
 
-/* Appends a stretch, or lengthens the last one when it is of the same shard. */
+/* Appends a range, unless the last range belongs to the same shard and so simply continues. */
 static void add_point(struct build *build, uint64_t start, uint32_t index)
 {
     struct placement *placement = build->placement;
@@ -141,7 +144,8 @@ static void add_point(struct build *build, uint64_t start, uint32_t index)
 
 /* --- Slots ------------------------------------------------------------------------------------ */
 
-/* An even share of the slots: the first shards get one more where it does not come out. */
+/* Number of slots of shard `index` in an even division. The first shards get the remainder, one
+ * slot each. */
 static uint16_t slots_of(size_t shards, size_t index)
 {
     Q_CHECK(shards > 0);
@@ -171,7 +175,8 @@ static uint16_t limit_run(struct build *build, size_t slot, uint16_t length)
     return run->length;
 }
 
-/* Shard number `shards` comes: each gives the last ones of what it has too many. */
+/* Adds the shard with index `shards`. Each existing shard gives up its last slots, down to its new
+ * share. */
 static void slots_grow(struct build *build, size_t shards)
 {
     for (size_t i = 0; i < shards; i++) {
@@ -187,7 +192,8 @@ static void slots_grow(struct build *build, size_t shards)
     }
 }
 
-/* The last of `shards` goes: the others take what they lack, in long stretches. */
+/* Removes the last of `shards` shards. The others take its slots, in long runs, up to their new
+ * share. */
 static void slots_shrink(struct build *build, size_t shards)
 {
     size_t taker = 0;
@@ -223,13 +229,14 @@ static void build_slots(struct build *build)
 
 /* --- Ring ------------------------------------------------------------------------------------- */
 
-/* Which of two shards has more to give; of equals the one with the lower index. */
+/* Whether shard `a` has a larger share than `b`. The lower index wins a tie. */
 static bool gives_first(const struct build *build, uint16_t a, uint16_t b)
 {
     return build->shares[a] != build->shares[b] ? build->shares[a] > build->shares[b] : a < b;
 }
 
-/* The heap of shards in `counts`: the one at `at` may have less than those below it. */
+/* Restores the max-heap of shards in `counts` after the share of the shard at `at` has
+ * decreased. */
 static void heap_sink(struct build *build, size_t count, size_t at)
 {
     for (;;) {
@@ -273,9 +280,9 @@ static size_t largest_arc(const struct build *build, size_t shard)
     return best;
 }
 
-/* Shard number `shards` comes: `virtual_nodes` times it gets the end of the largest arc of whoever
- * has most. That arc is longer than what is cut from it: the share of that shard is above the
- * average of all, and its largest arc above the average of its own. */
+/* Adds the shard with index `shards`. Each of its tokens takes the end of the largest arc of the
+ * shard with the largest share. That arc is longer than the piece cut from it, because that shard's
+ * share is above the average share, and its largest arc above its average arc. */
 static void ring_grow(struct build *build, size_t shards)
 {
     const size_t tokens = build->keyspace->virtual_nodes;
@@ -336,7 +343,7 @@ static void build_ring(struct build *build)
     const size_t tokens = build->keyspace->virtual_nodes;
     const size_t shards = build->keyspace->shard_count;
     struct placement_point *points = build->placement->points;
-    /* The first shard has all, in equal arcs; the last arc takes what division leaves. */
+    /* Shard 0 starts with the whole ring, in equal arcs. The last arc takes the remainder. */
     const uint64_t length = PLACEMENT_RING_SIZE / tokens;
     for (size_t i = 0; i < tokens; i++) {
         points[i] = (struct placement_point){.start = i * length};
@@ -355,7 +362,8 @@ static void build_ring(struct build *build)
 
 /* --- Ranges ----------------------------------------------------------------------------------- */
 
-/* Splits are there by index, mostly in order: later ones may lie between earlier ones. */
+/* Sorts the splits, which are given by shard index. Insertion sort suits them, because only splits
+ * that were added later are out of order. */
 static void build_ranges(struct build *build)
 {
     struct placement *placement = build->placement;
@@ -401,7 +409,7 @@ static bool find_shards(struct build *build, const struct cluster_map *map)
     return build->placement->splits == NULL || found == keyspace->shard_count;
 }
 
-/* Divides the lent memory. */
+/* Divides the caller's memory into the arrays of a build. */
 static struct build divide_memory(struct placement *placement,
                                   const struct cluster_keyspace *keyspace,
                                   void *memory)
@@ -473,7 +481,7 @@ void placement_build_alone(struct placement *placement,
     build_table(&build);
 }
 
-/* The number of points of the whole table. */
+/* The size of the point space: a key's point is below this number. */
 static uint64_t point_count(const struct placement *placement)
 {
     switch (placement->kind) {
@@ -528,7 +536,7 @@ void placement_blend(struct placement *placement,
 
 /* --- Routing ---------------------------------------------------------------------------------- */
 
-/* The place of the last split that is not behind the key. */
+/* Returns the index of the last split that is less than or equal to the key. */
 static uint64_t range_of_key(const struct placement *placement, struct bytes key)
 {
     size_t low = 0;

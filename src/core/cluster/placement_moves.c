@@ -1,4 +1,4 @@
-/* Which keys move between two placements of one keyspace (placement.h). */
+/* Computes which keys move between two placements of one keyspace (placement.h). */
 #include "base/check.h"
 #include "core/cluster/placement.h"
 
@@ -19,7 +19,7 @@ static uint64_t greatest_divisor(uint64_t a, uint64_t b)
     return a;
 }
 
-/* Of slots and rings: walks through both tables from point `at` on. */
+/* placement_takers for slots and rings: walks both tables over the points [at, end). */
 static void takers_of_points(const struct placement *before,
                              const struct placement *after,
                              uint32_t index,
@@ -67,7 +67,7 @@ static bool has_label(const struct placement *placement, uint16_t label)
     return false;
 }
 
-/* Rendezvous: a key leaves a label that stays only for a new one. */
+/* Rendezvous: if the shard's label remains, its keys can move only to new labels. */
 static void takers_of_labels(const struct placement *before,
                              const struct placement *after,
                              uint16_t index,
@@ -81,7 +81,8 @@ static void takers_of_labels(const struct placement *before,
     }
 }
 
-/* A prefix has keys in every slot. A new rule gathers them, and a dropped one spreads them. */
+/* The keys of a prefix are spread over all slots. A new rule gathers them in one shard, and
+ * dropping a rule spreads them over all shards. */
 static void takers_of_prefixes(const struct placement *before,
                                const struct placement *after,
                                uint32_t index,
@@ -120,7 +121,8 @@ void placement_takers(const struct placement *before,
         takers_of_points(before, after, index, 0, PLACEMENT_RING_SIZE, takes);
         break;
     case CLUSTER_PLACEMENT_MOD: {
-        /* There is a number with both remainders when they agree modulo the greatest divisor. */
+        /* Keys can move from shard `index` to shard i exactly if the two indexes are equal modulo
+         * the greatest common divisor of the shard counts. */
         const uint64_t divisor = greatest_divisor(before->shard_count, after->shard_count);
         for (uint32_t i = 0; i < after->shard_count; i++) {
             takes[i] = takes[i] || i % divisor == index % divisor;
@@ -135,8 +137,9 @@ void placement_takers(const struct placement *before,
     }
 }
 
-/* A hash stays where it is when both remainders are equal: of `shared * larger / divisor` hashes in
- * a row, those are the first `smaller` ones. */
+/* A key stays if its hash has the same remainder for both shard counts. Of each lcm(before, after)
+ * consecutive hashes, only the first min(before, after) do, which is the fraction divisor /
+ * larger. */
 static uint32_t moved_by_mod(uint64_t before, uint64_t after)
 {
     const uint64_t larger = before > after ? before : after;
@@ -170,7 +173,7 @@ bool placement_moved(const struct placement *before,
         j += end == end_after;
         at = end;
     }
-    /* A ring has 2^63 points; in 43 bits its parts can be multiplied. */
+    /* A ring has 2^63 points. Reduce to 43 bits, so that the multiplication cannot overflow. */
     const unsigned shift = whole == PLACEMENT_RING_SIZE ? 20 : 0;
     *out_millionths = (uint32_t)((moved >> shift) * MILLION / (whole >> shift));
     return true;

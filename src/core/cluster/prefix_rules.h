@@ -1,13 +1,19 @@
-/* Prefix rules of a keyspace that is placed by slots: a key without a hash tag that begins with a
- * listed prefix belongs to the shard of the prefix's slot. It is still stored, listed and moved by
- * its own slot (docs/decisions/0129). Since cluster version 4. Pure. */
+/* Prefix rules keep related keys in one shard of a keyspace that is placed by hash slots.
+ *
+ * A key that has no hash tag and begins with a listed prefix belongs to the shard that owns the
+ * hash slot of the prefix itself. The rule changes only the key's shard. The key's own slot,
+ * computed from the whole key, still determines its storage key, its position in a SCAN, and the
+ * batch in which a reshard migrates it to another shard (docs/decisions/0129).
+ *
+ * Available since cluster version 4. The functions are pure.
+ */
 #ifndef Q_CORE_CLUSTER_PREFIX_RULES_H
 #define Q_CORE_CLUSTER_PREFIX_RULES_H
 
 #include "base/cursor.h"
 
 #define PREFIX_SIZE_MAX 63
-/* Of all prefixes, with one more byte for each. Routing compares a key with all of them. */
+/* Total size of all prefixes, plus one byte for each. Routing compares a key with all of them. */
 #define PREFIX_RULES_SIZE_MAX 510
 
 /* Zeroed = none. Invariant: the prefixes ascend, and none begins with another. */
@@ -16,12 +22,14 @@ struct prefix_rules {
     uint8_t bytes[PREFIX_RULES_SIZE_MAX]; /* For each prefix its size u8 and its text. */
 };
 
-/* A prefix replaces the longer ones that begin with it. False, and nothing has changed, unless it
- * fits and is 1 to PREFIX_SIZE_MAX characters of printable ASCII without '{'. */
+/* Adds a prefix, replacing any longer prefixes that begin with it. Returns false, without a change,
+ * if there is no room or the prefix is not 1 to PREFIX_SIZE_MAX printable ASCII characters without
+ * '{'. */
 bool prefix_rules_add(struct prefix_rules *rules, struct bytes prefix);
 /* Iterates from *at = 0. The prefix is borrowed from the rules. */
 bool prefix_rules_next(const struct prefix_rules *rules, size_t *at, struct bytes *out_prefix);
-/* The prefix that places the key; empty if none does. `rules` may be NULL. */
+/* Returns the listed prefix that `key` begins with. Returns empty bytes if there is none, or if the
+ * key has a hash tag. `rules` may be NULL. */
 struct bytes prefix_rules_match(const struct prefix_rules *rules, struct bytes key);
 bool prefix_rules_equal(const struct prefix_rules *a, const struct prefix_rules *b);
 

@@ -43,7 +43,8 @@ bool cluster_members_are_apart(const struct cluster_map *map, const struct clust
     return true;
 }
 
-/* A first cell is a member before the others of its process, so only these look back. */
+/* Whether a node before nodes[place] has already been counted for the same process. The first node
+ * of a process joins before its other nodes, so it needs no search. */
 static bool is_counted_already(const struct cluster_map *map, const bool *counts, size_t place)
 {
     const struct cluster_node *node = &map->nodes[place];

@@ -7,7 +7,7 @@ enum { FLAG_ENABLED = 1, FLAG_ANY_PASSWORD = 2, FLAG_PREHASHED = 4 };
 
 _Static_assert(USER_NAME_SIZE == CLUSTER_NAME_SIZE_MAX, "a valid name fits");
 
-/* Otherwise it is like the name of a keyspace. */
+/* A user name follows the rules for keyspace names, but may also contain '@', '+' and ':'. */
 bool cluster_user_name_is_valid(struct bytes name)
 {
     uint8_t plain[USER_NAME_SIZE];
@@ -58,7 +58,7 @@ static void read_into(struct reader *r, void *out, size_t size)
     }
 }
 
-/* `out` is zeroed. */
+/* `out` must be zeroed. */
 static void read_text(struct reader *r, char *out, size_t room)
 {
     const size_t size = read_u16(r);

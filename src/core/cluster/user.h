@@ -1,7 +1,7 @@
-/* A user as the cluster map keeps it: what proves who it is, and its rules.
+/* A user as the cluster map stores it: credentials and access rules.
  *
- * Rules are texts here. What they allow is the business of the front (front/acl), so that applying
- * an entry never depends on which commands a version of the program knows.
+ * The rules are stored as text and interpreted only by the front end (front/acl), so that applying
+ * a log entry never depends on which commands a release knows.
  */
 #ifndef Q_CORE_CLUSTER_USER_H
 #define Q_CORE_CLUSTER_USER_H
@@ -9,21 +9,22 @@
 #include "base/cursor.h"
 #include "core/cluster/choices.h"
 
-/* Users are applications and roles, not people; all of them travel with each change of one. */
+/* Users are applications and roles, not people. The limit is low because a change to one user sends
+ * all users to the other nodes. */
 #define CLUSTER_USERS_MAX 64
-/* An old and a new one while clients change over, and as many to spare. */
+/* Room for an old and a new password during a rotation, and two spares. */
 #define USER_PASSWORDS_MAX 4
-/* These two with their terminators. */
+/* Both sizes include the terminator. */
 #define USER_NAME_SIZE  64
 #define USER_RULES_SIZE 8192
-/* The same before cluster version 4. */
+/* The limit on rules before cluster version 4. */
 #define USER_RULES_SIZE_3 512
 
 struct password_salt {
     uint8_t bytes[16];
-    uint32_t iterations; /* Of PBKDF2-HMAC-SHA256; 1 to INT32_MAX. */
-    /* 1: the input of PBKDF2 is the password's SHA-256 in hex, which is all that Redis keeps of it.
-     * A number, because salts are compared as bytes. Cluster version 3. */
+    uint32_t iterations; /* PBKDF2-HMAC-SHA256 iterations; 1 to INT32_MAX. */
+    /* 1 if the input of PBKDF2 is the password's SHA-256 in hex, which is all that Redis stores.
+     * Not a bool, because salts are compared with memcmp. Since cluster version 3. */
     uint32_t is_prehashed;
 };
 
@@ -36,8 +37,8 @@ struct cluster_user {
     bool is_enabled;
     bool takes_any_password;
     uint8_t password_count;
-    enum cluster_level level; /* Of requests that name none; 0 = the keyspace's. */
-    /* One for all its passwords, so that a login costs one hash however many it has. */
+    enum cluster_level level; /* Default for the user's requests; 0 = the keyspace's default. */
+    /* Shared by all the user's passwords, so that a login costs only one hash. */
     struct password_salt salt;
     struct password_hash passwords[USER_PASSWORDS_MAX];
     char keys[USER_RULES_SIZE];     /* "~a:* ~b" */
@@ -48,7 +49,7 @@ struct cluster_user {
     "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - @ + : and begins with neither . nor -"
 
 bool cluster_user_name_is_valid(struct bytes name);
-/* Its name has one of @ + :, which needs cluster version 3. */
+/* Whether the user's name contains '@', '+' or ':', which needs cluster version 3. */
 bool cluster_user_has_extended_name(const struct cluster_user *user);
 bool cluster_user_equal(const struct cluster_user *a, const struct cluster_user *b);
 

@@ -4,9 +4,10 @@
  * every member supports the new one (docs/decisions/0039-cluster-versions.md).
  *
  * A new cluster starts at its founders' version if they all run one release, and else at version 1.
- * They agree on nothing but each other's nonces, so a nonce carries a tag for the version of the
- * program that drew it. Every release reads a tag that it does not know as version 1, so all
- * founders compute the same version. Release 0.1.0 draws its nonces at random, without a tag.
+ * Founders exchange only their nonces (the random ids of their data directories), so a nonce
+ * carries a tag for the version of the program that drew it. Every release reads a tag that it does
+ * not know as version 1, so all founders compute the same version. Release 0.1.0 draws its nonces
+ * at random, without a tag.
  *
  * Pure.
  */

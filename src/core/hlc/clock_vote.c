@@ -13,7 +13,7 @@ static int64_t end_of(struct clock_sample sample, bool is_late)
     return sample.offset_ms + (is_late ? sample.round_trip_ms : 0);
 }
 
-/* The smallest end that at least half of all are not after. */
+/* Returns the lower median of the intervals' early ends, or of their late ends with `is_late`. */
 static int64_t median_end(const struct clock_sample *samples, size_t count, bool is_late)
 {
     int64_t median_ms = INT64_MAX;

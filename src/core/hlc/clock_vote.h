@@ -11,7 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Clocks that differ by no more agree. NTP stays within some 10 ms, virtual machines within 100. */
+/* Clocks that differ by at most this much agree. NTP keeps clocks within about 10 ms, or 100 ms on
+ * virtual machines. */
 #define CLOCK_TOLERANCE_MS 250
 
 /* The clock's offset lies in [offset_ms, offset_ms + round_trip_ms]. */
@@ -23,8 +24,9 @@ struct clock_sample {
 /* Whether the sampled clock may be within CLOCK_TOLERANCE_MS of that offset. */
 bool clock_sample_agrees(struct clock_sample sample, int64_t offset_ms);
 
-/* The median of `count` > 0 samples, of both ends separately. Of an even number the earlier one: a
- * time that is too late deletes keys, one that is too early only keeps them longer. */
+/* Returns the median of `count` > 0 samples, computed separately for both ends of their intervals.
+ * With an even count it takes the earlier value: a time that is too late expires keys early, while
+ * one that is too early only keeps them longer. */
 struct clock_sample clock_vote_median(const struct clock_sample *samples, size_t count);
 
 #endif

@@ -1,11 +1,13 @@
-/* The rule by which a replica accepts an empty copy (node/leaderless/storage/expired_values.h).
+/* The rule by which a leaderless replica accepts an empty copy: a write without a value that
+ * replaces an expired string (node/leaderless/storage/expired_values.h).
  *
- * An empty copy stands for an expired string, whose dot is its stamp. Its own dot is much later, so
- * it can arrive after the tombstone of a deletion of that string was purged. If it were stored,
- * the increments that followed the deletion would expire with it.
+ * Every write has an id, its dot (version.h). An empty copy also carries the expired string's dot,
+ * as its stamp. Its own dot is much later, so it can arrive after the string was deleted and that
+ * tombstone was purged. If it were stored then, the increments that followed the deletion would
+ * expire with it.
  *
- * So a replica that holds no string of the key tests the copy's stamp against V as well as its dot
- * (version.h). The copy is then refused wherever a late duplicate of the string would be.
+ * So a replica that holds no string for the key tests both the copy's stamp and its dot against its
+ * version vector V. The copy is then refused wherever a late duplicate of the string would be.
  */
 #ifndef Q_CORE_LEADERLESS_EMPTY_COPY_H
 #define Q_CORE_LEADERLESS_EMPTY_COPY_H
@@ -18,7 +20,8 @@ static inline bool version_is_empty_copy(const struct version *version)
     return version->stamp.hlc != 0 && version->expires != 0 && version->expires < version->dot.hlc;
 }
 
-/* Whether a replica with that V, which holds no string of the key, has had this version. */
+/* Whether a replica whose V is `applied`, and which holds no string for the key, has already
+ * applied this version. */
 static inline bool version_was_applied(const struct version *version, const struct vector *applied)
 {
     return vector_covers(applied, version->dot) ||

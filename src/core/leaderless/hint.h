@@ -1,8 +1,8 @@
 /* Hinted handoff: the encoding of hints, and the rule for accepting one.
  *
- * A hint is a write as its origin logged it, and the replicas that have not confirmed it. Only
- * plain values are hinted: the record of a merged value is a delta, which is correct only in the
- * order of its origin's stream.
+ * A hint keeps a leaderless write for replicas that missed it. It holds the write as its origin
+ * logged it, and the replicas that have not confirmed it. Only plain values are hinted: the record
+ * of a CRDT is a delta, which is correct only in the order of its origin's stream.
  *
  * BYTES, little endian
  *
@@ -22,7 +22,7 @@
 
 struct hint {
     group_id group;
-    uint64_t map_version; /* Under which the targets are replicas. */
+    uint64_t map_version; /* The map version in which the targets are replicas. */
     size_t target_count;  /* 1 to REPLICAS_MAX, all different. */
     node_id targets[REPLICAS_MAX];
     struct bytes record; /* Borrowed. */
@@ -42,9 +42,10 @@ void hint_batch_write(struct writer *w, const struct hint_batch *batch);
 /* Reads to the end of the input. Sets r->failed when any part is malformed. */
 void hint_batch_read(struct reader *r, struct hint_batch *out_batch);
 
-/* Whether a replica with the vector `applied` and that stable time should log the hinted write.
- * It should not if it has had the write, or if the origin has left the shard: such an origin does
- * not hold back the stable time, so a newer deletion of the key may have been purged. */
+/* Whether a replica with version vector `applied` and stable time `stable` should log the hinted
+ * write. It should not if it has already applied the write, or if the write's origin has left the
+ * shard. Such an origin does not hold back the stable time, so a newer tombstone of the key may
+ * have been purged. */
 bool hint_is_needed(struct dot dot,
                     const struct vector *applied,
                     hlc_time stable,

@@ -48,7 +48,7 @@ bool holders_suffice(const struct holders *holders, enum leaderless_level level,
         next_of += holders->members[i].is_next;
         next += is_in && holders->members[i].is_next;
     }
-    /* A single replica must be a present one, because a joining one is incomplete. */
+    /* At `one` and `causal` only a current replica counts, because a joining one is incomplete. */
     const bool is_one = level == LEADERLESS_ONE || level == LEADERLESS_CAUSAL;
     return now_of > 0 && is_enough(level, now, now_of) &&
            (is_one || next_of == 0 || is_enough(level, next, next_of));

@@ -1,8 +1,9 @@
-/* The nodes that hold a shard, and how many of them a request needs.
+/* The replicas ("holders") of a leaderless shard, and how many of them a request needs at each
+ * level.
  *
- * During a move a shard has two sets of replicas, `now` and `next`. A majority of one could miss a
- * majority of the other, so a quorum is a majority of each. Quorums are strict: no other node
- * stands in for a replica.
+ * During a move a shard has two sets of replicas, `now` and `next`. A majority of one set need not
+ * overlap a majority of the other, so a quorum is a majority of each. Quorums are strict: no other
+ * node stands in for a replica.
  *
  * The node builds the list from the cluster map and its failure detector, nearest first. Rounds
  * (read_round.h, write_round.h) ask in that order.
@@ -12,7 +13,7 @@
 
 #include "core/leaderless/vector.h"
 
-/* What a request asks for; docs/internals/leaderless.md. */
+/* A request's consistency level; docs/internals/leaderless.md. */
 enum leaderless_level {
     LEADERLESS_ONE,    /* One replica, whatever it has. */
     LEADERLESS_CAUSAL, /* One replica that has what the client's token depends on. */
@@ -22,25 +23,26 @@ enum leaderless_level {
 
 struct holder {
     node_id node;
-    origin_id origin; /* The origin of its writes. */
+    origin_id origin; /* The id under which this replica writes. */
     bool is_now;
-    bool is_next; /* Of the set that is to replace the present one. */
-    bool is_live; /* Heard lately, as far as this node knows. */
+    bool is_next; /* In the set that is to replace the current one. */
+    bool is_live; /* This node has heard from it recently. */
 };
 
 struct holders {
-    uint64_t map_version; /* The cluster map that names them. */
+    uint64_t map_version; /* Version of the cluster map that the list comes from. */
     hlc_time stable;      /* Every write up to here is on every replica; 0 = not known. */
     size_t count;
     struct holder members[REPLICAS_MAX];
 };
 
-/* Where a node is among the members; count when it is none. */
+/* Returns the node's index in `members`, or `count` if it is not a holder. */
 size_t holders_place(const struct holders *holders, node_id node);
 bool holders_has_origin(const struct holders *holders, origin_id origin);
-/* Bit i of `places` stands for members[i]. */
+/* Whether the members in the bit set `places` are enough for `level`. Bit i stands for
+ * members[i]. */
 bool holders_suffice(const struct holders *holders, enum leaderless_level level, uint32_t places);
-/* The members that are live. */
+/* Returns the live members as a bit set. */
 uint32_t holders_live(const struct holders *holders);
 
 #endif

@@ -1,3 +1,6 @@
+/* The replication state of one leaderless replica (leaderless.h). Each origin (writing replica) has
+ * a stream of operations. The version vector V, `applied`, says up to which time each stream is
+ * applied here; its floor covers all origins. */
 #include "core/leaderless/leaderless.h"
 
 #include "base/check.h"
@@ -59,11 +62,12 @@ void leaderless_recovered(struct leaderless *leaderless,
     for (size_t i = 0; i < leaderless->applied.count; i++) {
         struct dot *entry = &leaderless->applied.entries[i];
         struct leaderless_origin *origin = &leaderless->origins[i];
-        /* Own writes win over all that is here, and nothing was ever written above the ceiling. */
+        /* New own writes must win over all stored writes. No own write was ever stamped above the
+         * ceiling. */
         hlc_observe(&clock->hlc, entry->hlc);
         Q_CHECK(entry->origin != self || entry->hlc <= clock->ceiling ||
                 entry->hlc == leaderless->applied.floor);
-        /* Above the newest stamp, and below what is stamped after a crash. */
+        /* Not below any earlier own write, and below every stamp issued after a crash. */
         const hlc_time newest = clock->hlc.last < clock->ceiling ? clock->hlc.last : clock->ceiling;
         const hlc_time time = entry->origin == self ? newest : stable;
         entry->hlc = time > entry->hlc ? time : entry->hlc;
@@ -164,9 +168,9 @@ static void skip_to_dot(struct leaderless *leaderless, struct dot dot)
     (void)vector_raise(&leaderless->applied, dot);
 }
 
-/* The writes of an earlier replica on this node come with the first state, and are in no stream
- * here. A stream that began before them would tell a peer that there were none. Writes up to the
- * floor are on every peer. */
+/* Writes of an earlier replica on this node arrive with the first state transfer, and are in no
+ * stream here. So the own stream must start after them, or it would tell a peer that there were
+ * none. Writes up to the floor are on every peer. */
 static void skip_earlier_writes(struct leaderless *leaderless, const struct vector *to)
 {
     const hlc_time earlier = vector_time(to, leaderless->self);
@@ -217,7 +221,7 @@ void leaderless_applied(struct leaderless *leaderless, struct dot dot)
     }
     const struct leaderless_origin *origin = origin_of(leaderless, dot.origin);
     Q_CHECK(dot.hlc <= origin->logged);
-    /* Behind the last operation there are only beats. */
+    /* After the last operation come only heartbeats, so V can advance to `accepted`. */
     const hlc_time time = dot.hlc == origin->logged ? origin->accepted : dot.hlc;
     (void)vector_raise(&leaderless->applied, (struct dot){time, dot.origin});
 }
@@ -309,7 +313,7 @@ bool leaderless_is_overdue(struct leaderless *leaderless, struct dot write, uint
 {
     const size_t place = vector_place(&leaderless->applied, write.origin);
     if (place == leaderless->applied.count) {
-        return true; /* Nothing at all has come from there. */
+        return true; /* Nothing has ever arrived from that origin. */
     }
     struct leaderless_origin *origin = &leaderless->origins[place];
     if (write.hlc <= origin->accepted) {
@@ -340,8 +344,8 @@ struct origin_stream *leaderless_stream(struct leaderless *leaderless, origin_id
     return &origin_of(leaderless, origin)->stream;
 }
 
-/* Every peer has the stable operations, even if its report is late. That does not hold for beats: a
- * restart forgets them, and a replica that leaves makes no later one. */
+/* Every peer has the stable operations, even if its report is late. That does not hold for
+ * heartbeats: a restart forgets them, and a leaving replica sends no later one. */
 static void assume_delivered(struct leaderless *leaderless, hlc_time last_operation)
 {
     for (size_t i = 0; i < leaderless->peer_count; i++) {

@@ -2,27 +2,27 @@
  * sends.
  *
  * Every replica accepts writes, so there is no common log whose index could say what a peer lacks.
- * Sending each write once would not survive a lost message or a restart. Instead, each origin's
- * writes form a stream in timestamp order (origin_stream.h), and the version vector V says how far
- * the replica is in each. version.h decides what a write does to its key, and replica_life.h how
- * replicas join and leave.
+ * Sending each write once would not survive a lost message or a restart. Instead, the writes of
+ * each origin (the replica that accepted them) form a stream in timestamp order (origin_stream.h),
+ * and the version vector V says how far this replica is in each stream. Streams travel in time
+ * ranges. version.h decides what a write does to its key, and replica_life.h how replicas join and
+ * leave.
  *
  * An operation is applied only when it is durable here (decision 0005). So V, `applied`, covers
- * only durable writes, and answers, reports and streams that rest on it can leave at once.
- * `accepted` runs ahead of V, so that a stream need not wait for the disk.
+ * only durable writes, and answers, reports and streams based on V can be sent at once. `accepted`
+ * runs ahead of V, so that a stream need not wait for the disk.
+ *   own write -> leaderless_write -+
+ *                                  +-> log -> engine, with V -> leaderless_applied -> peers, rounds
+ *   range -----> leaderless_take --+
  *
- *   own write ─> leaderless_write ─┐
- *                                  ├─> log ─> engine, with V ─> leaderless_applied ─> peers, rounds
- *   stretch ───> leaderless_take ──┘
- *
- * Heartbeats are not logged. After a crash, V falls back to each origin's last operation, which
- * loses no write. The replica's own entry becomes the clock's ceiling, because all its later writes
- * are above that.
+ * A heartbeat is a range without writes, and is not logged. After a crash, V falls back to each
+ * origin's last operation, which loses no write. The replica's own entry becomes the clock's
+ * ceiling (origin_clock.h), because all its later writes are above that.
  *
  * The caller logs and applies operations in order, with V and the data in one batch. Read repairs
- * take the same path, but leave V alone. It sends its own stream to each peer (leaderless_push),
- * and other origins' streams to peers that lack them (leaderless_relay). It owns the struct, the
- * rings of the streams and the payloads.
+ * take the same path, but leave V alone. The caller sends the replica's own stream to each peer
+ * (leaderless_push), and other origins' streams to peers that lack them (leaderless_relay). The
+ * caller owns the struct, the streams' ring buffers and the payloads.
  */
 #ifndef Q_CORE_LEADERLESS_LEADERLESS_H
 #define Q_CORE_LEADERLESS_LEADERLESS_H
@@ -31,49 +31,51 @@
 #include "core/leaderless/holders.h"
 #include "core/leaderless/origin_stream.h"
 
-/* Without progress for so long, what a peer lacks is sent again: some round trips with a slow sync.
- */
+/* If a peer makes no progress for this long, what it lacks is sent again. Allows for a few round
+ * trips with a slow sync. */
 #define LEADERLESS_RESEND_MS 100
-/* A write that others have should have come from its origin by then. */
+/* A write that peers already have should arrive from its origin within this time. */
 #define LEADERLESS_OVERDUE_MS 2000
-/* A peer may report less than before, because reports can be late and a restart forgets heartbeats.
- * The lower value is believed after so many reports in a row, over so long a time. */
+/* A peer may report less progress than before, because reports can be late and a restart forgets
+ * heartbeats. The lower value is believed only after this many consecutive reports that span this
+ * much time. */
 #define LEADERLESS_RESET_REPORTS 3
 #define LEADERLESS_RESET_MS      1000
-/* Stretches under way to a peer: 64 MiB of 1 MiB each, if it does not answer. */
+/* Most unacknowledged ranges per peer. At 1 MiB each, that is 64 MiB. */
 #define LEADERLESS_WINDOW 64
 
 struct leaderless_origin {
-    hlc_time accepted; /* Everything up to here is applied or on its way through the log ... */
-    /* ... and this is the last operation among it. After a state transfer it is only an upper
-     * bound, which V covers: a vector does not tell writes from heartbeats. */
+    hlc_time accepted; /* All writes up to this time are applied or being logged. */
+    /* Time of the last operation up to `accepted`. After a state transfer it is only an upper
+     * bound, which V covers, because a vector does not tell writes from heartbeats. */
     hlc_time logged;
-    hlc_time written; /* The last one that came as an operation since the start; 0 = none did. */
-    hlc_time awaited; /* A write that peers have and this replica lacks, ... */
-    uint64_t awaited_since_ms; /* ... since then. */
+    hlc_time written;          /* Time of the last operation accepted since startup; 0 = none. */
+    hlc_time awaited;          /* Time of a write that peers have and this replica lacks. */
+    uint64_t awaited_since_ms; /* When this replica noticed that. */
     struct origin_stream stream;
 };
 
 /* Where a peer is in this replica's own stream. */
 struct leaderless_peer {
     node_id node;
-    uint32_t under_way; /* Stretches. */
-    hlc_time has;       /* The most it has reported, unless it has begun anew. */
+    uint32_t under_way; /* Unacknowledged ranges. */
+    hlc_time has;       /* The highest time that the peer has reported, unless it has restarted. */
     hlc_time sent;
-    uint64_t sent_at_ms;   /* The oldest unacknowledged stretch was sent by then. */
+    uint64_t sent_at_ms;   /* The oldest unacknowledged range was sent no later than this. */
     uint64_t resend_at_ms; /* The caller may postpone it. */
-    uint32_t less_count;   /* Reports of less than that since the last one that was none. */
-    bool is_heard;         /* It has reported; before that nothing is sent. */
+    uint32_t less_count;   /* Consecutive reports below `has`. */
+    bool is_heard;         /* The peer has reported; nothing is sent to it before that. */
     uint64_t less_since_ms;
-    uint64_t gone_at_ms;    /* The caller's: it is not told before that its stream is gone. */
-    uint64_t relayed_at_ms; /* The caller's: when other origins' writes were last sent. */
+    /* For the caller: earliest time to tell the peer that the stream is trimmed. */
+    uint64_t gone_at_ms;
+    uint64_t relayed_at_ms; /* For the caller: when other origins' writes were last relayed. */
 };
 
 struct leaderless {
     group_id shard;
     origin_id self;
     struct vector applied;                        /* V. Durable. */
-    struct leaderless_origin origins[VECTOR_MAX]; /* In the places of `applied`. */
+    struct leaderless_origin origins[VECTOR_MAX]; /* Indexed like applied.entries. */
     size_t peer_count;
     struct leaderless_peer peers[REPLICAS_MAX];
 };
@@ -81,41 +83,43 @@ struct leaderless {
 /* ---- start ---- */
 
 void leaderless_init(struct leaderless *leaderless, group_id shard);
-/* Adds an origin whose operations up to `start`, the last one that the log does not hold any more,
- * are in the state. Returns its stream, empty and without a ring, or NULL when there is no room. */
+/* Adds an origin. Its operations up to `start` are in the stored state and no longer in the log.
+ * Returns its stream, empty and without a ring buffer, or NULL if there is no room. */
 struct origin_stream *leaderless_add_origin(struct leaderless *leaderless,
                                             origin_id origin,
                                             hlc_time start);
-/* An operation found in the log, in order. The stream has room. */
+/* Replays an operation from the log. Call in log order; the stream must have room. */
 void leaderless_recover(struct leaderless *leaderless,
                         origin_id origin,
                         const struct origin_operation *operation);
-/* Ends recovery. The replica writes as `self`, an origin that was added. `stable` is the logged
- * stable time, up to which it has every origin's writes. */
+/* Ends the replay of the log. The replica writes as `self`, an origin that was added. `stable` is
+ * the logged stable time, up to which the replica has every origin's writes. */
 void leaderless_recovered(struct leaderless *leaderless,
                           struct origin_clock *clock,
                           origin_id self,
                           hlc_time stable);
-/* The other replicas, from the cluster map. Forgets nothing of those that remain. */
+/* Sets the other replicas from the cluster map. Peers that remain keep their state. */
 void leaderless_set_peers(struct leaderless *leaderless,
                           const struct holders *holders,
                           node_id self);
 
 /* ---- events ---- */
 
-/* An own operation, stamped by the clock just now, in the order of stamps: log it. */
+/* Accepts an own operation that the clock has just stamped. Call in timestamp order, and then log
+ * the operation. */
 void leaderless_write(struct leaderless *leaderless, const struct origin_operation *operation);
 
 enum leaderless_taken {
     LEADERLESS_TAKEN,          /* Log operations[out_new ...]; there may be none. */
     LEADERLESS_KNOWN,          /* Nothing new. */
-    LEADERLESS_GAP,            /* Something before it is missing: it will come again. */
-    LEADERLESS_AHEAD,          /* From the future, by this clock. */
+    LEADERLESS_GAP,            /* Earlier writes are missing; the range will be sent again. */
+    LEADERLESS_AHEAD,          /* Too far in the future for this node's clock. */
     LEADERLESS_FULL,           /* The stream needs a larger ring first. */
     LEADERLESS_UNKNOWN_ORIGIN, /* The origin was not added. */
 };
 
-/* A stretch (valid) from the origin or from any replica. */
+/* Offers a valid range of an origin's stream, received from the origin or relayed by another
+ * replica. */
 enum leaderless_taken leaderless_take(struct leaderless *leaderless,
                                       struct origin_clock *clock,
                                       uint64_t wall_ms,
@@ -123,25 +127,25 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
                                       const struct origin_operation *operations,
                                       size_t *out_new);
 
-/* The state, durable, has everything that a replica with the vector `to` had: state transfer has
- * come to its end. Streams that lack operations before that begin anew there. */
+/* Call when a state transfer has ended and is durable, so that the state covers the vector `to`.
+ * Streams that are behind `to` restart there. */
 void leaderless_jump(struct leaderless *leaderless, const struct vector *to);
 
-/* Whether that origin has departed, and the floor of V covers its entry. */
+/* Whether origins[place] is spent: it has left the shard, and the floor of V covers its entry. */
 bool leaderless_is_spent(const struct leaderless *leaderless,
                          size_t place,
                          const struct holders *holders);
 /* Frees the entry of a spent origin. Returns its ring for the caller to free. */
 struct origin_operation *leaderless_drop_origin(struct leaderless *leaderless, size_t place);
 
-/* An operation is in the state, durably, with V. */
+/* Call when an operation has been applied and is durable. Advances V. */
 void leaderless_applied(struct leaderless *leaderless, struct dot dot);
 
-/* Nothing will be written here up to `time`, a stamp of the clock. Without effect while own
- * operations are under way: they tell the time themselves. */
+/* Promises that this replica makes no more writes up to `time`, a stamp of its clock. Has no effect
+ * while own operations are pending, because they advance the stream themselves. */
 void leaderless_heartbeat(struct leaderless *leaderless, hlc_time time);
 
-/* A peer says how far it is in this replica's stream: its V[self]. */
+/* Handles a peer's report of its position in this replica's stream, which is its V[self]. */
 void leaderless_reported(struct leaderless *leaderless,
                          node_id node,
                          hlc_time has,
@@ -149,8 +153,8 @@ void leaderless_reported(struct leaderless *leaderless,
 
 /* ---- what is to be sent ---- */
 
-/* The next stretch of the own stream for peers[place]. Call it until it returns
- * ORIGIN_LOOKUP_NOTHING, after each event and when time has moved. */
+/* Finds the next range of the own stream to send to peers[place]. After each event and tick, call
+ * it until it returns ORIGIN_LOOKUP_NOTHING. */
 enum origin_lookup leaderless_push(struct leaderless *leaderless,
                                    size_t place,
                                    uint64_t now_ms,
@@ -159,7 +163,7 @@ enum origin_lookup leaderless_push(struct leaderless *leaderless,
 /* Notes that a peer has `write`. True when its origin should have delivered it by now: a link can
  * fail in one direction, so that the origin still seems live. */
 bool leaderless_is_overdue(struct leaderless *leaderless, struct dot write, uint64_t now_ms);
-/* The next stretch of any origin's stream, for a peer that reported V[origin] = `has`. */
+/* Finds the next range of any origin's stream for a peer that reported V[origin] = `has`. */
 enum origin_lookup leaderless_relay(const struct leaderless *leaderless,
                                     origin_id origin,
                                     hlc_time has,

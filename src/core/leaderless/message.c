@@ -1,26 +1,28 @@
-/* Bytes of what leaderless replicas say, little endian.
- *
+/* Encodes and decodes the messages between leaderless replicas. Numbers are little endian, and
+ * sizes below are in bytes.
  *   kind 1 | map version 8 | then
- *
- *   STRETCH    origin 4, prev 8, until 8, count 4, operations: size 4 and record each
+ *   RANGE      origin 4, prev 8, until 8, count 4, operations: size 4 and record each
  *   REPORT     asks 1, done 1, written 8, V
  *   STABLE     low 8, stable 8, due 8
  *   CONFIRM    request 8, dot, key size 4, key, record or nothing: the rest
- *   CONFIRMED  request 8, dot, newest dot, and the byte 1 when the key has parts
+ *   CONFIRMED  request 8, dot, newest dot, and the byte 1 if has_parts
  *   ASK        request 8, number 4, asks 1, key size 4, key, record or nothing: the rest
  *   ANSWER     request 8, number 4, V, record or nothing: the rest
  *   GONE
  *   FETCH      number 4, other 4, place 8, V
- *   STATE      number 4, other 4, done 1, all live 1, place 8, next 8, V, count 4, records: size 4
- * and record each
+ *   STATE      number 4, other 4, done 1, all live 1, place 8, next 8, V, count 4,
+ *              records: size 4 and record each
  *   COMPARE    number 4, asks 1, place 8, next 8, low 8, hash 8
  *   COMPARED   number 4, done 1, next 8, V, count 4, records: size 4 and record each
- *   APPLIED    receipts: time 8, flags 1 (1: the newest dot follows, 2: the key has parts) each
+ *   APPLIED    receipts: time 8, flags 1 (1: the newest dot follows, 2: has_parts) each
  *
- * A STRETCH with `asks` has the kind byte 14.
- * A FETCH or STATE with `since` has the kind byte 15 or 16, and before its other fields:
- * request 8, sequence 4, asks 1, since as a V.
- * A dot is origin 4, hlc 8; V is its floor 8, count 1 and as many dots.
+ * A RANGE with `asks` has the kind byte 14.
+ *
+ * A FETCH or STATE with `since` has the kind byte 15 or 16, and before its other fields: request 8,
+ * sequence 4, asks 1, since as a V.
+ *
+ * A dot (a write's id) is origin 4, hlc 8. V (a version vector) is floor 8, count 1 and that many
+ * dots.
  */
 #include "core/leaderless/message.h"
 
@@ -89,7 +91,7 @@ struct vector leaderless_since_decode(struct bytes since)
     return vector;
 }
 
-/* COMPARE. */
+/* Writes the fields of a COMPARE. */
 static void write_question(const struct leaderless_message *message, struct writer *w)
 {
     write_u32(w, message->number);
@@ -100,7 +102,7 @@ static void write_question(const struct leaderless_message *message, struct writ
     write_u64(w, message->hash);
 }
 
-/* COMPARED. */
+/* Writes the fields of a COMPARED. */
 static void write_comparison(const struct leaderless_message *message, struct writer *w)
 {
     write_u32(w, message->number);
@@ -231,7 +233,7 @@ bool leaderless_receipt_next(struct reader *r, struct leaderless_receipt *out_re
     return true;
 }
 
-/* The rest of the input: at least one receipt. */
+/* Reads the rest of the input, which must hold at least one receipt. */
 static struct bytes read_receipts(struct reader *r)
 {
     const struct bytes in = read_bytes(r, reader_left(r));
@@ -245,7 +247,7 @@ static struct bytes read_receipts(struct reader *r)
     return in;
 }
 
-/* 0 or 1: one message has one form. */
+/* Accepts only 0 or 1, so that each message has exactly one encoding. */
 static bool read_flag(struct reader *r)
 {
     const uint8_t flag = read_u8(r);
@@ -270,7 +272,7 @@ static struct bytes read_record(struct reader *r, bool may_be_head)
     return in;
 }
 
-/* A whole record and its dot. */
+/* Reads a whole record, and takes the operation's time from it. */
 static struct origin_operation read_operation(struct reader *r)
 {
     const struct bytes payload = read_sized(r);
@@ -282,7 +284,7 @@ static struct origin_operation read_operation(struct reader *r)
     return (struct origin_operation){record.version.dot.hlc, payload};
 }
 
-/* Q_OK also when the reader has failed. */
+/* Returns Q_ETOOBIG or Q_OK. Malformed input is reported through r->failed. */
 static int read_origin_range(struct reader *r,
                              struct origin_range *out_range,
                              struct origin_operation *out_operations,
@@ -310,7 +312,7 @@ static int read_origin_range(struct reader *r,
     return Q_OK;
 }
 
-/* As read_origin_range. */
+/* Reports errors like read_origin_range. */
 static int read_records(struct reader *r,
                         size_t *out_count,
                         struct origin_operation *out_records,
@@ -337,7 +339,7 @@ static void read_question(struct reader *r, struct leaderless_message *message)
     message->hash = read_u64(r);
 }
 
-/* Everything but STRETCH, and the records of STATE and COMPARED. */
+/* Reads all fields except those of a RANGE and the records of STATE and COMPARED. */
 static void read_fields(struct reader *r, struct leaderless_message *message)
 {
     switch (message->kind) {

@@ -54,7 +54,7 @@ void origin_stream_trim(struct origin_stream *stream, hlc_time upto)
     }
 }
 
-/* How many operations are at or before a time. */
+/* Counts the operations at or before `time`. */
 static size_t count_upto(const struct origin_stream *stream, hlc_time time)
 {
     size_t low = 0;

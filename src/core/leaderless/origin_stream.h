@@ -1,16 +1,17 @@
-/* One origin's writes to one shard, in order, as a replica keeps them for its peers.
+/* The stream of writes that one origin (a writing replica) has made to one shard, in order, as a
+ * replica keeps it for its peers.
  *
  * Peers miss writes while they are down or cut off. A queue for each peer would store every write
  * several times, and would be lost with the origin. A stream is stored once, and a peer's position
- * in it is that peer's V[origin], which it reports anyway.
+ * in it is that peer's version vector entry V[origin], which it reports anyway.
  *
- * A message is a *stretch*: all operations of the origin in (prev, until]. A replica accepts it
- * only if it has everything up to `prev`. So loss, duplication and reordering are harmless, and any
- * replica can relay another's stream. A stretch without operations is a heartbeat. `prev` is the
- * previous operation, not the end of the previous stretch, so a lost heartbeat leaves no gap.
+ * A message is a *range*: all operations of the origin in (prev, until]. A replica accepts it only
+ * if it has everything up to `prev`. So loss, duplication and reordering are harmless, and any
+ * replica can relay another's stream. A range without operations is a heartbeat. `prev` is the
+ * previous operation, not the end of the previous range, so a lost heartbeat leaves no gap.
  *
  *     operations      10        13   14             20
- *     stretches     (0 ...      13] (13      16]   (14            23]
+ *     ranges        (0 ...      13] (13      16]   (14            23]
  *
  * The stream is a ring of descriptors in memory. The caller owns the ring and the payloads, and
  * trims it when no peer needs its front, or when it is too large. A peer that is before `start`
@@ -27,26 +28,26 @@ struct origin_operation {
     struct bytes payload; /* Borrowed from the node until it is trimmed. */
 };
 
-/* What an operation counts for in every limit: its payload and a fixed overhead, so that a bound of
- * bytes is one of operations, too. */
+/* The fixed overhead that every limit adds to an operation's payload, so that a limit on bytes also
+ * limits the number of operations. */
 #define ORIGIN_OPERATION_OVERHEAD 32
 static inline size_t origin_operation_size(const struct origin_operation *operation)
 {
     return operation->payload.size + ORIGIN_OPERATION_OVERHEAD;
 }
 
-/* Zeroed memory with a ring is an empty stream from the beginning of time. */
+/* A zeroed struct is an empty stream that starts at time 0. */
 struct origin_stream {
-    struct origin_operation *slots; /* Borrowed: `capacity` of them, a power of two, or none. */
+    struct origin_operation *slots; /* Borrowed ring of `capacity` slots, a power of two or 0. */
     size_t capacity;
-    size_t first; /* Place of the oldest, not wrapped. */
+    size_t first; /* Index of the oldest operation, before wrapping. */
     size_t count;
     uint64_t bytes; /* Sum of origin_operation_size over those held. */
-    hlc_time start; /* The last operation that is gone; 0 = none is. */
+    hlc_time start; /* Time of the last trimmed operation; 0 = none. */
 };
 
-/* On the way out the operations are origin_stream_at(first ... first + count - 1); on the way in
- * they are an array beside it. */
+/* An origin's operations in (prev, until]. When sending, they are origin_stream_at(first ... first
+ * + count - 1). When receiving, they are in a separate array. */
 struct origin_range {
     origin_id origin;
     hlc_time prev;
@@ -56,26 +57,27 @@ struct origin_range {
 };
 
 size_t origin_stream_room(const struct origin_stream *stream);
-/* Moves to another ring with room for more; returns the old one for the caller to free. */
+/* Moves the stream to the larger ring `slots`. Returns the old ring for the caller to free. */
 struct origin_operation *origin_stream_grow(struct origin_stream *stream,
                                             struct origin_operation *slots,
                                             size_t capacity);
-/* Room is the caller's duty; the time is larger than all before. */
+/* The stream must have room, and the operation must be later than all before it. */
 void origin_stream_append(struct origin_stream *stream, const struct origin_operation *operation);
-/* index < count, from the oldest. Borrowed until the next change. */
+/* Returns operation `index`, counted from the oldest. The pointer is valid until the stream
+ * changes. */
 const struct origin_operation *origin_stream_at(const struct origin_stream *stream, size_t index);
-/* Forgets operations up to a time. */
+/* Drops the operations up to and including time `upto`. */
 void origin_stream_trim(struct origin_stream *stream, hlc_time upto);
 
 enum origin_lookup {
-    ORIGIN_LOOKUP_NOTHING, /* The peer has it all. */
+    ORIGIN_LOOKUP_NOTHING, /* The peer is up to date. */
     ORIGIN_LOOKUP_RANGE,
     ORIGIN_LOOKUP_GONE /* The operations are trimmed: the peer needs a state transfer. */
 };
 
-/* What follows for a peer that has everything up to `cursor`, out of what is applied here up to
- * `applied`: at most `bytes_max`, or one operation. `origin` of the stretch is left to
- * the caller. */
+/* Finds the next range for a peer that has everything up to `cursor`. The range ends no later than
+ * `applied`, and holds at most `bytes_max` bytes, or a single larger operation. The caller sets
+ * out_range->origin. */
 enum origin_lookup origin_stream_after(const struct origin_stream *stream,
                                        hlc_time cursor,
                                        hlc_time applied,

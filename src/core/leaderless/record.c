@@ -59,7 +59,8 @@ void leaderless_record_encode(const struct leaderless_record *record, struct wri
     write_bytes(w, record->value);
 }
 
-/* A plain value, or sound cells; in a head none. */
+/* Whether the value is a valid plain value or CRDT. A head has no plain value and no CRDT
+ * entries. */
 static bool is_value(const struct leaderless_record *record)
 {
     struct crdt crdt;

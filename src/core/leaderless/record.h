@@ -1,4 +1,4 @@
-/* The encoding of one write, in the log, in streams, in the state and in answers.
+/* The encoding of one leaderless write, in the log, in streams, in the state and in answers.
  *
  * BYTES, little endian
  *
@@ -9,7 +9,8 @@
  *   bit 2  the writer's token follows (token.h); dropped once it and the version are stable
  *   bit 3  only the head, which identifies the version: key and value are left out
  *   bit 4  the value is a CRDT (crdt.h), whose head keeps `seen`; a write carries a delta
- *   bit 5  a copy's stamp follows (version.h): origin 4, hlc 8, had a value 1. Cluster version 5
+ *   bit 5  the stamp of a retried write follows (version.h): origin 4, hlc 8, had a value 1.
+ * Cluster version 5
  */
 #ifndef Q_CORE_LEADERLESS_RECORD_H
 #define Q_CORE_LEADERLESS_RECORD_H
@@ -20,14 +21,14 @@
 struct leaderless_record {
     struct version version;
     bool is_head;
-    bool is_merged; /* `value` is made of cells. */
+    bool is_merged; /* `value` is an encoded CRDT. */
     bool has_deps;
     struct bytes key; /* 1 to KEY_SIZE_MAX bytes; none in a head. */
     struct bytes value;
-    struct token deps; /* Last: see leaderless_record_clear. */
+    struct token deps; /* Must be last, for leaderless_record_clear. */
 };
 
-/* As zeroing it, except for the unused entries of the token, which are most of its size. */
+/* Zeroes the record, except for the token's unused entries, which are most of its size. */
 static inline void leaderless_record_clear(struct leaderless_record *record)
 {
     memset(record, 0, offsetof(struct leaderless_record, deps.exact));
@@ -35,21 +36,21 @@ static inline void leaderless_record_clear(struct leaderless_record *record)
 
 #define LEADERLESS_STAMP_SIZE 13
 void leaderless_stamp_encode(const struct version *version, struct writer *w);
-/* `version` has its dot. Fails `r` unless the stamp is below that. */
+/* `version->dot` must already be set. Fails `r` unless the stamp is earlier than the dot. */
 void leaderless_stamp_decode(struct reader *r, struct version *version);
 
-/* What a record takes besides its key and value. */
+/* Largest encoded size of a record without its key and value. */
 #define LEADERLESS_RECORD_HEAD_MAX (25 + LEADERLESS_STAMP_SIZE + TOKEN_SIZE_MAX)
 void leaderless_record_encode(const struct leaderless_record *record, struct writer *w);
 /* Q_OK, or Q_EPROTO when malformed; the record is then unspecified. Key and value borrow from the
  * input. */
 int leaderless_record_decode(struct bytes in, struct leaderless_record *out_record);
-/* What its head has of the value. */
+/* Returns the part of the value that a head keeps: a CRDT's `seen` vector, or nothing. */
 struct bytes leaderless_record_head(const struct leaderless_record *record);
 /* Whether a replica with the vector `known` has already applied the record. */
 bool leaderless_record_is_covered(const struct leaderless_record *record,
                                   const struct vector *known);
-/* Single fields of a record that was decoded before. */
+/* Each reads one field of an encoded record that is known to be valid. */
 struct dot leaderless_record_dot(struct bytes in);
 struct bytes leaderless_record_key(struct bytes in);
 bool leaderless_record_merges(struct bytes in);

@@ -1,9 +1,9 @@
-/* The stable time: every write up to it has reached all its replicas.
+/* The stable time: every leaderless write up to it has reached all its replicas.
  *
  * Tombstones and token entries must be dropped eventually. A fixed grace period would revive
- * deleted keys after a longer outage. So they are dropped below the minimum of V over all origins
- * and replicas. The minimum spans all shards, because a client carries dependencies from one to
- * another.
+ * deleted keys after a longer outage. So they are dropped below the minimum of the version vectors
+ * over all origins and replicas. The minimum spans all shards, because a client carries
+ * dependencies from one to another.
  *
  * Each node reports the minimum over its own replicas. A node that has not reported, and a replica
  * without a state, count as 0. Reports from before the last change of replicas are ignored, because
@@ -25,15 +25,18 @@ struct stable {
     hlc_time time;
     uint64_t since; /* Map version from which reports count. */
     size_t count;
-    struct stable_report reports[CLUSTER_NODES_MAX]; /* Of all nodes with leaderless replicas. */
+    /* One for each node with leaderless replicas. */
+    struct stable_report reports[CLUSTER_NODES_MAX];
 };
 
-/* These nodes hold leaderless replicas, pending ones included, since map version `since`. Keeps the
- * reports of those that remain. */
+/* Sets the nodes that hold leaderless replicas, pending ones included, since map version `since`.
+ * Keeps the reports of nodes that remain. */
 void stable_set_nodes(struct stable *stable, uint64_t since, const node_id *nodes, size_t count);
-/* A node's report, durable there; this node's as well. Older and unknown ones are ignored. */
+/* Handles a report from any node, including this one. What it reports must be durable on that node.
+ * Reports for an older map and from unknown nodes are ignored. */
 void stable_reported(struct stable *stable, const struct stable_report *report);
-/* A peer's stable time, or what the log remembers: once true it stays true. */
+/* Raises the stable time to a peer's or a logged value. A time that was once stable stays
+ * stable. */
 void stable_adopt(struct stable *stable, hlc_time time);
 
 #endif

@@ -1,3 +1,6 @@
+/* Operations on causal tokens (token.h). A token names the writes that a client depends on: by
+ * shard and origin in `exact`, by origin alone in `others`, and all writes up to its `floor`. V is
+ * a replica's version vector. */
 #include "core/leaderless/token.h"
 
 #include "base/check.h"
@@ -15,7 +18,7 @@ static bool is_of_raft(struct dot dot)
     return dot.origin == ORIGIN_RAFT;
 }
 
-/* Nothing needs to be said of it. */
+/* Whether the dot needs no entry, because the floor covers it. */
 static bool is_settled(const struct token *token, struct dot dot)
 {
     return dot.hlc <= (is_of_raft(dot) ? 0 : token->floor);
@@ -63,8 +66,8 @@ static void insert_other(struct token *token, struct dot dot)
     token->others_count++;
 }
 
-/* When there is no room the smallest entry, the new one among them, goes into the floor; not that
- * of raft groups. */
+/* Adds the dot to `others`. If that is full, the oldest entry, which may be the new one, is folded
+ * into the floor. The Raft entry is never folded. */
 Q_NOINLINE static void need_other(struct token *token, struct dot dot)
 {
     hlc_time smallest = is_of_raft(dot) ? UINT64_MAX : dot.hlc;
@@ -159,7 +162,7 @@ hlc_time token_merged_time(const struct token *token)
     if (count > 0 && token->others[count - 1].origin == ORIGIN_MERGED) {
         return token->others[count - 1].hlc;
     }
-    /* A token that was full may have folded it into the floor. */
+    /* A token that was full may have folded the ORIGIN_MERGED entry into the floor. */
     return count >= TOKEN_OTHERS_MAX / 2 ? token->floor : 0;
 }
 
@@ -248,16 +251,16 @@ static void note_missing(const struct vector *applied,
     }
 }
 
-/* V of an origin reaches the floor by its beats. Only live replicas in force beat, idle ones do
- * not, and a restart forgets beats, so V may never get there. Nor need it when the floor is a
- * stable time: every write below it is on every replica. */
+/* Whether V must reach the token's floor for this holder's origin. V gets there only by heartbeats,
+ * so it may never do so: dead and idle replicas send none, and a restart forgets them. It need not
+ * if the floor is a stable time, because every write below that is on every replica. */
 static bool must_reach_floor(const struct token *token,
                              const struct holders *holders,
                              const struct holder *holder)
 {
-    /* A restart also forgets the latest stable time. But a floor that is not one comes from an
-     * overflow of `others`, and the larger entries stay there until a stable time has passed them.
-     */
+    /* A restart also forgets the latest stable time. But a floor that is not a stable time comes
+     * from an overflow of `others`, whose later entries stay until a stable time has passed them.
+     * So an empty `others` shows that the floor is stable. */
     const bool is_from_stable = !holder->is_live && token->others_count == 0;
     return token->floor > holders->stable && !is_from_stable;
 }
@@ -277,7 +280,7 @@ void token_find_missing(const struct token *token,
         }
     }
     for (size_t i = 0; i < token->others_count; i++) {
-        /* An origin that never wrote to this shard is named for its writes to another. */
+        /* Skip origins that never wrote to this shard: their entries are about other shards. */
         const struct dot dot = token->others[i];
         if (holders_has_origin(holders, dot.origin) ||
             vector_place(applied, dot.origin) < applied->count) {

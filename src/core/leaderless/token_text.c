@@ -1,4 +1,4 @@
-/* Tokens as bytes and as text; see token.h. */
+/* Encodes and decodes causal tokens, as bytes and as text. token.h has the layout. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -27,7 +27,8 @@ void token_encode(const struct token *token, struct writer *w)
     }
 }
 
-/* Between floor and the newest time seen; raft groups have clocks of their own. */
+/* Whether the dot's time is in (floor, seen]. Raft groups have their own clocks, so any time above
+ * 0 is valid for them. */
 static bool is_in_order(const struct token *token, struct dot dot)
 {
     return dot.origin == ORIGIN_RAFT ? dot.hlc > 0
@@ -67,7 +68,8 @@ static bool read_others(struct reader *r, struct token *token)
 
 void token_decode(struct reader *r, struct token *out_token)
 {
-    /* Every write decodes several, and most of a token is unused entries: those are left alone. */
+    /* Every write decodes several tokens, so the unused entries, which are most of a token, are not
+     * cleared. */
     struct token token;
     memset(&token, 0, offsetof(struct token, exact));
     const uint8_t format = read_u8(r);
@@ -156,8 +158,7 @@ int token_parse(struct bytes text, uint64_t key, struct token *out_token)
             bytes[size++] = (uint8_t)(bits >> held);
         }
     }
-    /* One text for each token: what is left over of the last letter is zeros, less than a letter.
-     */
+    /* Each token has exactly one text: the leftover bits must be fewer than six, and all zero. */
     if (held >= 6 || (bits & ((1U << held) - 1)) != 0 || size < 8) {
         return Q_EPROTO;
     }

@@ -104,7 +104,8 @@ bool vector_dominates(const struct vector *a, const struct vector *b)
     for (size_t i = 0; i < b->count; i++) {
         covered += (size_t)vector_covers(a, b->entries[i]);
     }
-    /* Whom neither names has left, and had been heard out by both, or has yet to write. */
+    /* Origins in neither vector are ignored: they have left and both vectors have all their writes,
+     * or they have not written yet. */
     bool reaches_floor = true;
     for (size_t i = 0; i < a->count; i++) {
         reaches_floor = reaches_floor && a->entries[i].hlc >= b->floor;

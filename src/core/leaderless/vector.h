@@ -17,8 +17,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* A writer: one data directory of a node. Never given to another one. Raft groups are writers to
- * causality as well, each for its own shard: they share ORIGIN_RAFT. */
+/* Identifies a writer: one data directory of a node. Ids are never reused. In causal tokens, Raft
+ * groups count as writers too, and all use ORIGIN_RAFT. */
 typedef uint32_t origin_id;
 #define ORIGIN_RAFT ((origin_id)0)
 
@@ -28,39 +28,43 @@ struct dot {
     origin_id origin;
 };
 
-/* Replicas of a shard, and as many that have left lately: what those wrote is still asked for. */
+/* Room for a shard's replicas, and for as many that have recently left, whose writes are still
+ * tracked. */
 #define VECTOR_MAX ((size_t)2 * REPLICAS_MAX)
 
-/* Zeroed: has nothing. */
+/* A zeroed vector covers nothing. */
 struct vector {
-    hlc_time floor; /* Of every origin; no entry is below it. */
+    hlc_time floor; /* All origins are covered up to this time; no entry is below it. */
     size_t count;
     struct dot entries[VECTOR_MAX]; /* One for each origin, in any order. */
 };
 
-/* The order in which the last writer wins: by time, then by origin. <0, 0, >0. */
+/* Compares in last-writer-wins order: by time, then by origin. Returns <0, 0 or >0. */
 int dot_compare(struct dot a, struct dot b);
 
-/* Where an origin's entry is; count when there is none. */
+/* Returns the index of the origin's entry, or `count` if it has none. */
 size_t vector_place(const struct vector *vector, origin_id origin);
 hlc_time vector_time(const struct vector *vector, origin_id origin);
 bool vector_covers(const struct vector *vector, struct dot dot);
-/* Never lowers. False when there is no room for another origin: the vector then says less than is
- * true, which costs time and breaks nothing. */
+/* Raises the origin's entry to cover `dot`. Returns false if there is no room for a new origin. The
+ * vector then covers too little, which costs time but is safe. */
 bool vector_raise(struct vector *vector, struct dot dot);
-/* Likewise, for all at once. */
+/* Raises the floor, and all entries below it. */
 void vector_raise_floor(struct vector *vector, hlc_time floor);
-/* Gives an origin that has none an entry of its own, whatever it says. False as vector_raise. */
+/* Adds an entry for an origin that has none, even if the floor covers `dot`. Returns false if there
+ * is no room. */
 bool vector_add(struct vector *vector, struct dot dot);
-/* Drops entries that say no more than the floor. */
+/* Drops the entries that equal the floor. */
 void vector_compact(struct vector *vector);
-/* The larger of both, entry by entry. Compacts when it is full. False as vector_raise. */
+/* Raises `vector` to the entry-wise maximum of both, compacting it if it is full. Returns false if
+ * an origin still did not fit. */
 bool vector_merge(struct vector *vector, const struct vector *other);
-/* As vector_dominates, also for the origins that only the floors cover. */
+/* Like vector_dominates, but also requires that a's floor is not below b's. */
 bool vector_includes(const struct vector *a, const struct vector *b);
 /* Lowers the floor and each entry to what `other` covers too. The entries keep their places. */
 void vector_lower(struct vector *vector, const struct vector *other);
-/* a has everything that b has. Neither may: then they are concurrent. */
+/* Whether `a` covers everything that `b` covers. If neither dominates, the vectors are
+ * concurrent. */
 bool vector_dominates(const struct vector *a, const struct vector *b);
 
 #endif

@@ -1,8 +1,9 @@
 /* Last writer wins: a key's version at one replica, and which versions may replace it.
  *
- * The later dot wins, so replicas that apply the same writes in any order agree. A deletion cannot
- * simply remove the key, because a replica that missed it would bring the value back. It leaves a
- * tombstone, which is purged once it is stable (stable_time.h).
+ * Each write has an id, its dot, and each replica a version vector V (vector.h). The later dot
+ * wins, so replicas that apply the same writes in any order agree. A deletion cannot simply remove
+ * the key, because a replica that missed it would bring the value back. It leaves a tombstone,
+ * which is purged once it is stable (stable_time.h).
  *
  * After that, the vector prevents a resurrection: if V covers a dot that the replica does not
  * store, that version was replaced or deleted. Every incoming version is tested against V, however
@@ -20,12 +21,12 @@
 
 #include "core/leaderless/vector.h"
 
-/* Zeroed: there is none. */
+/* A zeroed version means that there is none. */
 struct version {
     struct dot dot;
-    struct dot stamp; /* Of a copy, and below its dot; else zero. Cluster version 5. */
+    struct dot stamp; /* Set only in a copy, and earlier than `dot`. Since cluster version 5. */
     bool is_tombstone;
-    bool had_value;   /* Of a copy: the write replaced a value. Later copies repeat that answer. */
+    bool had_value;   /* In a copy: the write replaced a value. Later copies repeat that answer. */
     hlc_time expires; /* Reads as a tombstone from then on; 0 = never. */
 };
 
@@ -43,15 +44,15 @@ static inline struct dot version_stamp(const struct version *version)
 /* Orders by stamp, and the copies of one write by dot. */
 int version_compare(const struct version *a, const struct version *b);
 
-/* True when `incoming` is to be stored in place of `current`. `applied` is V of the replica before
- * this operation; for a unit of keys that is being moved here it is what was received of that unit,
- * and not the shard's V, which says nothing about them. */
+/* Whether `incoming` is to be stored in place of `current`. `applied` is the replica's V before
+ * this operation. For keys that are being moved to this shard, pass the vector received with those
+ * keys instead, because the shard's V says nothing about them. */
 bool version_replaces(const struct version *current,
                       const struct version *incoming,
                       const struct vector *applied);
 
-/* Reads find nothing: deleted, or expired by `now`, the largest hlc that this node and the client
- * have seen. */
+/* Whether reads find nothing: the version is absent, deleted, or expired at `now`, the largest time
+ * that this node and the client have seen. */
 bool version_is_gone(const struct version *version, hlc_time now);
 
 /* Whether the version is stable, and deleted or expired. False while its keys move, because their

@@ -1,6 +1,6 @@
-/* Turns state into effects. Nothing here decides anything about the protocol except what fits into
- * a message: messages are pulled out of the state of each follower, so that all that happened in a
- * loop turn leaves together. */
+/* Turns Raft's state into effects. This file makes no protocol decisions except what fits into a
+ * message. Messages are built from each follower's progress, so that everything that happened in
+ * one turn of the node's loop is sent together. */
 #include "base/mark.h"
 #include "core/raft/history.h"
 #include "core/raft/raft_private.h"
@@ -37,7 +37,8 @@ static bool must_save(const struct raft *raft)
     return hard_is_dirty(raft) || raft->saving_index < raft->log.last_index;
 }
 
-/* Entries that no follower has been sent cannot commit: the leader syncs them when they leave. */
+/* Whether the leader's save can wait. Entries that no follower has been sent cannot commit, so the
+ * leader syncs them only when it sends them. */
 static bool save_lingers(const struct raft *raft)
 {
     bool lingers =
@@ -76,7 +77,8 @@ static void collect_save(struct raft *raft, struct collector *out)
     raft->save_count++;
 }
 
-/* The save that must be complete for everything known now to be durable; 0 when it is. */
+/* Returns the save that must complete for the current state to be durable, or 0 if it already
+ * is. */
 static uint64_t newest_save(const struct raft *raft)
 {
     return raft->save_number > raft->save_done ? raft->save_number : 0;
@@ -114,7 +116,7 @@ static void collect_heartbeat(struct raft *raft,
         return;
     }
     progress->heartbeat_due = false;
-    /* Beyond its match the follower may hold something else at that index. */
+    /* Beyond match_index the follower may hold a different entry. */
     const raft_index commit =
         raft->commit_index < progress->match_index ? raft->commit_index : progress->match_index;
     const struct raft_message heartbeat = {
@@ -130,7 +132,8 @@ static void collect_heartbeat(struct raft *raft,
     (void)add_send(out, &heartbeat);
 }
 
-/* Last entry of a message starting at `first`: up to append_bytes_max, or one entry. */
+/* Returns the last index of a batch that starts at `first`, ends by `end`, and holds at most
+ * `bytes_max` bytes or a single entry. */
 static raft_index batch_end(
     const struct raft *raft, raft_index first, raft_index end, size_t bytes_max, size_t *out_bytes)
 {
@@ -148,8 +151,9 @@ static raft_index batch_end(
     return last;
 }
 
-/* Followers apply what they know to be committed: news of it does not wait for the next heartbeat.
- * What is told beyond what was sent would not be believed. */
+/* Whether the follower is owed an append, for new entries or a newer commit index. Followers apply
+ * only what they know to be committed, so that news does not wait for the next heartbeat. A
+ * follower would ignore a commit index beyond the entries sent to it. */
 static bool has_unsent_commit(const struct raft *raft, const struct raft_progress *progress)
 {
     const raft_index sent = progress->next_index - 1;
@@ -157,7 +161,8 @@ static bool has_unsent_commit(const struct raft *raft, const struct raft_progres
     return sent < raft->log.last_index || progress->append_wanted || progress->commit_sent < commit;
 }
 
-/* A leader that is about to leave its group has no later chance to send. */
+/* A leader that is about to leave its group delays nothing, because it has no later chance to
+ * send. */
 bool raft_append_delayed(const struct raft *raft, const struct raft_progress *progress)
 {
     return raft->config.linger_ms > 0 && raft->role == RAFT_LEADER &&
@@ -189,8 +194,8 @@ static bool append_is_due(const struct raft *raft, const struct raft_progress *p
     return false;
 }
 
-/* A log that begins with its first entry does not say who the first members were. Who is not one of
- * them begins with a snapshot, which does. */
+/* The log does not record the group's initial members. A later member must therefore start from a
+ * snapshot, which has the configuration. */
 static bool must_begin_with_snapshot(const struct raft *raft, const struct raft_progress *progress)
 {
     return progress->next_index == 1 && !raft_configuration_has_member(&raft->base, progress->id);
@@ -245,7 +250,7 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
         } else {
             Q_MARK(RAFT_SNAPSHOT_NOT_TO_DEAD);
             progress->probe_sent =
-                true; /* A heartbeat reply opens it: nobody streams to the dead. */
+                true; /* No snapshot for a silent node: wait for a heartbeat reply. */
         }
         return;
     }
@@ -281,8 +286,8 @@ static void collect_replication(struct raft *raft, struct collector *out)
 
 static void collect_apply(struct raft *raft, struct collector *out)
 {
-    /* Applied state must not run ahead of this node's own durable log (protocols, "the same hole
-     * outside leases"); and one batch at a time keeps a turn short. */
+    /* Applied state must not run ahead of this node's own durable log (decision 0005). Applying one
+     * batch at a time keeps a turn short. */
     const raft_index end =
         raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
     Q_MARK_IF(RAFT_COMMIT_AHEAD_OF_DISK, raft->commit_index > raft->stable_index);
@@ -323,7 +328,7 @@ size_t raft_collect_output(struct raft *raft, struct raft_effect *out_effects, s
     if (raft->role == RAFT_LEADER) {
         raft_reads_start(raft);
         collect_replication(raft, &out);
-        if (has_room(&out)) { /* Everybody has been told all there is. */
+        if (has_room(&out)) { /* All pending messages have been collected. */
             raft_step_down_if_removed(raft);
         }
     }

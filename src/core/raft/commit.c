@@ -1,4 +1,4 @@
-/* What is durable here, what is committed, and the saves in between. */
+/* Tracks Raft's commit index, the locally durable index, and the saves in flight. */
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
@@ -44,8 +44,9 @@ void raft_commit_by_quorum(struct raft *raft)
     const raft_index limit = raft_pacing_limit(raft);
     const raft_index held = agreed < limit ? agreed : limit;
     Q_MARK_IF(RAFT_COMMIT_HELD_BACK, held > raft->commit_index && held < raft->term_start_index);
-    /* Section 3.6.2: an entry of an earlier term may be on a majority and still be overwritten;
-     * only one of our own term commits, and with it all before it. */
+    /* Section 3.6.2 of Ongaro's dissertation: an entry of an earlier term may be on a majority and
+     * still be overwritten. Only an entry of the current term commits, and with it all before
+     * it. */
     if (held > raft->commit_index && held >= raft->term_start_index) {
         Q_MARK_IF(RAFT_COMMIT_OLD_TERMS, raft->commit_index + 1 < raft->term_start_index);
         raft_commit_to(raft, held);
@@ -108,7 +109,7 @@ static void complete_save(struct raft *raft, const struct raft_save *save)
     if (durable > raft->stable_index) {
         raft->stable_index = durable;
         if (raft->saving_index < durable) {
-            raft->saving_index = durable; /* Only with a plant. */
+            raft->saving_index = durable; /* Reached only with a planted bug. */
         }
     }
     if (raft->role == RAFT_CANDIDATE && save->term == raft->hard.term) {
@@ -130,7 +131,7 @@ void raft_persisted(struct raft *raft, uint64_t now_ms, uint64_t number)
     }
     raft_redeem_promise(raft);
     if (raft->role == RAFT_LEADER) {
-        /* The leader counts itself like anybody else: by what is durable (section 10.2.1). */
+        /* The leader counts itself like any follower, by what is durable (section 10.2.1). */
         struct raft_progress *self = raft_progress_mutable(raft, raft->config.self);
         if (self != NULL && raft->stable_index > self->match_index) {
             self->match_index = raft->stable_index;

@@ -1,12 +1,12 @@
-/* Configurations: sorted lists of few ids, so everything is a walk. */
+/* Raft configurations. The id lists are short and sorted, so all searches are linear. */
 #include "core/raft/configuration.h"
 
 #include "base/check.h"
 #include "base/err.h"
 
-/* All four lists end to end, each counted as often as it names somebody. */
+/* Upper bound on the total length of a configuration's four id lists. */
 #define NAMES_MAX (3 * VOTERS_MAX + REPLICAS_MAX)
-/* In the byte that counts the voters. */
+/* Flag in the encoded voter count: lease_ms follows. */
 #define HAS_LEASE 0x80U
 
 static bool contains_id(const node_id *ids, size_t count, node_id id)
@@ -19,7 +19,7 @@ static bool contains_id(const node_id *ids, size_t count, node_id id)
     return false;
 }
 
-/* Adds to a sorted list of distinct ids and returns how many there are then. */
+/* Inserts `id` into a sorted list unless it is there, and returns the new length. */
 static size_t insert_id(node_id *ids, size_t count, node_id id)
 {
     size_t at = 0;
@@ -54,7 +54,7 @@ static size_t union_of(const struct raft_configuration *c, node_id out[NAMES_MAX
     return count;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 bool raft_configuration_is_none(const struct raft_configuration *configuration)
 {
@@ -227,7 +227,7 @@ int raft_configuration_change(const struct raft_configuration *from,
         }
     }
     if (!raft_configuration_is_valid(&next)) {
-        return Q_ETOOBIG; /* Nothing else can be wrong with two valid ones together. */
+        return Q_ETOOBIG; /* The only invariant that joining two valid ones can break. */
     }
     *out = next;
     return Q_OK;

@@ -1,14 +1,15 @@
-/* Elections: PreVote and votes (sections 3.4 and 9.6), and what a new leader does first. */
+/* Raft elections: PreVote and votes (sections 3.4 and 9.6 of Ongaro's dissertation), and a new
+ * leader's first steps. */
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
 bool raft_leader_is_alive(const struct raft *raft)
 {
     if (raft->role == RAFT_LEADER) {
-        return true; /* CheckQuorum, not a rival, ends a leader that has lost its followers. */
+        return true; /* Only CheckQuorum deposes a leader that has lost its followers. */
     }
     if (raft->quiet) {
-        return true; /* The caller watches its node, and would have woken us. */
+        return true; /* Quiesced: the caller would have woken us had the leader failed. */
     }
     return raft->leader != NODE_NONE && !raft_leader_has_exited(raft) &&
            raft->now_ms < raft->leader_heard_at_ms + raft->config.election_min_ms;
@@ -26,9 +27,9 @@ bool raft_may_campaign(const struct raft *raft)
         !raft_keeps_promise(raft, raft_log_last_term(&raft->log), raft->log.last_index)) {
         return false;
     }
-    /* Whom an uncommitted entry removes may be the only one that holds it: the voters that remain
-     * may not have heard of it, need its vote by what they know, and not get it, because its log
-     * is longer. So it goes on until that entry is committed (section 4.2.2). */
+    /* A voter that an uncommitted entry removes may be the only holder of that entry. The remaining
+     * voters then still need its vote, and cannot get it, because its log is longer. So it may
+     * campaign until that entry is committed (section 4.2.2). */
     return raft_configuration_has_voter(&raft->configuration, raft->config.self) ||
            (raft->was_voter && raft->configuration_index > raft->commit_index);
 }
@@ -56,12 +57,14 @@ static void request_votes(struct raft *raft, enum raft_message_kind kind, raft_t
             .prev_term = raft_log_last_term(&raft->log),
             .forced = kind == RAFT_MSG_VOTE && raft->forced_election,
         };
-        /* A vote asked for before our own term and vote are durable could be asked for twice. */
+        /* A VOTE waits until our term and vote are durable, or a restart could ask twice in one
+         * term. */
         raft_send(raft, request, kind == RAFT_MSG_VOTE);
     }
 }
 
-/* Everything a leader knows of others is of its own term: nothing is carried over. */
+/* A new leader starts with no knowledge of its followers' logs: progress from earlier terms is
+ * discarded. */
 static void reset_progress(struct raft *raft)
 {
     for (size_t i = 0; i < raft->progress_count; i++) {
@@ -145,7 +148,7 @@ static void count_votes(struct raft *raft)
     }
 }
 
-/* A pre-candidate keeps its term and its vote: it only asks. */
+/* A pre-candidate changes neither its term nor its vote. */
 static void become_pre_candidate(struct raft *raft)
 {
     raft->role = RAFT_PRE_CANDIDATE;
@@ -168,13 +171,13 @@ void raft_campaign(struct raft *raft, bool forced)
     Q_CHECK(raft_may_campaign(raft));
     raft_draw_election_timeout(raft);
     raft_restart_election_timer(raft);
-    /* A node whose own log does not move could win but never commit; and a full ring has no room
-     * for the no-op. */
+    /* A node whose disk is stuck could win but never commit. A full ring buffer has no room for the
+     * new leader's no-op. */
     if (raft_storage_is_stuck(raft) ||
         raft->log.last_index - raft->log.start_index >= raft->log.capacity) {
         Q_MARK(RAFT_CAMPAIGN_DISK_STUCK);
         if (raft->role == RAFT_PRE_CANDIDATE) {
-            /* What it was promised is of long ago when its disk moves again (seed 6321481). */
+            /* The pre-votes granted so far will be stale when the disk recovers. */
             raft_become_follower(raft, raft->hard.term, NODE_NONE);
         }
         return;
@@ -198,8 +201,9 @@ void raft_on_vote_request(struct raft *raft, const struct raft_message *message)
     const bool up_to_date =
         message->prev_term > last_term ||
         (message->prev_term == last_term && message->prev_index >= raft->log.last_index);
-    /* Nor may it lack what this replica acknowledged before it was taken away with its log, and
-     * added again: whoever added it need not have known those who counted on it. */
+    /* The candidate must also have what an earlier, deleted replica on this node acknowledged. The
+     * leader that added this node again need not know of the commits that relied on those
+     * acknowledgements. */
     const bool keeps_promise = raft_keeps_promise(raft, message->prev_term, message->prev_index);
     const bool granted = free_to_vote && up_to_date && keeps_promise;
     Q_MARK_IF(RAFT_PRE_VOTE_STALE_LOG, pre && free_to_vote && !up_to_date);

@@ -9,20 +9,21 @@
 
 #include "core/raft/raft.h"
 
-/* The caller has the term of entry `index` and all entries after it. 0 = it has no history. */
+/* Declares that the caller's disk has the term of entry `index` and all entries after it. 0 = no
+ * history. */
 void raft_set_history_start(struct raft *raft, raft_index index);
 /* The lowest index after which a leader can send all entries, from disk or from memory. */
 raft_index raft_history_start(const struct raft *raft);
 /* Leader: whether the follower's next append must come from the history. */
 bool raft_needs_history(const struct raft *raft, const struct raft_progress *progress);
 
-/* The next three are for a follower that needs the history. */
+/* The remaining history functions are for a follower for which raft_needs_history is true. */
 
-/* Whether it is due an append, even an empty one, to find out what it holds. */
+/* Whether the follower is due an append, even an empty one, to find out what it holds. */
 bool raft_history_probe_is_due(const struct raft_progress *progress);
 bool raft_history_has_room(const struct raft *raft, const struct raft_progress *progress);
-/* Records that `count` entries from its next_index on are being sent, and returns their message.
- * `bytes` is the sum of their raft_entry_size. */
+/* Records that `count` entries from the follower's next_index on are being sent, and returns their
+ * message. `bytes` is the sum of their raft_entry_size. */
 struct raft_message raft_history_append(
     struct raft *raft, node_id to, raft_term prev_term, uint32_t count, size_t bytes);
 

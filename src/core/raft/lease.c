@@ -1,4 +1,5 @@
-/* Leader leases: holding one, waiting for those of others, handing over without a wait. */
+/* Leader leases: holding a lease, waiting out those of earlier leaders, and transferring leadership
+ * without a wait. */
 #include "core/raft/lease.h"
 
 #include "base/err.h"
@@ -10,12 +11,13 @@
 uint32_t raft_lease_read_ms(uint32_t lease_ms)
 {
     Q_CHECK(lease_ms > 0 && lease_ms <= RAFT_LEASE_MS_MAX);
-    /* The reader's clock is slow, the waiter's fast; and a wait that is counted in whole
-     * milliseconds may be nearly one short. */
+    /* Assume that the old leader's clock is slow and the new leader's fast. A wait that is counted
+     * in whole milliseconds may also be almost 1 ms short. */
     return (lease_ms - 1) * (100 - RAFT_LEASE_DRIFT_PERCENT) / (100 + RAFT_LEASE_DRIFT_PERCENT);
 }
 
-/* Whoever holds an entry that is appended now also holds the one that tells it to wait. */
+/* A leader takes leases only once its lease_ms is in the configuration, so that any replica that
+ * holds a new entry also knows how long to wait. */
 static bool takes_leases(const struct raft *raft)
 {
     return raft->config.lease_ms > 0 && raft->role == RAFT_LEADER &&
@@ -38,7 +40,7 @@ void raft_lease_appended(struct raft *raft)
     if (!takes_leases(raft) || raft->lease.pending_index != 0) {
         return;
     }
-    /* It may be later by now, which only makes the lease shorter. */
+    /* now_ms may be stale, which only makes the lease shorter. */
     raft->lease.pending_at_ms = raft->now_ms;
     raft->lease.pending_index = raft->log.last_index;
 }
@@ -95,7 +97,7 @@ bool raft_lease_needs_announcing(const struct raft *raft)
 void raft_lease_release(struct raft *raft, struct raft_message *timeout_now)
 {
     Q_CHECK(raft->role == RAFT_LEADER && timeout_now->kind == RAFT_MSG_TIMEOUT_NOW);
-    /* It speaks for its predecessors, too: so not before it has waited for them. */
+    /* A release also covers earlier leaders' leases, so this leader must have waited them out. */
     const bool has_waited = raft->commit_index >= raft->term_start_index;
     if (raft->configuration.lease_ms == 0 || !has_waited) {
         return;
@@ -105,8 +107,9 @@ void raft_lease_release(struct raft *raft, struct raft_message *timeout_now)
     timeout_now->index = raft->log.last_index;
 }
 
-/* A leader whose transfer timed out goes on, with leases from later entries; and any term in
- * between may have had a leader of its own. */
+/* Whether the previous leader's release still holds. It does not if that leader appended more
+ * entries after its transfer timed out, or if a term lies in between, which may have had its own
+ * leader. */
 static bool is_released(const struct raft *raft)
 {
     const struct raft_lease *lease = &raft->lease;

@@ -21,8 +21,8 @@ typedef uint64_t raft_term;
 typedef uint64_t raft_index;
 
 enum raft_entry_kind {
-    RAFT_ENTRY_NOOP = 1,    /* Begins a term (paper, section 8) or renews a lease; no payload. */
-    RAFT_ENTRY_COMMAND = 2, /* A client command; the payload is the node's business. */
+    RAFT_ENTRY_NOOP = 1, /* Begins a term (Raft paper, section 8) or renews a lease; no payload. */
+    RAFT_ENTRY_COMMAND = 2, /* A client command; Raft does not read the payload. */
     RAFT_ENTRY_CONFIG = 3,  /* The payload is a configuration, joint or not (configuration.h). */
     RAFT_ENTRY_LEAVE = 4    /* Leaves the joint configuration before it; empty payload. */
 };
@@ -51,27 +51,31 @@ static inline size_t raft_entry_size(const struct raft_entry *entry)
 }
 
 void raft_log_init(struct raft_log *log, struct raft_entry *slots, size_t capacity);
-/* How many entries fit before the ring must grow. One slot is kept back for the no-op of a new
- * leader, which is appended without asking: grow as soon as this is 0, not only before feeding. */
+/* Returns how many entries fit before the ring must grow. One slot is reserved for a new leader's
+ * no-op, which is appended without a check. So grow the ring as soon as this is 0, not only before
+ * adding entries. */
 size_t raft_log_room(const struct raft_log *log);
-/* Moves to another ring that holds its entries; returns the old one for the caller to free. */
+/* Moves the entries to the ring `slots`, which must be large enough. Returns the old ring for the
+ * caller to free. */
 struct raft_entry *raft_log_grow(struct raft_log *log, struct raft_entry *slots, size_t capacity);
-/* The entry at an index held, start_index < index <= last_index. Borrowed until the next change. */
+/* Returns the entry at `index`, in (start_index, last_index]. The pointer is valid until the log
+ * changes. */
 const struct raft_entry *raft_log_at(const struct raft_log *log, raft_index index);
 /* Term of an index in [start_index, last_index]; false when it is compacted away or not there. */
 bool raft_log_term(const struct raft_log *log, raft_index index, raft_term *out_term);
 raft_term raft_log_last_term(const struct raft_log *log);
-/* The largest index in [start_index, from] whose term is <= `term`, or start_index: where two logs
- * may at best agree when one of them has `term` at `from` (section 5.3 of the paper, last
- * paragraphs). `from` is clamped to last_index; one below start_index is returned as it is. */
+/* Returns the largest index in [start_index, from] whose term is <= `term`, or start_index. That is
+ * the last index at which this log can agree with a log that has `term` at `from` (Raft paper, end
+ * of section 5.3). `from` is clamped to last_index, and returned unchanged if it is below
+ * start_index. */
 raft_index raft_log_floor(const struct raft_log *log, raft_index from, raft_term term);
-/* Appends after last_index. Room is the caller's duty. */
+/* Appends after last_index. The ring must have room. */
 void raft_log_append(struct raft_log *log, const struct raft_entry *entry);
 /* Drops every entry with an index > last. */
 void raft_log_truncate_after(struct raft_log *log, raft_index last);
 /* Drops every entry with an index <= upto; upto must be held or equal start_index. */
 void raft_log_compact(struct raft_log *log, raft_index upto);
-/* Forgets everything and starts after (index, term): a snapshot was installed. */
+/* Empties the log, and restarts it after (index, term). Used when a snapshot is installed. */
 void raft_log_reset(struct raft_log *log, raft_index index, raft_term term);
 
 #endif

@@ -1,7 +1,9 @@
-/* Changes of membership (chapter 4): which configuration is in force, and how a leader changes it.
+/* Raft membership changes (chapter 4 of Ongaro's dissertation): which configuration is in force,
+ * and how a leader changes it.
  *
  * The newest configuration in the log is in force, committed or not (section 4.1). `base` is the
- * one as of the log's start and moves along when the log is compacted. */
+ * one as of the log's start and moves along when the log is compacted.
+ */
 #include "base/err.h"
 #include "core/raft/raft_private.h"
 
@@ -19,7 +21,7 @@ raft_index raft_configuration_at(const struct raft *raft,
     raft_index found = raft->log.start_index;
     while (from > raft->log.start_index &&
            raft_log_at(&raft->log, from)->kind != RAFT_ENTRY_CONFIG) {
-        /* One that leaves means nothing without the joint one before it: search on for that. */
+        /* A LEAVE entry needs the joint configuration before it, so keep searching for that. */
         if (found == raft->log.start_index &&
             changes_configuration(raft_log_at(&raft->log, from))) {
             found = from;
@@ -45,8 +47,8 @@ void raft_sync_progress(struct raft *raft)
     raft->progress_count = raft_configuration_members(&raft->configuration, members);
     for (size_t i = 0; i < raft->progress_count; i++) {
         const bool leads = raft->role == RAFT_LEADER && members[i] == raft->config.self;
-        /* A newcomer counts as active: CheckQuorum must not end a leader that has had no time to
-         * speak to it. */
+        /* A new member counts as active, so that CheckQuorum does not depose a leader that has had
+         * no time to contact it. */
         raft->progress[i] = (struct raft_progress){
             .id = members[i],
             .state = leads ? RAFT_REPLICATE : RAFT_PROBE,
@@ -109,7 +111,7 @@ static void append_and_commit(struct raft *raft, const struct raft_entry *entry)
     raft_note_busy(raft);
     raft_append_entry(raft, entry);
     raft->uncommitted_bytes += raft_entry_size(entry);
-    raft_commit_by_quorum(raft); /* Fewer may have to agree now. */
+    raft_commit_by_quorum(raft); /* The new configuration may have a smaller quorum. */
 }
 
 static bool has_caught_up(const struct raft *raft, node_id id)
@@ -118,7 +120,8 @@ static bool has_caught_up(const struct raft *raft, node_id id)
     return progress != NULL && progress->match_index >= raft->term_start_index;
 }
 
-/* The only learner trades places with a voter, and a majority of the voters has caught up. */
+/* Whether the only learner trades places with a voter, and a majority of the new voters has caught
+ * up. */
 static bool is_safe_exchange(const struct raft *raft, const struct raft_configuration *target)
 {
     const struct raft_configuration *now = &raft->configuration;
@@ -133,8 +136,8 @@ static bool is_safe_exchange(const struct raft *raft, const struct raft_configur
            members == target->voter_count && 2 * caught_up > members;
 }
 
-/* A voter that has yet to catch up could hold up all commits; and one that knows no members waits
- * for a snapshot, which may in turn wait for a commit. */
+/* A voter that has yet to catch up could block all commits. One that has no configuration waits for
+ * a snapshot, which may in turn wait for a commit. */
 static bool new_voters_have_caught_up(const struct raft *raft,
                                       const struct raft_configuration *target)
 {
@@ -177,7 +180,7 @@ int raft_propose_configuration(struct raft *raft,
     if (err != Q_OK) {
         return err;
     }
-    /* It may be shorter than before: this term has committed, so all earlier leases are over. */
+    /* The lease may become shorter: this term has committed, so all earlier leases are over. */
     struct raft_configuration wanted = *target;
     wanted.lease_ms = raft->config.lease_ms;
     struct raft_configuration next;

@@ -1,9 +1,9 @@
-/* Bytes of Raft messages.
+/* Encodes and decodes Raft messages. Sizes are in bytes.
  *
  *   kind 1 | flags 1 | from 4 | to 4 | term 8 | the fields of the kind, 8 each | APPEND: count 4
  *
  * Flags: bit 0 reject, bit 1 forced, bit 2 quiet, bit 3 released, bit 4 has `replicated`, bit 5 is
- * a HEARTBEAT_REPLY with `index`. Each kind carries only the fields its row of the table names,
+ * a HEARTBEAT_REPLY with `index`. Each kind carries only the fields its row of `layouts` names,
  * `index` with bit 3 or 5, and `replicated` with bit 4, in the order of enum field; the others are
  * zero after decoding. The entries of an APPEND follow:
  *
@@ -38,7 +38,7 @@ enum flag {
 
 struct layout {
     unsigned fields;
-    unsigned flags; /* Those the kind may have. */
+    unsigned flags; /* The flags that the kind may have. */
 };
 
 /* By kind; kind 0 does not exist. */
@@ -59,7 +59,7 @@ static const struct layout layouts[] = {
 };
 #define KIND_END (sizeof layouts / sizeof layouts[0])
 
-/* No log gets here in this world; keeps index arithmetic from wrapping. */
+/* No real log reaches this index; the limit keeps index arithmetic from wrapping. */
 #define INDEX_MAX (UINT64_MAX / 4)
 
 static unsigned fields_of(enum raft_message_kind kind, unsigned flags)
@@ -110,7 +110,7 @@ void raft_entry_encode_header(const struct raft_entry *entry, struct writer *w)
     write_u32(w, (uint32_t)entry->payload.size);
 }
 
-/* Everything that is wrong with a message whatever the state of its receiver. */
+/* The checks of a message that do not depend on the receiver's state. */
 static bool message_is_sane(const struct raft_message *m)
 {
     if (m->from == NODE_NONE || m->to == NODE_NONE || m->from == m->to || m->term == 0) {
@@ -120,7 +120,7 @@ static bool message_is_sane(const struct raft_message *m)
         return false;
     }
     if ((m->kind == RAFT_MSG_PRE_VOTE || m->kind == RAFT_MSG_VOTE) && m->prev_term == m->term) {
-        return false; /* The candidate's log ends before the term it asks for. */
+        return false; /* A candidate's log must end before the term that it asks for. */
     }
     if (!m->reject && (m->hint_index != 0 || m->hint_term != 0)) {
         return false;
@@ -171,7 +171,7 @@ static bool read_message(struct reader *r, struct raft_message *out)
     return true;
 }
 
-/* Terms grow along a log; `floor_term` is that of the entry before. */
+/* Terms never decrease along a log. `floor_term` is the previous entry's term. */
 static bool read_entry(struct reader *r,
                        raft_term floor_term,
                        raft_term max,

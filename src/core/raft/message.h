@@ -1,8 +1,8 @@
-/* What replicas say to each other, and its bytes.
+/* The Raft messages between replicas, and their encoding.
  *
- * Every message carries the sender's term. Entries of an APPEND are not part of the struct: on the
- * way out they are `entry_count` entries of the sender's log after prev_index; on the way in they
- * are decoded into a caller's array whose payloads borrow from the frame.
+ * Every message carries the sender's term. The entries of an APPEND are not part of the struct.
+ * When sending, they are the `entry_count` entries of the sender's log after prev_index. When
+ * receiving, they are decoded into a caller's array, and their payloads point into the frame.
  */
 #ifndef Q_CORE_RAFT_MESSAGE_H
 #define Q_CORE_RAFT_MESSAGE_H
@@ -13,18 +13,21 @@
 #include "core/raft/log.h"
 
 enum raft_message_kind {
-    RAFT_MSG_PRE_VOTE = 1,       /* Would you vote for me in `term` (not yet entered)? */
-    RAFT_MSG_PRE_VOTE_REPLY = 2, /* `reject`. */
+    RAFT_MSG_PRE_VOTE = 1, /* Asks for a vote in `term`, which the sender has not entered yet. */
+    RAFT_MSG_PRE_VOTE_REPLY = 2, /* Granted unless `reject`. */
     RAFT_MSG_VOTE = 3, /* `forced`: sent by leadership transfer, ignores the live leader. */
     RAFT_MSG_VOTE_REPLY = 4,
-    RAFT_MSG_APPEND = 5,          /* prev_index/prev_term, entries, commit, and index = how far the
-                                   * leader's own disk is: for its witnesses (cluster/witness). */
-    RAFT_MSG_APPEND_REPLY = 6,    /* index = match, or `reject` with hint_index/hint_term. */
-    RAFT_MSG_HEARTBEAT = 7,       /* commit (<= what the follower is known to hold), context, and
-                                   * index = the leader's own commit index: how fresh it is. */
-    RAFT_MSG_HEARTBEAT_REPLY = 8, /* context echoed; index = its next entry to apply, or 0 = not
-                                     sent, as before cluster version 5. */
-    RAFT_MSG_TIMEOUT_NOW = 9      /* Leadership transfer: start an election at once. */
+    /* prev_index/prev_term, entries and commit. index = the leader's durable index, for the
+     * rollback check (high_water_mark.h). */
+    RAFT_MSG_APPEND = 5,
+    RAFT_MSG_APPEND_REPLY = 6, /* index = match, or `reject` with hint_index/hint_term. */
+    /* commit (at most what the follower is known to hold) and context. index = the leader's own
+     * commit index. */
+    RAFT_MSG_HEARTBEAT = 7,
+    /* Echoes context. index = the follower's next entry to apply, or 0 if not sent, as before
+     * cluster version 5. */
+    RAFT_MSG_HEARTBEAT_REPLY = 8,
+    RAFT_MSG_TIMEOUT_NOW = 9 /* Leadership transfer: start an election at once. */
 };
 
 struct raft_message {
@@ -38,15 +41,17 @@ struct raft_message {
     raft_index index;      /* Replies: what is acknowledged, or the prev_index rejected. */
     raft_index hint_index; /* Rejections: the largest index worth probing. */
     raft_term hint_term;
-    uint64_t context;   /* ReadIndex round, unique within the leader's term; 0 = none. */
-    raft_index session; /* APPEND: since when the leader has had this member, echoed by the reply;
-                         * struct raft_progress. */
+    uint64_t context; /* ReadIndex round, unique within the leader's term; 0 = none. */
+    /* APPEND: the index of the entry that added this member. The reply echoes it; see struct
+     * raft_progress. */
+    raft_index session;
     raft_index replicated; /* HEARTBEAT: raft_replicated_index; 0 = not sent, as it must be
                             * before cluster version 4. */
     bool reject;
     bool forced;
-    bool quiet;           /* HEARTBEAT: the last one, nothing is going on. Reply: not for me. */
-    bool released;        /* TIMEOUT_NOW: no lease rests on entries up to `index` any more. */
+    /* HEARTBEAT: the last one, because the group quiesces. Reply: this follower is awake. */
+    bool quiet;
+    bool released; /* TIMEOUT_NOW: the sender has released its lease on entries up to `index`. */
     uint32_t entry_count; /* APPEND only. */
 };
 

@@ -5,7 +5,7 @@
 
 /* A follower that is slower than the unpaced writers by more than this factor is not waited for. */
 #define SLOWDOWN_MAX 4
-/* Commits are slower than the follower by this part of its rate, so that its lag shrinks. */
+/* Commits are slower than the follower by 1/GAIN_PART of its rate, so that its lag shrinks. */
 #define GAIN_PART 8
 #define STEP_MS   5
 

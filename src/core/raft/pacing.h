@@ -21,13 +21,13 @@ struct raft;
 /* Zeroed, nothing is paced. Rates are entries per period. */
 struct raft_pacing {
     uint64_t period_start_ms;
-    raft_index start_commit; /* What could commit at period_start_ms. */
+    raft_index start_commit; /* The index that could commit at period_start_ms. */
     raft_index start_last;   /* The log's last index at period_start_ms. */
-    uint64_t rate;           /* What may commit in this period; 0 = no limit. */
-    uint64_t unpaced_rate;   /* Of the last period without a limit. */
+    uint64_t rate;           /* Entries that may commit in this period; 0 = no limit. */
+    uint64_t unpaced_rate;   /* Rate in the last period without a limit. */
 };
 
-/* All of these are for a leader. */
+/* All functions here are for a leader only. */
 
 void raft_pacing_tick(struct raft *raft);
 /* When raft_pacing_tick is due; UINT64_MAX if nothing is held. */

@@ -22,7 +22,7 @@ static struct raft_flight *flight_at(struct raft_progress *progress, size_t plac
     return &progress->flights[(progress->flight_first + place) % RAFT_WINDOW_RECORDS];
 }
 
-/* Whether the newest record takes one more message. When the ring is full it must. */
+/* Whether the next message is added to the newest record. It must be if all records are in use. */
 static bool goes_on(struct raft_progress *progress, const struct raft_window *window)
 {
     if (progress->flight_count == 0 || progress->flight_count == RAFT_WINDOW_RECORDS) {

@@ -1,10 +1,11 @@
-/* Quiet groups: a group in which nothing happens costs nothing.
+/* Quiescence: an idle Raft group stops its timers and messages, so that it costs nothing.
  *
- * A leader whose followers hold and know all it has says so in a last heartbeat and stops its
- * heartbeats and CheckQuorum. A follower that can confirm it for itself stops its election timer.
- * From then on the caller watches the leader's node instead, for all groups at once, and calls
- * raft_wake when it falls silent or is a new process. Anything that happens in the group wakes it,
- * too, so that a lost last heartbeat costs one timeout and no election. */
+ * When all followers have the leader's whole log and commit index, the leader sends a last
+ * heartbeat with the `quiet` flag, and stops its heartbeats and CheckQuorum. A follower that finds
+ * itself up to date stops its election timer. From then on the caller monitors the leader's node
+ * instead, for all groups at once, and calls raft_wake when that node falls silent or restarts. Any
+ * activity in the group wakes it too, so a lost last heartbeat costs one timeout but no election.
+ */
 #include "core/raft/raft_private.h"
 
 static bool follower_is_done(const struct raft *raft, const struct raft_progress *progress)
@@ -46,7 +47,7 @@ bool raft_try_quiesce(struct raft *raft)
         return false;
     }
     raft->quiet = true;
-    raft_want_heartbeats(raft); /* The last ones: they say so. */
+    raft_want_heartbeats(raft); /* The last heartbeats, which carry the `quiet` flag. */
     return true;
 }
 
@@ -74,7 +75,8 @@ void raft_wake(struct raft *raft, uint64_t now_ms)
         return;
     }
     for (size_t i = 0; i < raft->progress_count; i++) {
-        raft->progress[i].recently_active = false; /* What they said before proves nothing now. */
+        /* Messages from before the pause do not count. */
+        raft->progress[i].recently_active = false;
     }
     raft->heartbeat_deadline_ms = raft->now_ms + raft->config.heartbeat_ms;
     raft->check_quorum_deadline_ms = raft->now_ms + raft->config.election_max_ms;
@@ -86,22 +88,22 @@ void raft_wake_by_silence(struct raft *raft, uint64_t now_ms)
     const bool waited = raft->quiet && raft->role != RAFT_LEADER;
     raft_wake(raft, now_ms);
     if (waited) {
-        /* From now, not from the last sign of life: when this process itself stood still, its
-         * groups must not all campaign in the same moment. */
+        /* The timeout counts from now, not from the leader's last message: if this process itself
+         * was paused, its groups must not all campaign at the same moment. */
         raft->election_deadline_ms -= raft->config.election_min_ms;
     }
 }
 
 void raft_note_busy(struct raft *raft)
 {
-    /* What time it is a quiet replica does not know: the caller has woken it. */
+    /* A quiesced replica's now_ms is stale, so the caller must have woken it. */
     Q_CHECK(!raft->quiet);
     raft->busy_at_ms = raft->now_ms;
 }
 
-/* Late answers to what was asked before the group went quiet are no news, and neither is a late
- * copy of what brought it there: its sender is quiet, and a follower that it woke would wait in
- * vain for heartbeats, and campaign. */
+/* Late replies to messages from before the group quiesced do not wake it, and neither do late
+ * duplicates of the leader's last messages. The leader is quiesced, so a woken follower would wait
+ * in vain for heartbeats, and campaign. */
 static bool message_wakes_group(const struct raft *raft, const struct raft_message *message)
 {
     switch (message->kind) {
@@ -109,7 +111,7 @@ static bool message_wakes_group(const struct raft *raft, const struct raft_messa
         return message->term != raft->hard.term || message->commit > raft->commit_index ||
                message->prev_index + message->entry_count > raft->log.last_index;
     case RAFT_MSG_HEARTBEAT: return !message->quiet && message->index >= raft->commit_index;
-    case RAFT_MSG_HEARTBEAT_REPLY: return message->quiet; /* "Not me." */
+    case RAFT_MSG_HEARTBEAT_REPLY: return message->quiet; /* The follower is awake. */
     case RAFT_MSG_APPEND_REPLY: return message->reject;
     case RAFT_MSG_PRE_VOTE:
     case RAFT_MSG_PRE_VOTE_REPLY:
@@ -122,13 +124,14 @@ static bool message_wakes_group(const struct raft *raft, const struct raft_messa
 
 void raft_wake_on_message(struct raft *raft, const struct raft_message *message)
 {
-    /* Removed replicas that do not know it ask for votes for ever: that wakes nobody. */
+    /* A removed replica that is unaware of its removal asks for votes forever. It must not wake the
+     * group. */
     if (!message_wakes_group(raft, message) || raft_progress_of(raft, message->from) == NULL) {
         return;
     }
     if (raft->quiet && raft->role != RAFT_LEADER && message->from != raft->leader) {
-        /* The sender may have missed the last heartbeat, and may not reach the leader. The leader
-         * is woken from here, and gets the time to answer before anybody takes its place. */
+        /* The sender may have missed the last heartbeat, and may be unable to reach the leader. So
+         * this follower wakes the leader, and gives it time to answer before granting votes. */
         const struct raft_message awake = {
             .kind = RAFT_MSG_HEARTBEAT_REPLY, .to = raft->leader, .quiet = true};
         raft_send(raft, awake, false);

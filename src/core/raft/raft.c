@@ -1,4 +1,5 @@
-/* Start, time, dispatch of messages, and the one way back to being a follower. */
+/* Raft's startup, timers and message dispatch, and the transition to follower. Section numbers
+ * refer to Ongaro's dissertation. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
@@ -130,7 +131,7 @@ void raft_recover_entry(struct raft *raft, const struct raft_entry *entry)
 void raft_recover_promise(struct raft *raft, raft_term term, raft_index index)
 {
     Q_CHECK(raft->save_number == 0);
-    if (term > raft->hard.term) { /* As in raft_recovered: it came with a snapshot. */
+    if (term > raft->hard.term) { /* The term came with a snapshot; see raft_recovered. */
         raft->hard = (struct raft_hard_state){.term = term};
     }
     raft->promised_term = term;
@@ -264,7 +265,7 @@ static bool enter_higher_term(struct raft *raft, const struct raft_message *mess
     }
     Q_MARK_IF(RAFT_VOTE_FORCED, message->forced && raft_leader_is_alive(raft));
     if (message->kind == RAFT_MSG_PRE_VOTE) {
-        return true; /* Its term is only asked about; nobody has entered it. */
+        return true; /* A pre-vote only proposes its term; no node has entered it. */
     }
     if (message->kind == RAFT_MSG_PRE_VOTE_REPLY && !message->reject) {
         return true; /* Echoes the term we asked about. */
@@ -293,11 +294,12 @@ static void answer_lower_term(struct raft *raft, const struct raft_message *mess
     }
 }
 
-/* Only the leader of the present term says these things. Returns false if that cannot be. */
+/* Accepts the sender of an APPEND or HEARTBEAT as the leader of the current term. Returns false if
+ * this replica is that leader. */
 static bool follow_sender(struct raft *raft, const struct raft_message *message)
 {
     if (raft->role == RAFT_LEADER) {
-        return false; /* A second leader of our term does not exist. */
+        return false; /* A term cannot have a second leader. */
     }
     if (raft->role != RAFT_FOLLOWER || raft->leader != message->from) {
         Q_MARK_IF(RAFT_CANDIDATE_FOLLOWS, raft->role == RAFT_CANDIDATE);
@@ -370,7 +372,7 @@ void raft_receive(struct raft *raft,
     dispatch_message(raft, message, entries, was_quiet);
 }
 
-/* ---- the rest of the interface that is one step ---- */
+/* ---- proposing, applying and compacting ---- */
 
 int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_index *out_index)
 {

@@ -2,35 +2,34 @@
  *
  * DESIGN
  *
- * The protocol never calls anybody: no clock, no allocation, no I/O. Every function that hears of
- * time takes `now_ms` (monotonic). Functions only change state; what has to happen in the world is
- * gathered by raft_collect once per loop turn, so that all proposals of a turn go out together.
- * The semantics are etcd/raft's (PreVote, CheckQuorum, Probe/Replicate/Snapshot progress,
- * asynchronous storage); sections cited are of Ongaro's dissertation.
+ * The protocol calls nothing outside itself: no clock, no allocation, no I/O. Functions that need
+ * the time take `now_ms` (monotonic). Functions only change state. raft_collect gathers the
+ * resulting effects once per turn of the node's loop, so that all proposals of a turn go out
+ * together. The semantics are etcd/raft's (PreVote, CheckQuorum, Probe/Replicate/Snapshot progress,
+ * asynchronous storage). Section numbers refer to Ongaro's dissertation.
  *
  * STORAGE IS ASYNCHRONOUS
  *
- * RAFT_EFFECT_SAVE asks for hard state and/or entries to be made durable, in order, and has a
- * `save` number. Messages whose meaning rests on it (votes, append acknowledgements, own vote
- * requests) carry that number in `after_save` and must not leave before raft_persisted(save) could
- * be called. The leader's own appends are not gated: it sends in parallel with its own write and
- * counts itself only once its entries are durable.
- *
- * Entries are handed out for APPLY only when committed AND durable here, so applied state never
- * runs ahead of the local log.
+ * RAFT_EFFECT_SAVE asks for hard state, entries or both to be made durable, in order, and has a
+ * `save` number. Messages that depend on a save (votes, append acknowledgements, own vote requests)
+ * are "gated": they carry its number in `after_save`, and must not be sent before it is durable.
+ * The leader's own appends are not gated: it sends in parallel with its own write, and counts
+ * itself only once its entries are durable. Entries are handed out for APPLY only when committed
+ * AND durable here, so applied state never runs ahead of the local log.
  *
  * OWNERSHIP
  *
- * The caller owns struct raft, the ring inside `log`, and all payloads. Entries given to
+ * The caller owns struct raft, the ring buffer inside `log`, and all payloads. Entries given to
  * raft_propose or raft_receive are copied as descriptors; their payloads must stay valid while the
- * log holds the index (see RAFT_EFFECT_SAVE for how the node learns which are held). Entries that
- * raft adds by itself have no payload.
+ * log holds the index (RAFT_EFFECT_SAVE tells which entries are replaced). Entries that Raft adds
+ * by itself have no payload.
  *
  * MEMBERS
  *
- * The newest configuration in the log is in force, committed or not (section 4.1); before the
- * first one it is `base`. This replica need not be a member: removed without knowing, or not added
- * yet, it takes what a leader sends and answers who asks for its vote, but does not campaign.
+ * The newest configuration in the log is in force, committed or not (section 4.1); before the first
+ * one, `base` is. This replica need not be a member: it may have been removed without knowing, or
+ * not added yet. It then accepts a leader's messages and answers vote requests, but does not
+ * campaign.
  */
 #ifndef Q_CORE_RAFT_RAFT_H
 #define Q_CORE_RAFT_RAFT_H
@@ -38,11 +37,11 @@
 #include "core/raft/effect.h"
 #include "core/raft/state.h"
 
-/* Starts as follower from what recovery found. `slots` is the ring for the log (capacity a power
- * of two), `base` the configuration as of the log's start. Recovered entries (raft_entry_is_valid)
- * are then fed with raft_recover_entry (in order), and raft_recovered ends recovery: everything in
- * the log is durable, `applied` is what storage holds. When applied is beyond the log or below its
- * start the caller must have reset the log to applied first. */
+/* Starts a replica as follower from its stored state. `slots` is the ring buffer for the log
+ * (capacity a power of two), and `base` the configuration as of the log's start. Then pass the
+ * stored entries, valid and in order, to raft_recover_entry, and call raft_recovered. The whole log
+ * then counts as durable, and `applied` is what the storage engine holds. If `applied` is beyond
+ * the log or below its start, the caller must first reset the log to `applied`. */
 void raft_init(struct raft *raft,
                const struct raft_config *config,
                const struct raft_configuration *base,
@@ -50,41 +49,48 @@ void raft_init(struct raft *raft,
                size_t capacity,
                struct raft_hard_state hard);
 void raft_recover_entry(struct raft *raft, const struct raft_entry *entry);
-/* Before raft_recovered: this replica was taken away with its log, and is started again. What it
- * acknowledged then still binds it: whoever lacks it gets no vote, this replica's own included. So
- * until its log is durable up to (term, index) or behind it in the order of section 3.6.1. */
+/* Call before raft_recovered if an earlier replica of this group on this node was deleted with its
+ * log, which ended at (term, index). Its acknowledgements still bind this replica: a candidate that
+ * lacks them gets no vote, not even this replica itself. That holds until its own durable log is at
+ * least as up to date (section 3.6.1). */
 void raft_recover_promise(struct raft *raft, raft_term term, raft_index index);
-/* A log that ends with (term, index) holds all that. */
+/* Whether a log that ends with (term, index) is at least as up to date as the promise. */
 bool raft_keeps_promise(const struct raft *raft, raft_term term, raft_index index);
 void raft_recovered(struct raft *raft, uint64_t now_ms, raft_index applied);
-/* It takes part from now on: until here it got neither ticks nor messages. */
+/* Starts the replica's part in the protocol. Before this call it must get neither ticks nor
+ * messages. */
 void raft_resume(struct raft *raft, uint64_t now_ms);
 
 /* ---- events ---- */
 
-/* Time moved. Cheap; call every turn and at raft_next_deadline. */
+/* Advances time. Cheap; call it in every turn and at raft_next_deadline. */
 void raft_tick(struct raft *raft, uint64_t now_ms);
-/* When raft_tick must be called next, absolute, monotonic; UINT64_MAX = not before something else
- * happens, as in a quiet group. */
+/* Returns the monotonic time at which raft_tick must be called next, or UINT64_MAX if no timer
+ * runs, as in a quiesced group. */
 uint64_t raft_next_deadline(const struct raft *raft);
 
-/* Leader: all members hold, know and have lately confirmed all there is, nothing is asked and
- * nothing is under way. With quiet_after_ms raft goes quiet by itself after that time. */
+/* Leader: whether all members have the whole log and commit index and have answered recently, and
+ * nothing is pending. With quiet_after_ms, the group quiesces by itself after that idle time. */
 bool raft_may_quiesce(const struct raft *raft);
-/* Ends the quiet of this replica, if any: its timers start. The caller must do so when the node of
- * a quiet follower's leader, or that of a quiet leader's follower, falls silent or is a new
- * process, and before raft_propose, raft_propose_configuration and raft_read_index, which do not
- * hear of time; it may at any time. Messages wake a replica by themselves. */
+/* Wakes this replica if it is quiesced, and restarts its timers. It may be called at any time, and
+ * must be called:
+ * - when the node of a quiesced follower's leader, or of a quiesced leader's follower, falls silent
+ *   or restarts;
+ * - before raft_propose, raft_propose_configuration and raft_read_index, which take no time.
+ *
+ * Messages wake a replica by themselves.
+ */
 void raft_wake(struct raft *raft, uint64_t now_ms);
-/* As raft_wake, when the node that the quiet of this replica rests on has been silent for
- * election_min_ms: a follower counts that time, so that its election comes as soon as if it had
- * missed heartbeats. */
+/* Like raft_wake, for when the node that this quiesced replica relies on has been silent for
+ * election_min_ms. A follower subtracts that time from its timeout, so that it campaigns as soon as
+ * if it had missed heartbeats. */
 void raft_wake_by_silence(struct raft *raft, uint64_t now_ms);
 
-/* A message arrived. `entries` are message->entry_count entries following prev_index, each
- * raft_entry_is_valid. The caller guarantees raft_log_room(&raft->log) >= entry_count. Messages
- * that are not for this node, or that no correct peer sends, are dropped. One from a node that is
- * no member is taken: it may know a newer configuration; as an answer it counts for nothing. */
+/* Handles a message. `entries` are the message->entry_count entries after prev_index, each valid
+ * (raft_entry_is_valid). The caller guarantees raft_log_room(&raft->log) >= entry_count. Messages
+ * that are not for this node, or that no correct peer sends, are dropped. Messages from non-members
+ * are handled, because the sender may know a newer configuration, but their replies count towards
+ * no quorum. */
 void raft_receive(struct raft *raft,
                   uint64_t now_ms,
                   const struct raft_message *message,
@@ -92,31 +98,37 @@ void raft_receive(struct raft *raft,
 
 /* Leader: appends one command. Returns Q_OK and its index; Q_ENOTLEADER; Q_EBUSY when the
  * uncommitted bytes are at their limit or leadership is being transferred. The entry's term and
- * kind are set here; hlc comes from the caller and is raised above the last entry's if need be.
- * Room in the ring is the caller's duty. */
+ * kind are set here; hlc comes from the caller and is raised above the last entry's if need be. The
+ * log's ring buffer must have room. */
 int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_index *out_index);
 
-/* Leader: proposes to go over to `target`, which is not joint (chapter 4). When only learners
- * differ the entry is target itself; when voters do it is a joint configuration, and raft leaves
- * that by itself once it is committed. The entry's payload is written to `payload` (room for
- * RAFT_CONFIGURATION_SIZE_MAX), which is the caller's memory and stays as any payload.
- * Its lease_ms is this leader's, whatever that of `target` is.
+/* Leader: proposes a change to the configuration `target`, which is not joint (chapter 4). If only
+ * learners differ, the entry is `target` itself. If voters differ, it is a joint configuration,
+ * which Raft leaves by itself once that is committed. Its lease_ms is this leader's setting, not
+ * that of `target`.
  *
- * Returns Q_OK and the entry's index; Q_ENOTLEADER; Q_EUNAVAILABLE before the first commit of this
- * term; Q_EPENDING while the last change is not committed; Q_EJOINT while a joint configuration is
- * in force; Q_EBUSY while leadership is transferred; Q_ELAGGING when a new voter is not yet a
- * learner that has acknowledged an entry of this term, unless the only learner trades places with a
- * voter and a majority has acknowledged one; Q_EINVAL, Q_EEXIST and Q_ETOOBIG as
- * raft_configuration_change. The caller must check that this majority still has its logs.
- * Room in the ring is the caller's duty. */
+ * The entry's payload is written to `payload`, which needs room for RAFT_CONFIGURATION_SIZE_MAX and
+ * must stay valid like any payload. The log's ring buffer must have room.
+ *
+ * Returns Q_OK and the entry's index, or:
+ * - Q_ENOTLEADER;
+ * - Q_EUNAVAILABLE before the first commit of this term;
+ * - Q_EPENDING while the last change is not committed;
+ * - Q_EJOINT while a joint configuration is in force;
+ * - Q_EBUSY during a leadership transfer;
+ * - Q_ELAGGING if a new voter is not yet a learner that has acknowledged an entry of this term.
+ *   That is allowed only if the only learner trades places with a voter and a majority has
+ *   acknowledged one; the caller must check that this majority still has its logs;
+ * - Q_EINVAL, Q_EEXIST and Q_ETOOBIG as raft_configuration_change.
+ */
 int raft_propose_configuration(struct raft *raft,
                                hlc_time hlc,
                                const struct raft_configuration *target,
                                struct writer *payload,
                                raft_index *out_index);
 
-/* The configuration after entry `index`, held or the start of the log: for a snapshot of the state
- * there. Returns the index of the entry that brought it, at least the log's start. */
+/* Finds the configuration in force after entry `index`, in [log.start_index, log.last_index], for a
+ * snapshot at that index. Returns the index of the entry that set it, or the log's start. */
 raft_index raft_configuration_at(const struct raft *raft,
                                  raft_index index,
                                  struct raft_configuration *out);
@@ -127,37 +139,40 @@ void raft_persisted(struct raft *raft, uint64_t now_ms, uint64_t number);
 /* Storage has applied everything up to `index`. */
 void raft_applied(struct raft *raft, raft_index index);
 
-/* Leader: asks to confirm leadership for a read. Returns Q_OK and a context; Q_ENOTLEADER. The
- * read may be served when a READ_READY effect has context >= this one and applied >= its index.
- * When leadership is lost the contexts are void (ROLE effect): ask again elsewhere. */
+/* Leader: asks to confirm leadership for a read. Returns Q_OK and a context, or Q_ENOTLEADER. The
+ * read may be served once a READ effect has at least this context and its index is applied. If
+ * leadership is lost (ROLE effect), the contexts are void, and the read must go to the new
+ * leader. */
 int raft_read_index(struct raft *raft, uint64_t *out_context);
 
-/* Leader: hand leadership to `to` (section 3.10). Q_ENOTLEADER, Q_EINVAL for one that is no voter
- * or is about to become none. */
+/* Leader: transfers leadership to `to` (section 3.10). Returns Q_ENOTLEADER, or Q_EINVAL if `to` is
+ * not a voter or is about to lose its vote. */
 int raft_transfer(struct raft *raft, uint64_t now_ms, node_id to);
 
 /* Drops the log up to `index` <= applied; `base` moves along. The caller frees payloads after it.
  */
 void raft_compact(struct raft *raft, raft_index index);
 
-/* A snapshot (index, term, the configuration as of index) was durably installed here; the log
- * becomes empty after it, unless it holds that very entry, in which case only the prefix goes.
- * Returns false, changing nothing, when index <= commit_index (a stale snapshot). */
+/* Call when a snapshot at (index, term), with the configuration as of that index, is durably
+ * installed here. The log restarts empty after it, unless it holds that very entry, in which case
+ * only the prefix is dropped. Returns false, without a change, if index <= commit_index (a stale
+ * snapshot). */
 bool raft_restore(struct raft *raft,
                   raft_index index,
                   raft_term term,
                   const struct raft_configuration *configuration);
 
-/* The state here is not to be trusted, or is again: a fenced replica does not campaign, not even
- * when it is told to, and one that leads hands over, or steps down when nobody takes it. It votes
- * and holds entries as any other: its log is sound. */
+/* Sets or lifts the quarantine of a replica whose applied state cannot be trusted. A quarantined
+ * replica does not campaign, even on TIMEOUT_NOW. As leader it transfers leadership, or steps down
+ * if that fails. It still votes and stores entries, because its log is sound. */
 void raft_quarantine(struct raft *raft, bool is_fenced);
 
-/* The state was replaced, durably, by that as of `index`, an entry that the log holds: applied <
- * index <= committed, durable here. Log, term and vote stay as they are. */
+/* Call when the applied state was durably replaced by the state as of `index`. That entry must be
+ * in the log, committed, durable here and above applied_index. Log, term and vote are unchanged. */
 void raft_rebuilt(struct raft *raft, raft_index index);
 
-/* Leader: the snapshot stream to a follower ended. `ok`: it has installed `index`. */
+/* Leader: the snapshot stream to `to` has ended. `ok` means that the follower has installed
+ * `index`. */
 void raft_snapshot_done(struct raft *raft, node_id to, bool ok, raft_index index);
 
 /* The connection to a peer was lost or made: a replicating follower goes back to probing. */
@@ -168,8 +183,8 @@ void raft_peer_unreachable(struct raft *raft, node_id peer);
 /* Writes up to `max` effects (max >= 16) and returns how many; call again until it returns 0. Order
  * matters: carry them out as they come. A SAVE comes before the messages that wait for it. */
 size_t raft_collect(struct raft *raft, struct raft_effect *out_effects, size_t max);
-/* Only those for disk and network, which can work while the caller applies. raft_collect has the
- * rest. */
+/* Like raft_collect, but returns only the effects for disk and network, so that these can work
+ * while the caller applies entries. */
 size_t raft_collect_output(struct raft *raft, struct raft_effect *out_effects, size_t max);
 
 /* Asserts every invariant that can be seen from inside. The simulator calls it after each step. */

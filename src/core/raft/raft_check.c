@@ -1,4 +1,4 @@
-/* Every invariant of one replica that can be seen from inside. */
+/* Asserts the local invariants of one Raft replica. */
 #include "core/raft/raft_private.h"
 
 static void check_indices(const struct raft *raft)
@@ -16,7 +16,8 @@ static void check_indices(const struct raft *raft)
     Q_CHECK(raft->promised_term > 0 || raft->promised_index == 0);
 }
 
-/* Ends only: raft_log_append compares each entry with the one before, and this runs each step. */
+/* Checks only the log's ends, because this runs after each step and raft_log_append checks each
+ * entry. */
 static void check_log(const struct raft *raft)
 {
     Q_CHECK((raft->log.start_index == 0) == (raft->log.start_term == 0));
@@ -98,8 +99,8 @@ static void check_reads(const struct raft *raft)
     Q_CHECK(!raft->read_ready_pending || raft->role == RAFT_LEADER);
 }
 
-/* That none is newer than configuration_index is not looked at: it would be a walk along the log.
- */
+/* Does not check that no newer configuration entry exists, because that would need a scan of the
+ * log. */
 static void check_configuration(const struct raft *raft)
 {
     Q_CHECK(raft_configuration_is_valid(&raft->base));

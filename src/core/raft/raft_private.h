@@ -1,4 +1,4 @@
-/* What the files of core/raft share and nobody else may use. */
+/* Functions shared among the files of core/raft, and private to that folder. */
 #ifndef Q_CORE_RAFT_RAFT_PRIVATE_H
 #define Q_CORE_RAFT_RAFT_PRIVATE_H
 
@@ -10,43 +10,45 @@
 
 /* NULL when `id` is not a member. */
 struct raft_progress *raft_progress_mutable(struct raft *raft, node_id id);
-/* Enters `term` (>= the present one) as follower of `leader`, or of nobody. Leadership, transfer
- * and reads of the old role end here. */
+/* Becomes a follower of `leader`, which may be NODE_NONE, in `term`, which must not be below the
+ * current term. Ends any leadership, transfer and pending reads. */
 void raft_become_follower(struct raft *raft, raft_term term, node_id leader);
-/* It is `now_ms`, or later: time never goes back here. */
+/* Advances raft->now_ms to `now_ms`; it never decreases. */
 void raft_observe_time(struct raft *raft, uint64_t now_ms);
 
-/* When the next heartbeats leave: at multiples of their interval, so that those of all groups a
- * node leads leave together, in one frame to each peer. The first one may come early. */
+/* Returns the time of the next heartbeats: the next multiple of their interval, so that the
+ * heartbeats of all groups that a node leads go out in one frame to each peer. The first interval
+ * may be shorter. */
 static inline uint64_t raft_next_heartbeat(const struct raft *raft)
 {
     return raft->now_ms - raft->now_ms % raft->config.heartbeat_ms + raft->config.heartbeat_ms;
 }
-/* The election timer starts anew, with the timeout drawn last. */
+/* Restarts the election timer with the last drawn timeout. */
 void raft_restart_election_timer(struct raft *raft);
 void raft_draw_election_timeout(struct raft *raft);
-/* Queues a reply or request; fills in sender and term when they are zero. `gated`: its meaning
- * rests on state that may not be durable yet. */
+/* Queues a reply or request. Fills in the sender, and the term if it is zero. Pass `gated` if the
+ * message depends on state that may not be durable yet, so that it waits for the save. */
 void raft_send(struct raft *raft, struct raft_message message, bool gated);
-/* Appends to the log and keeps what depends on its tail. */
+/* Appends to the log, and updates last_hlc, the configuration and the lease. */
 void raft_append_entry(struct raft *raft, const struct raft_entry *entry);
 
 /* ---- election.c ---- */
 
-/* Only who votes may stand, or who did until an entry that is not committed yet. */
+/* Only a voter may campaign, or a former voter whose removal is not committed yet. */
 bool raft_may_campaign(const struct raft *raft);
 void raft_campaign(struct raft *raft, bool forced);
 void raft_on_vote_request(struct raft *raft, const struct raft_message *message);
 void raft_on_vote_reply(struct raft *raft, const struct raft_message *message);
-/* A candidate's vote for itself is durable. */
+/* Call when a candidate's vote for itself has become durable. */
 void raft_own_vote_durable(struct raft *raft);
-/* True when a live leader is known, so that nobody may take its place (section 4.2.3). */
+/* Whether a live leader is known, so that vote requests must be ignored (section 4.2.3 of Ongaro's
+ * dissertation). */
 bool raft_leader_is_alive(const struct raft *raft);
 
 /* ---- suspect.c ---- */
 
 bool raft_leader_has_exited(const struct raft *raft);
-/* It has answered a pre-vote for a later term, and knows that the leader has exited. */
+/* Call after answering a pre-vote for a later term while the leader is known to have exited. */
 void raft_answered_early_pre_vote(struct raft *raft,
                                   const struct raft_message *request,
                                   bool granted);
@@ -71,33 +73,35 @@ void raft_commit_to(struct raft *raft, raft_index index);
 raft_index raft_quorum_match(const struct raft *raft);
 /* Leader: commits what a quorum holds. */
 void raft_commit_by_quorum(struct raft *raft);
-/* Drops the tail after `last`; no save in flight speaks for it any more. */
+/* Drops the entries after `last`, and removes them from the saves in flight. */
 void raft_truncate_tail(struct raft *raft, raft_index last);
-/* Drops the promise of an earlier life once what is durable here keeps it. */
+/* Clears promised_term and promised_index (raft.h) once the durable log has caught up with them. */
 void raft_redeem_promise(struct raft *raft);
-/* True when the oldest save in flight is older than an election timeout (B40). */
+/* Whether the oldest save in flight is older than an election timeout. */
 bool raft_storage_is_stuck(const struct raft *raft);
 void raft_count_uncommitted(struct raft *raft);
 
 /* ---- membership.c ---- */
 
-/* The last entry was appended: its configuration, if it is one, is in force now. */
+/* Call after appending `entry`. If it changes the configuration, the change takes effect at
+ * once. */
 void raft_take_configuration(struct raft *raft, const struct raft_entry *entry);
-/* The log was cut or replaced: finds anew what is in force. */
+/* Recomputes the configuration in force after the log was truncated or replaced. */
 void raft_refresh_configuration(struct raft *raft);
-/* The entries up to `index` are about to leave the log. */
+/* Updates `base` before the entries up to `index` are compacted. */
 void raft_advance_base(struct raft *raft, raft_index index);
-/* One progress for each member; what was known of those that stay is kept. */
+/* Rebuilds raft->progress for the current members, keeping the state of those that remain. */
 void raft_sync_progress(struct raft *raft);
-/* What the configuration in force agrees on (raft_configuration_agreed); one value for each
- * progress, in their order. */
+/* Calls raft_configuration_agreed for the configuration in force. `values` is indexed like
+ * raft->progress. */
 uint64_t raft_agreed(const struct raft *raft, const uint64_t *values);
 /* Q_OK, or why no configuration may be proposed now: see raft_propose_configuration. */
 int raft_may_configure(const struct raft *raft);
-/* Leader: ends a committed joint configuration, its own or that of a leader before it. */
+/* Leader: appends the entry that leaves a committed joint configuration, even one proposed by an
+ * earlier leader. */
 void raft_leave_joint(struct raft *raft);
-/* Leader: gives up once the entry that took its vote is committed. The caller has told that commit
- * to the others first: it is what they wait for. */
+/* Leader: steps down once the entry that removed its vote is committed. Call it only after sending
+ * that commit index to the followers, which are waiting for it. */
 void raft_step_down_if_removed(struct raft *raft);
 
 /* ---- read_index.c ---- */
@@ -105,7 +109,7 @@ void raft_step_down_if_removed(struct raft *raft);
 void raft_reads_cancel(struct raft *raft);
 /* Starts a round when reads wait and none is in flight. */
 void raft_reads_start(struct raft *raft);
-/* The heartbeat timer fired: a round still in flight may have been lost. */
+/* Call when the heartbeat timer fires. Repeats a round in flight, which may have been lost. */
 void raft_reads_retry(struct raft *raft);
 /* When a round that has asked only some followers asks all; UINT64_MAX = never. */
 uint64_t raft_reads_deadline(const struct raft *raft);
@@ -116,15 +120,15 @@ void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_
 
 /* ---- lease.c ---- */
 
-/* The last entry was appended, and its configuration is in force. */
+/* Call after an entry was appended and its configuration has taken effect. */
 void raft_lease_appended(struct raft *raft);
-/* Leader: a quorum has moved the commit index. */
+/* Leader: call after a quorum has advanced the commit index. */
 void raft_lease_committed(struct raft *raft);
 /* Leader: gives up its lease and says so in the message, if that spares its receiver the wait. */
 void raft_lease_release(struct raft *raft, struct raft_message *timeout_now);
-/* It has won, and not yet appended its no-op: the wait for the leases of others begins ... */
+/* Starts the wait for earlier leaders' leases. Call after winning, before appending the no-op. */
 void raft_lease_elected(struct raft *raft);
-/* ... and may be over. */
+/* Ends that wait when its time has passed. */
 void raft_lease_tick(struct raft *raft);
 
 /* ---- transfer.c ---- */
@@ -132,24 +136,26 @@ void raft_lease_tick(struct raft *raft);
 void raft_transfer_clear(struct raft *raft);
 /* Leader: tells `to` to campaign at once. */
 void raft_send_timeout_now(struct raft *raft, node_id to);
-/* The target may have caught up. */
+/* Sends TIMEOUT_NOW if the transfer's target has caught up. */
 void raft_transfer_advance(struct raft *raft);
-/* A live voter: preferred_successor, or else the one with the longest log; NODE_NONE = none. Unless
- * the leader `can_replicate` before it leaves, only a longest log can win the election. */
+/* Returns a live voter: preferred_successor, or else the one with the longest log, or NODE_NONE.
+ * Unless the leader `can_replicate` before it leaves, only a voter with the longest log is
+ * returned, because no other could win. */
 node_id raft_best_successor(const struct raft *raft, bool can_replicate);
-/* Time-outs of a transfer and of a leader whose own log stands still. */
+/* Times out a transfer, and gives up leadership if the disk is stalled or the replica is
+ * quarantined. */
 void raft_transfer_tick(struct raft *raft);
 void raft_on_timeout_now(struct raft *raft, const struct raft_message *message);
 
 /* ---- quiescence.c ---- */
 
-/* Leader, when heartbeats are due: true when these are the last. */
+/* Leader, when heartbeats are due: quiesces the group if it is idle, and returns whether it did. */
 bool raft_try_quiesce(struct raft *raft);
-/* A heartbeat of the leader was taken: true when it was the last and need not be answered. */
+/* Follower, after a heartbeat: returns true if it has quiesced, and so need not reply. */
 bool raft_quiesce_follower(struct raft *raft, const struct raft_message *message);
-/* Something is asked for here: not quiet too soon. */
+/* Records activity, which postpones quiescence. */
 void raft_note_busy(struct raft *raft);
-/* A message arrived that may be such a thing. */
+/* Wakes the replica if the message shows activity. */
 void raft_wake_on_message(struct raft *raft, const struct raft_message *message);
 
 /* ---- snapshot.c ---- */

@@ -1,7 +1,9 @@
-/* Linearizable reads without log entries (ReadIndex, section 6.4).
+/* Linearizable reads without log entries (ReadIndex, section 6.4 of Ongaro's dissertation).
  *
- * A leader that hears from a quorum after a read arrived was still leader when it arrived, so its
- * commit index of then covers every write the read must see. All reads waiting share one round. */
+ * A leader that hears from a quorum after a read arrived was still leader when the read arrived, so
+ * its commit index at that time covers every write that the read must see. All waiting reads share
+ * one round of heartbeats.
+ */
 #include "base/err.h"
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
@@ -21,7 +23,8 @@ void raft_reads_cancel(struct raft *raft)
 {
     Q_MARK_IF(RAFT_READ_VOIDED, round_in_flight(raft));
     raft->read_ready_pending = false;
-    /* Numbers go on: none of the old leadership may be confirmed by the new. */
+    /* Context numbers keep growing, so that no read of this leadership is confirmed in a later
+     * one. */
     raft->read_round_context = raft->read_context > raft->read_round_context
                                    ? raft->read_context
                                    : raft->read_round_context;
@@ -39,7 +42,8 @@ static void confirm_reads(struct raft *raft)
     if (confirmed <= raft->read_confirmed) {
         return;
     }
-    /* An older round may be what was confirmed; the newest round's index is only larger. */
+    /* The confirmed round may be an older one. Using the newest round's index is safe, because it
+     * is no lower. */
     Q_MARK_IF(RAFT_READ_SECOND_BEST, confirmed < raft->read_round_context);
     raft->read_confirmed = confirmed;
     raft->read_ready_index = raft->read_round_index;
@@ -64,7 +68,7 @@ static void start_round(struct raft *raft, bool is_narrow)
 {
     raft->read_round_context++;
     if (raft->read_context < raft->read_round_context) {
-        raft->read_context = raft->read_round_context; /* A retry; nobody asked for this number. */
+        raft->read_context = raft->read_round_context; /* A retry: no read has this number. */
     }
     raft->read_round_index = raft->commit_index;
     struct raft_progress *self = raft_progress_mutable(raft, raft->config.self);
@@ -82,7 +86,8 @@ void raft_reads_start(struct raft *raft)
               raft->read_context > raft->read_round_context && !term_has_committed(raft));
     if (raft->role == RAFT_LEADER && raft->read_context > raft->read_round_context &&
         !round_in_flight(raft) && term_has_committed(raft)) {
-        /* If a chosen follower has gone, one round waits linger_ms for it. */
+        /* If a follower in a narrow round has failed, the round asks all followers after
+         * linger_ms. */
         start_round(raft, raft->config.linger_ms > 0);
     }
 }

@@ -1,5 +1,6 @@
-/* Replication (sections 3.5 and 10.2.1): what followers do with appends and heartbeats, and how a
- * leader follows each follower through PROBE, REPLICATE and SNAPSHOT. Sending is in collect.c. */
+/* Raft log replication (sections 3.5 and 10.2.1 of Ongaro's dissertation): how followers handle
+ * appends and heartbeats, and how a leader tracks each follower through PROBE, REPLICATE and
+ * SNAPSHOT. Sending is in collect.c. */
 #include "base/mark.h"
 #include "core/raft/history.h"
 #include "core/raft/raft_private.h"
@@ -29,7 +30,7 @@ void raft_peer_unreachable(struct raft *raft, node_id peer)
 {
     struct raft_progress *progress = raft_progress_mutable(raft, peer);
     if (raft->role != RAFT_LEADER || progress == NULL || peer == raft->config.self ||
-        raft->quiet) { /* Nothing is under way that could be lost. */
+        raft->quiet) { /* Nothing is in flight. */
         return;
     }
     if (progress->state == RAFT_REPLICATE) {
@@ -58,7 +59,8 @@ static void acknowledge_append(struct raft *raft, node_id leader, raft_index ind
     const raft_index session = raft->leader_session;
     for (size_t i = raft->outbox_count; i > 0; i--) {
         struct raft_message *waiting = &raft->outbox[i - 1].message;
-        /* A reply that only tells our term to a sender behind it is not gated and stays so. */
+        /* A reply that only tells our term to an outdated sender waits for no save, and is not
+         * reused. */
         if (raft->outbox[i - 1].gated && waiting->kind == RAFT_MSG_APPEND_REPLY &&
             waiting->to == leader && !waiting->reject && waiting->term == raft->hard.term) {
             Q_MARK_IF(RAFT_ACK_RAISED, index > waiting->index);
@@ -76,8 +78,8 @@ static void acknowledge_append(struct raft *raft, node_id leader, raft_index ind
     raft_send(raft, reply, true);
 }
 
-/* Section 5.3 of the paper: only a conflict removes entries. A late append that ends before our
- * log does says nothing about the rest. */
+/* Section 5.3 of the Raft paper: only a conflict removes entries. A late append that ends before
+ * our log's end says nothing about the later entries. */
 static void store_entries(struct raft *raft,
                           raft_index prev_index,
                           const struct raft_entry *entries,
@@ -110,20 +112,20 @@ void raft_on_append(struct raft *raft,
                     const struct raft_entry *entries)
 {
     if (raft_configuration_is_none(&raft->base) && message->prev_index == 0) {
-        return; /* Only a snapshot says who the members are; no leader begins without. */
+        return; /* The members are unknown, so the leader must send a snapshot first. */
     }
     raft->leader_session = message->session;
     const raft_index last_new = message->prev_index + message->entry_count;
     if (message->prev_index < raft->commit_index) {
-        /* Late or doubled. All that is committed here is the leader's too. */
+        /* A late or duplicate append. Everything committed here is in the leader's log too. */
         Q_MARK(RAFT_APPEND_BELOW_COMMIT);
         acknowledge_append(raft, message->from, raft->commit_index);
         return;
     }
     raft_term term = 0;
     if (!raft_log_term(&raft->log, message->prev_index, &term) || term != message->prev_term) {
-        /* Skips all of ours that cannot be in the leader's log at that place: with the leader's own
-         * jump one rejection per conflicting term at most is needed. */
+        /* The hint skips all our entries whose terms are too high to match the leader's log. The
+         * leader skips back too, so each conflicting term costs at most one rejection. */
         Q_CHECK(message->prev_index > raft->commit_index);
         const raft_index hint =
             raft_log_floor(&raft->log, message->prev_index - 1, message->prev_term);
@@ -150,7 +152,8 @@ void raft_on_append(struct raft *raft,
 
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bool was_quiet)
 {
-    /* The leader sends at most what we acknowledged, so it is the same entry there and here. */
+    /* The leader's `commit` is at most what we acknowledged, so both logs have the same entry
+     * there. */
     raft_commit_to(raft,
                    message->commit < raft->log.last_index ? message->commit : raft->log.last_index);
     if (message->replicated > raft->replicated_index) {
@@ -163,7 +166,7 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bo
         .kind = RAFT_MSG_HEARTBEAT_REPLY,
         .to = message->from,
         .context = message->context,
-        /* "I am awake": the leader may be quiet, and this follower needs its heartbeats. */
+        /* Wakes the leader, which may be quiesced while this follower needs its heartbeats. */
         .quiet = message->quiet || (was_quiet && !raft->quiet),
     };
     raft_send(raft, reply, false);
@@ -188,9 +191,9 @@ static void on_rejection(struct raft *raft,
             break; /* Answers an earlier probe. */
         }
         if (message->hint_index < progress->match_index) {
-            /* It does not hold what it acknowledged: its replica was retired too early and started
-             * again, by a node that was behind with the map. Or this comes late, and then it will
-             * acknowledge once more. */
+            /* The follower lacks entries that it acknowledged: a node with an outdated map deleted
+             * its replica too early, and started it again. Or this rejection is late, and then the
+             * follower will acknowledge again. */
             progress->match_index = 0;
         }
         const raft_index agreed =
@@ -233,7 +236,8 @@ static void on_acknowledgement(struct raft *raft,
     case RAFT_PROBE: enter_state(progress, RAFT_REPLICATE); break;
     case RAFT_REPLICATE: raft_window_free_to(progress, index); break;
     case RAFT_SNAPSHOT:
-        /* It can go on from our log, whatever became of the snapshot (etcd-io/raft d87942f). */
+        /* The follower can continue from our log, whatever became of the snapshot (etcd-io/raft
+         * d87942f). */
         if (index >= raft_history_start(raft)) {
             Q_MARK(RAFT_SNAPSHOT_OVERTAKEN);
             enter_state(progress, RAFT_REPLICATE);
@@ -248,10 +252,10 @@ void raft_on_append_reply(struct raft *raft, const struct raft_message *message)
 {
     struct raft_progress *progress = raft_progress_mutable(raft, message->from);
     if (progress == NULL) {
-        return; /* It is no member any more. */
+        return; /* The sender is no longer a member. */
     }
     if (message->session != progress->session) {
-        return; /* Of what it held before it was removed. */
+        return; /* A reply from before the member was removed and added again. */
     }
     progress->recently_active = true;
     if (message->reject) {
@@ -265,7 +269,7 @@ void raft_on_heartbeat_reply(struct raft *raft, const struct raft_message *messa
 {
     struct raft_progress *progress = raft_progress_mutable(raft, message->from);
     if (progress == NULL) {
-        return; /* It is no member any more. */
+        return; /* The sender is no longer a member. */
     }
     progress->recently_active = true;
     /* The follower is behind. What was sent may be lost, or the heartbeat may have overtaken it,

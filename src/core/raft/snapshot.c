@@ -1,5 +1,5 @@
-/* Snapshots: followers too far behind for the log, and installing one here (section 5). The bytes
- * are the node's business. */
+/* Raft's side of snapshots: tracks followers that are too far behind for the log, and installs a
+ * snapshot here (chapter 5 of Ongaro's dissertation). The node transfers the data. */
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
@@ -23,8 +23,7 @@ void raft_snapshot_done(struct raft *raft, node_id to, bool ok, raft_index index
     }
     raft_become_probe(raft, progress);
     if (ok && index > progress->match_index && index <= raft->log.last_index) {
-        /* It says so itself soon, and only that counts for commitment: here it is where to probe.
-         */
+        /* Only sets where to probe. The follower's own acknowledgement will advance match_index. */
         Q_MARK(RAFT_SNAPSHOT_DONE);
         progress->next_index = index + 1;
     }
@@ -55,21 +54,22 @@ static void start_over(struct raft *raft, raft_index index, raft_term term)
     raft->saving_index = index;
     raft->stable_index = index;
     for (size_t i = 0; i < raft->save_count; i++) {
-        /* What is being written belongs to the log that has just gone. */
+        /* Saves in flight belong to the log that was just discarded. */
         struct raft_save *save = &raft->saves[(raft->save_first + i) % RAFT_SAVES_MAX];
         save->last_index = 0;
         save->last_term = 0;
     }
 }
 
-/* What the snapshot says holds as of its index; a tail kept behind it may say newer things. */
+/* The snapshot's configuration holds as of its index. Entries kept after that index may have a
+ * newer one. */
 static void rebase_configuration(struct raft *raft, const struct raft_configuration *configuration)
 {
     const bool could_campaign = raft_may_campaign(raft);
     raft->base = *configuration;
     raft_refresh_configuration(raft);
     if (!could_campaign) {
-        raft_restart_election_timer(raft); /* If it is a voter now it waits like the others. */
+        raft_restart_election_timer(raft); /* A new voter waits a full timeout. */
     } else if (raft->role != RAFT_LEADER && !raft_may_campaign(raft)) {
         raft_become_follower(raft, raft->hard.term, raft->leader);
     }
@@ -89,7 +89,8 @@ bool raft_restore(struct raft *raft,
     if (term > raft->hard.term) {
         raft_become_follower(raft, term, NODE_NONE);
     }
-    raft->lease.received_at_ms = UINT64_MAX; /* Nobody has told it the time meanwhile. */
+    /* The time is unknown, because raft->now_ms is stale. */
+    raft->lease.received_at_ms = UINT64_MAX;
     raft_term held_term = 0;
     if (raft_log_term(&raft->log, index, &held_term) && held_term == term) {
         advance_to_snapshot(raft, index);
@@ -108,8 +109,8 @@ bool raft_restore(struct raft *raft,
             self->match_index = raft->stable_index;
         }
     } else if (raft->leader != NODE_NONE) {
-        /* Tells the leader where to go on. Only the snapshot itself is vouched for: a tail kept
-         * behind it was never compared with this leader's log. */
+        /* Tells the leader where to continue. Only the snapshot is acknowledged, because entries
+         * kept after it were never compared with this leader's log. */
         const struct raft_message reply = {
             .kind = RAFT_MSG_APPEND_REPLY,
             .to = raft->leader,

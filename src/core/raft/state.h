@@ -24,17 +24,17 @@ enum raft_step_down { RAFT_STEP_DOWN_NONE, RAFT_STEP_DOWN_QUORUM, RAFT_STEP_DOWN
 
 struct raft_outgoing {
     struct raft_message message;
-    bool gated; /* Waits for the newest SAVE there is when it is collected. */
+    bool gated; /* Waits for the newest SAVE at the time of raft_collect. */
 };
 
 /* One SAVE in flight. Saves complete in order, so its completion makes the log durable up to
- * `last_index` as it was then. What has been replaced since is not what was written: a truncation
- * lowers `last_index` of every save in flight, so that a late completion can never mark a newer
- * tail durable, even when the same entries came back in between ("append ABA"). */
+ * `last_index`. A truncation lowers `last_index` of every save in flight, so that a late completion
+ * never marks a newer tail durable, even if the same entries were appended again (the ABA
+ * problem). */
 struct raft_save {
-    raft_term term;        /* Term that is durable with it: tells a candidate its vote is. */
-    raft_index last_index; /* 0 = nothing of the present log. */
-    raft_term last_term;   /* Its term, compared again at completion. */
+    raft_term term;        /* The saved term; tells a candidate that its vote is durable. */
+    raft_index last_index; /* 0 = the save covers nothing of the current log. */
+    raft_term last_term;   /* Term of last_index, checked at completion. */
     uint64_t emitted_at_ms;
 };
 
@@ -47,20 +47,20 @@ struct raft {
     enum raft_role role;
     struct raft_hard_state hard;
     node_id leader;            /* NODE_NONE when unknown. */
-    raft_index leader_session; /* Of its last append; 0 = none yet. */
+    raft_index leader_session; /* Session of the leader's last append; 0 = none yet. */
     raft_index commit_index;
     raft_index applied_index;          /* Told by raft_applied. */
     raft_index applying_index;         /* Handed out for APPLY. */
     raft_index stable_index;           /* Durable here; <= log.last_index. */
     raft_index saving_index;           /* Handed out in SAVE effects; stable <= saving <= last. */
     struct raft_hard_state saved_hard; /* As in the last SAVE; differs from `hard` = must save. */
-    raft_term durable_term;            /* The term a crash now would leave. */
+    raft_term durable_term;            /* The term that would survive a crash now. */
     struct raft_configuration base;    /* As of log.start_index. */
     struct raft_configuration configuration; /* In force. */
-    raft_index configuration_index; /* Of the entry that brought it; <= log.start_index: base. */
+    raft_index configuration_index; /* The entry that set it; <= log.start_index means `base`. */
     hlc_time last_hlc;              /* Largest ever seen in this log. */
-    /* Last term and largest index of the logs that this replica held in earlier lives, while its
-     * own log, durable, does not reach as far; 0, 0 = none. */
+    /* The "promise": the last term and largest index that earlier, deleted replicas of this group
+     * on this node held. Cleared to 0, 0 once this replica's durable log has caught up. */
     raft_term promised_term;
     raft_index promised_index;
     uint64_t save_number; /* Last SAVE emitted. */
@@ -77,43 +77,43 @@ struct raft {
     uint64_t leader_heard_at_ms;
     raft_term exited_term;  /* The leader of that term has exited (suspect.h); 0 = none. */
     uint64_t elected_at_ms; /* When it last became leader. For status. */
-    uint64_t busy_at_ms;    /* Last time there was something to do; for quiet_after_ms. */
-    struct raft_progress progress[REPLICAS_MAX]; /* Of all members, sorted by id. */
+    uint64_t busy_at_ms;    /* Time of the last activity; for quiet_after_ms. */
+    struct raft_progress progress[REPLICAS_MAX]; /* One for each member, sorted by id. */
     size_t progress_count;
 
     raft_index term_start_index; /* Leader: index of its no-op; reads wait for its commit. */
     size_t uncommitted_bytes;
     struct raft_pacing pacing;
-    raft_index history_start; /* See history.h, also for the next. */
+    raft_index history_start; /* See history.h for this field and replicated_index. */
     raft_index replicated_index;
 
-    /* ReadIndex. Rounds are numbered; the number is the context and is never used again, not for a
-     * retry either. A read gets the number of the next round, so it is confirmed by
-     * acknowledgements of heartbeats sent after it arrived. A round is in flight while confirmed <
-     * round. */
+    /* ReadIndex. Rounds are numbered, and a round's number is its context. Numbers are never
+     * reused, not even for a retry. A read gets the number of the next round, so it is confirmed
+     * only by acknowledgements of heartbeats sent after it arrived. A round is in flight while
+     * read_confirmed < read_round_context. */
     uint64_t read_context;       /* Largest context given to a caller: <= round + 1. */
     uint64_t read_round_context; /* Context of the newest round started. */
     raft_index read_round_index; /* Commit index when that round started. */
-    uint64_t read_confirmed;     /* Largest context confirmed by a quorum ... */
-    raft_index read_ready_index; /* ... and the index it may be served at. */
+    uint64_t read_confirmed;     /* Largest context confirmed by a quorum. */
+    raft_index read_ready_index; /* The index at which confirmed reads may be served. */
     uint64_t read_round_at_ms;   /* When the newest round started. */
-    bool read_round_is_narrow;   /* It has not asked all followers yet. */
+    bool read_round_is_narrow;   /* The round has not asked all followers yet. */
     bool read_ready_pending;     /* A READ effect is due. */
 
     struct raft_lease lease;
 
     /* The last tick at which the followers were not storing entries ahead of their leader. */
     uint64_t kept_up_at_ms;
-    enum raft_step_down step_down; /* Of its last leadership. */
+    enum raft_step_down step_down; /* Why this replica last stepped down. */
     node_id transfer_target;
     node_id preferred_successor; /* Set by the caller; NODE_NONE = the longest log decides. */
-    bool has_applying_follower;  /* Set by the caller: the group must not go quiet. */
+    bool has_applying_follower;  /* Set by the caller: the group must not quiesce. */
     uint64_t transfer_deadline_ms;
     bool transfer_sent;
-    bool was_voter;       /* Of the configuration before the entry at configuration_index. */
-    bool quiet;           /* Timers stand still until something wakes it. */
+    bool was_voter;       /* This replica was a voter before the entry at configuration_index. */
+    bool quiet;           /* Quiesced: timers are stopped until the replica is woken. */
     bool forced_election; /* The election under way was asked for by TIMEOUT_NOW. */
-    bool is_fenced;       /* raft_quarantine. */
+    bool is_fenced;       /* Quarantined; see raft_quarantine. */
 
     struct raft_outgoing outbox[RAFT_OUTBOX_MAX];
     size_t outbox_count;

@@ -1,12 +1,13 @@
-/* Early elections. Followers learn of an exit at different times, and one that does not know yet
- * ignores pre-votes. Nobody needs to retry on a timer: the last to learn asks too, and either wins
- * or is refused by a replica with a longer log, which then asks again. */
+/* Early elections after a leader's process has exited. Followers learn of the exit at different
+ * times, and a follower that does not know yet ignores pre-votes. No retry timer is needed: the
+ * last follower to learn campaigns too, and either wins or is refused by a replica with a longer
+ * log, which then campaigns again. */
 #include "core/raft/suspect.h"
 
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
-/* Of the random share of a timeout. Enough is left to keep candidates apart. */
+/* Divisor for the random part of the election timeout. Enough remains to keep candidates apart. */
 #define SUSPECT_PART 3
 
 void raft_suspect(struct raft *raft, uint64_t now_ms, node_id peer)
@@ -17,7 +18,7 @@ void raft_suspect(struct raft *raft, uint64_t now_ms, node_id peer)
     const uint64_t least_ms = raft->config.election_min_ms;
     const uint64_t at_ms =
         raft->leader_heard_at_ms + least_ms + (raft->election_timeout_ms - least_ms) / SUSPECT_PART;
-    /* A time that has passed would be the same for all: now. */
+    /* A deadline in the past would make all followers campaign at once. */
     if (at_ms > now_ms && at_ms < raft->election_deadline_ms) {
         raft->election_deadline_ms = at_ms;
     }
@@ -58,7 +59,8 @@ void raft_answered_early_pre_vote(struct raft *raft,
         campaign_soon(raft);
         return;
     }
-    /* Of two whose requests have crossed, only one may go on, or they would split the votes. */
+    /* If two pre-candidates' requests have crossed, only one may continue, or they would split the
+     * votes. */
     const bool wins_tie = raft->config.self < request->from &&
                           request->prev_index == raft->log.last_index &&
                           request->prev_term == raft_log_last_term(&raft->log);

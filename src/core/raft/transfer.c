@@ -1,4 +1,5 @@
-/* Leadership transfer (section 3.10), and a leader whose own disk stands still. */
+/* Leadership transfer (section 3.10 of Ongaro's dissertation), also for a leader that is
+ * quarantined or whose disk has stalled. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
@@ -127,7 +128,7 @@ void raft_transfer_tick(struct raft *raft)
             return;
         }
         Q_MARK(RAFT_TRANSFER_TIMED_OUT);
-        raft_transfer_clear(raft); /* Nothing came of it: proposals are welcome again. */
+        raft_transfer_clear(raft); /* The transfer failed: accept proposals again. */
         if (stuck) {
             step_down(raft);
         }

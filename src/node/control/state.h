@@ -1,4 +1,4 @@
-/* The state of the control plane. Each of its folders defines its own in a private.h. */
+/* The state of the control plane. Each of its folders keeps further state in its own private.h. */
 #ifndef Q_NODE_CONTROL_STATE_H
 #define Q_NODE_CONTROL_STATE_H
 
@@ -8,8 +8,8 @@
 /* The client addresses that a peer has advertised (membership/advertise.h). */
 struct advertise_peer {
     struct buf list;    /* Owned, encoded; empty = none. */
-    uint64_t hash;      /* Of `list`; 0 = none. */
-    uint64_t confirmed; /* Hash of the list that the peer has of this node. */
+    uint64_t hash;      /* Hash of `list`; 0 = none. */
+    uint64_t confirmed; /* Hash of this node's list, as the peer has confirmed it. */
     uint64_t again_at_ms;
 };
 
@@ -32,28 +32,28 @@ struct health_peer {
 /* What is known of a peer's disk (rebalance/slow_disk.h). */
 struct slow_disk_peer {
     uint64_t marked_until_ms;
-    uint32_t compared;     /* The number of the last own sample that it has answered. */
-    uint32_t faster_count; /* It was much faster than so many in a row. */
+    uint32_t compared;     /* Number of the last sample of this node that the peer has answered. */
+    uint32_t faster_count; /* Consecutive samples in which the peer was much faster. */
 };
 
-/* What the control plane keeps of a peer. */
+/* The control plane's state for one peer. */
 struct control_peer {
     struct advertise_peer about;
     struct slow_disk_peer disk;
     struct health_peer health;
-    uint64_t invite_at_ms;    /* Of a reserved seat: when its address is asked next. */
+    uint64_t invite_at_ms;    /* For a reserved membership: when to invite its address next. */
     uint32_t refill_grace_ms; /* See rebalance/refill_grace.h. */
     bool is_refilled;         /* Set only during refill_grace_update. */
 };
 
 struct control {
-    /* The parts below; borrowed. */
+    /* The node's other parts; borrowed. */
     struct node_context *ctx;
     struct links *links;
     struct groups *groups;
     struct router *router;
     struct leaderless_shards *leaderless;
-    /* Tells all tasks that the cached cluster map is newer, and stored. */
+    /* Notifies all tasks that a newer cluster map is cached and stored. */
     void (*follow_map)(struct control *control);
 
     /* Owned. */
@@ -61,11 +61,11 @@ struct control {
     struct health *health;
     struct rebalance *rebalance;
     struct lifecycle *lifecycle;
-    struct excluded_nodes *rescued; /* NULL = the directory has never been recovered. */
+    struct excluded_nodes *rescued; /* NULL = no disaster recovery has run on this directory. */
     struct removal *removal; /* NULL unless a removal has emptied this node (map/removal.h). */
     struct membership *membership;
     struct policy_state *policy;   /* NULL = the node has no policy (membership/policy.h). */
-    struct backup_snapshots *cuts; /* NULL = nobody has asked for a backup. */
+    struct backup_snapshots *cuts; /* NULL = no backup has been requested. */
     struct log_feed *log_feed;     /* NULL = no archiver has asked for entries. */
 };
 

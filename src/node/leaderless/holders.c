@@ -13,7 +13,7 @@ static void add_holder(const struct cluster_shard *shard, node_id id, struct hol
     const bool is_changing = !cluster_members_same(&shard->replicas, &shard->target);
     holders->members[holders->count++] = (struct holder){
         .node = id,
-        .origin = id, /* A node's id is that of its data directory, and is never given again. */
+        .origin = id, /* A node id identifies one data directory and is never reused. */
         .is_now = cluster_members_have(&shard->replicas, id),
         .is_next = is_changing && cluster_members_have(&shard->target, id),
     };

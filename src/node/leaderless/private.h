@@ -1,4 +1,4 @@
-/* The state of the leaderless shards. */
+/* The state of this node's leaderless shards, private to node/leaderless. */
 #ifndef Q_NODE_LEADERLESS_PRIVATE_H
 #define Q_NODE_LEADERLESS_PRIVATE_H
 
@@ -12,26 +12,28 @@
 #include "node/leaderless/time/clock_driver.h"
 #include "node/leaderless/time/time_lead.h"
 
-/* What the leaderless shards keep of a peer. */
+/* The leaderless state for one peer. */
 struct leaderless_shards_peer {
     struct peer *peer; /* Borrowed. */
     bool shares_shard;
-    bool is_greeted; /* It was told once since it connected what the replicas here have. */
+    bool is_greeted; /* The peer has been sent this node's vectors since it connected. */
     bool is_spare;   /* The last quorum write to a shared shard was acknowledged without it. */
-    uint64_t resumes_at_ms; /* Its writes are not taken before (node_options.resume_delay_ms). */
-    struct buf said;        /* Messages that leave together. */
-    struct list said_link;  /* In shards->talking. */
-    /* How much of its present silence passed while this node was not isolated. */
+    /* The peer's writes are refused until then (node_options.resume_delay_ms). */
+    uint64_t resumes_at_ms;
+    struct buf said;       /* Messages that are batched for the peer. */
+    struct list said_link; /* In shards->talking. */
+    /* How much of the peer's current silence passed while this node was not isolated. */
     uint64_t confirmed_silence_ms;
     struct median_sample clock;
     uint64_t clock_due_ms; /* When this node next sends its time on the control channel. */
-    /* When it was sent a batch of stranded writes that it has not confirmed; 0 = none. */
+    /* When the peer was sent a batch of stranded writes (repair/stranded.h) that it has not
+     * confirmed; 0 = none. */
     uint64_t stranded_sent_ms;
 };
 
-/* The node's replicas. */
+/* All leaderless replicas of the node, and the state that they share. */
 struct leaderless_shards {
-    /* The parts below; borrowed. */
+    /* The node's other parts; borrowed. */
     struct node_context *ctx;
     struct links *links;
     struct groups *groups;
@@ -48,54 +50,58 @@ struct leaderless_shards {
     struct list news;
     struct median_clock clock;
     struct stable stable;
-    wal_lsn clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
+    wal_lsn clock_ticket; /* Log position of a clock ceiling that is not durable yet; 0 = none. */
     hlc_time low;         /* This node's last reported bound on the stable time. */
     hlc_time newest;      /* The latest write known, of any origin. */
-    hlc_time cleaned;     /* The stable time at the last purge, ... */
-    uint64_t clean_at_ms; /* ... and when the next key may be due, in ms since 1970; 0 = none. */
-    uint64_t wanted_until_ms;  /* The clock is in use. */
-    uint64_t busy_until_ms;    /* Something is written, read or moved. */
+    hlc_time cleaned;     /* The stable time at the last purge. */
+    /* When the next key may be due for purging, in ms since 1970; 0 = none. */
+    uint64_t clean_at_ms;
+    uint64_t wanted_until_ms;  /* The clock counts as in use until then. */
+    uint64_t busy_until_ms;    /* Recent writes, reads or moves keep the shards busy until then. */
     bool is_moving;            /* A replica here moves, joins, resyncs or is resharded. */
     bool has_departed;         /* Some replica remembers an origin that has left. */
     bool is_wall_off;          /* The wall clock was last logged as far from leaderless time. */
-    bool is_urgent;            /* One of `news` has an `urgency`. */
-    uint64_t push_at_ms;       /* Until then `news` linger. */
+    bool is_urgent;            /* A replica in `news` has an `urgency`. */
+    uint64_t push_at_ms;       /* Until then, the replicas in `news` batch their writes. */
     uint64_t spares_at_ms;     /* Until then spare peers are not sent quorum writes. */
-    uint64_t spares_served_ms; /* When they last were. */
+    uint64_t spares_served_ms; /* When spare peers were last sent them. */
     uint64_t beat_at_ms;
     uint64_t apply_at_ms; /* When to try a stalled engine again; UINT64_MAX = it is not stalled. */
     bool applies_pages;   /* The next turn applies more of a state transfer. */
-    uint64_t part_ended_ms; /* When the last such part was applied. */
-    uint64_t fill_at_ms;    /* A successor or a state transfer here can go on. */
-    size_t own_pages;       /* Read for successors here, in this turn. */
+    uint64_t part_ended_ms; /* When the last part of a state transfer was applied. */
+    uint64_t fill_at_ms;    /* When a reshard's successor or a state transfer here can continue. */
+    size_t own_pages;       /* Pages read in this turn for successors on this node. */
     size_t stretch_max;     /* See leaderless_set_range_max; 0 = not set. */
     size_t page_keys_max;   /* See page_set_keys_max; 0 = not set. */
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
     uint64_t life_at_ms;
-    wal_lsn drained_ticket; /* The last that any replica was given, also one that has gone. */
+    /* Latest log position of any replica's retirement, even a freed one's. */
+    wal_lsn drained_ticket;
     struct list retries;
-    uint64_t retry_at_ms; /* None of them has a step due before. */
+    uint64_t retry_at_ms; /* No entry of `retries` has a step due before this time. */
     struct scrubs scrubs;
     struct stranded stranded;
-    struct list talking;                 /* Peers with messages that have not left yet. */
+    struct list talking;                 /* Peers with batched messages that are not sent yet. */
     struct rounds *rounds;               /* Owned. */
     struct crdt_store *merging;          /* Owned. */
     struct hints *hints;                 /* Owned. */
     struct origin_operation *operations; /* Owned: scratch for messages. */
-    uint32_t fetches;                    /* The last number given to one. */
-    group_id last_filled;                /* The successor that was last read a page of this node. */
-    struct conflicts *conflicts;         /* Owned; NULL = there was none. */
+    uint32_t fetches;                    /* The last number given to a FETCH. */
+    group_id last_filled; /* The successor that last got a page from this node's own replicas. */
+    struct conflicts *conflicts; /* Owned; NULL = no conflict so far. */
 };
 
-/* How long after its stamp a copy of a write may be logged (rounds/write_copy.h); 0 = never.
- * `rebuilds_map` marks the clusters of the leaderless profiles, and is equal on all their nodes. */
+/* How long after its stamp a copy of a retried write may be logged (rounds/write_copy.h); 0 =
+ * never. `rebuilds_map` marks the clusters of the leaderless dialect profiles, and is equal on all
+ * their nodes. */
 static inline uint64_t leaderless_copy_window_ms(const struct leaderless_shards *shards)
 {
     return shards->ctx->options.rebuilds_map ? WRITE_COPY_WINDOW_MS : 0;
 }
 
-/* Tombstones up to this time may be purged: every copy with an earlier stamp is `stable`. */
+/* Returns the time up to which tombstones may be purged. Every copy of a retried write with an
+ * earlier stamp is below `stable`. */
 static inline hlc_time leaderless_purge_time(const struct leaderless_shards *shards,
                                              hlc_time stable)
 {
@@ -110,7 +116,7 @@ static inline uint64_t leaderless_purge_due_ms(const struct leaderless_replica *
     return from_ms != 0 ? from_ms + leaderless_copy_window_ms(replica->shards) : 0;
 }
 
-/* Durable entries wait for the engine to finish a flush. */
+/* Whether durable entries are waiting for the engine to finish a flush. */
 static inline bool leaderless_shards_are_stalled(const struct leaderless_shards *shards)
 {
     return shards->apply_at_ms != UINT64_MAX;
@@ -124,8 +130,8 @@ static inline struct leaderless_entry *leaderless_entry_at(const struct leaderle
     return &replica->entries[index & (replica->capacity - 1)];
 }
 
-/* Logs a write that has this node's newest timestamp, and adds it to the node's stream. Takes the
- * payload. */
+/* Logs a write that has this node's newest timestamp, and adds it to the node's stream. Takes
+ * ownership of the payload. */
 static inline void leaderless_log_own_write(struct leaderless_replica *replica,
                                             struct payload *payload,
                                             hlc_time time,

@@ -1,3 +1,9 @@
+/* Manages the leaderless replicas of a node: starts and frees them, keeps their peers in line with
+ * the cluster map, and runs their periodic work in each turn of the event loop.
+ *
+ * The "holders" of a shard are its current, joining and leaving replicas. An "origin" is a replica
+ * as the author of writes. The stable time is the time up to which every replica has all writes.
+ */
 #include "node/leaderless/shards.h"
 
 #include "base/check.h"
@@ -29,7 +35,7 @@
 #define ADVICE                                                                                     \
     "leave this node stopped and let the others go on; started on an empty data directory it "     \
     "comes back as a new member"
-/* Keepalives in an election timeout, to each peer that shares a shard with this node. */
+/* Keepalives per election timeout, sent to each peer that shares a shard with this node. */
 #define SIGNS_PER_TIMEOUT 3
 
 struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
@@ -80,9 +86,10 @@ size_t leaderless_shards_count(const struct leaderless_shards *shards)
     return shards->count;
 }
 
-/* ---- what the map says ---- */
+/* ---- following the cluster map ---- */
 
-/* All nodes that have, or are to have, a leaderless replica: time is stable when it is for them. */
+/* Finds the nodes on which the stable time depends: all that have or will get a leaderless
+ * replica. */
 static void find_stable_nodes(struct leaderless_shards *shards)
 {
     const struct cluster_map *map = shards->ctx->view.map;
@@ -136,8 +143,8 @@ static void note_departures(struct leaderless_replica *replica, const struct hol
     }
 }
 
-/* Whether a new replica of an idle shard still owes its first heartbeat. Tokens require every
- * origin's entry to reach the stable time. */
+/* Whether a new replica of an idle shard has yet to send its first heartbeat. Clients' causal
+ * tokens require every origin's entry in the version vector to reach the stable time. */
 static bool has_yet_to_speak(const struct leaderless_replica *replica)
 {
     const struct vector *applied = &replica->core.applied;
@@ -146,7 +153,8 @@ static bool has_yet_to_speak(const struct leaderless_replica *replica)
            own < applied->count && applied->entries[own].hlc < replica->shards->stable.time;
 }
 
-/* A new replica on a seat that was vacant has to be filled although the map moves nothing. */
+/* Whether the replica is being filled, moved or resharded. The replica of a late-joining initial
+ * member must be filled even though the map shows no move. */
 static bool is_moving(const struct leaderless_replica *replica)
 {
     return !replica_life_is_synced(&replica->life) || successor_is(replica) ||
@@ -162,8 +170,8 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
     const uint64_t since = shards->stable.since;
     find_stable_nodes(shards);
     if (shards->stable.since != since && leaderless_clock_is_set(shards)) {
-        /* A replica may have left. Tokens that name its lost writes are waived once they are
-         * stable, even if another replica is down by then. */
+        /* A replica may have left. Causal tokens that name its lost writes stop blocking reads once
+         * those writes' time is stable, even if another replica is down by then. */
         leaderless_await_stable(shards, hlc_from_ms(leaderless_clock_peek_ms(shards)));
     }
     shards->is_moving = false;
@@ -193,9 +201,9 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
     rounds_wake(shards);
 }
 
-/* ---- life ---- */
+/* ---- starting and freeing replicas ---- */
 
-/* Q_OK, or Q_ECORRUPT with a text when db/ and wal/ cannot belong together. */
+/* Returns Q_OK, or Q_ECORRUPT with a message in `error` if db/ and wal/ do not match. */
 static int check_log_against_state(const struct leaderless_replica *replica,
                                    const struct leaderless_log_found *found,
                                    raft_index log_first,
@@ -220,7 +228,8 @@ static int check_log_against_state(const struct leaderless_replica *replica,
     return what != NULL ? Q_ECORRUPT : Q_OK;
 }
 
-/* Returns the index of the first entry; the next one when there is none. */
+/* Restores the entries found in the WAL. Returns the first one's index, or replica->first if
+ * none. */
 static raft_index take_entries(struct leaderless_replica *replica,
                                const struct leaderless_log_found *found)
 {
@@ -296,9 +305,9 @@ static void add_replica(struct leaderless_replica *replica)
     }
 }
 
-/* This node has just taken its vacant seat, and a replica that was seated earlier may have taken
- * writes. The earliest one never waits, so replicas that are all late do not wait for each other.
- */
+/* Whether this node has just joined in a place that the map had reserved for it, after another
+ * replica that may already have taken writes. The earliest replica to join is never late, so
+ * replicas cannot all wait for each other. */
 static bool is_seated_late(const struct leaderless_replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
@@ -343,7 +352,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     if (found->state != NULL) {
         take_state(replica, found->state);
     } else {
-        /* A replica that comes later is one of the shard's only when it has everything. */
+        /* A replica that is added later counts as complete only after it has fetched the state. */
         const bool has_state = leaderless_replica_is_member(replica) && !is_of_successor(replica) &&
                                !is_seated_late(replica);
         replica_life_init(&replica->life, has_state, false, 0);
@@ -372,7 +381,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
         return err;
     }
     note_what_is_left(replica);
-    /* Peers' heartbeats were not logged. They send new ones. */
+    /* Peers' heartbeats are not logged; the peers will send new ones. */
     leaderless_recovered(&replica->core, &shards->clock.stamps, shards->ctx->self, 0);
     if (found->state == NULL) {
         leaderless_save_state(replica);
@@ -438,7 +447,8 @@ void leaderless_shards_on_peer_connected(struct leaderless_shards *shards, node_
     hints_on_peer_connected(shards, peer);
 }
 
-/* Even when all is quiet: one of the two may have lost something, or been away for long. */
+/* Exchanges reports with each newly connected peer, even if the shards are idle: either side may
+ * have lost writes or been away for a long time. */
 static void greet_peers(struct leaderless_shards *shards)
 {
     for (size_t i = 0; i < links_peer_count(shards->links); i++) {
@@ -476,8 +486,9 @@ static void tick_liveness(struct leaderless_shards *shards)
     }
 }
 
-/* Successors go on by themselves: a page after the other, and not all of them in one turn. They
- * take turns, because one that waited for another's whole scan would fall behind the streams. */
+/* Advances the replicas that a reshard is filling, by a limited number of pages per turn. They are
+ * served round-robin, because one that waited for another's whole scan would fall behind the write
+ * streams. */
 static void fill_successors(struct leaderless_shards *shards)
 {
     shards->fill_at_ms = UINT64_MAX;
@@ -502,7 +513,8 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
     }
     if (shards->count == 0) {
         shards->applies_pages = false;
-        leaderless_shards_flush(shards); /* That there is nothing here is an answer, too. */
+        /* Sends the replies which say that this node has no replica. */
+        leaderless_shards_flush(shards);
         return;
     }
     if (shards->applies_pages || shards->ctx->now_ms >= shards->apply_at_ms) {

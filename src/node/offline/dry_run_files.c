@@ -7,7 +7,7 @@ static struct files *below(void *context)
     return ((struct dry_run_files *)context)->below;
 }
 
-/* A file that is created is none: NULL. */
+/* Creating a file yields a NULL handle, which behaves as an empty file. */
 static int frozen_open(void *context, const char *path, bool create, struct file **out_file)
 {
     if (create) {

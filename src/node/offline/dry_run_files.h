@@ -1,7 +1,7 @@
-/* A data directory that can be read, and seems to take whatever is written.
+/* A read-only view of a data directory: reads pass through, and writes succeed without effect.
  *
- * Nothing reaches the files below. What was written is not read back either, but for the result: so
- * it is for those who write and go on, as a start does, not for those who look at what they wrote.
+ * Written data cannot be read back. So this suits code that writes and carries on, as a node's
+ * startup does, but not code that reads what it wrote.
  */
 #ifndef Q_NODE_OFFLINE_DRY_RUN_FILES_H
 #define Q_NODE_OFFLINE_DRY_RUN_FILES_H
@@ -9,8 +9,8 @@
 #include "store/file.h"
 
 struct dry_run_files {
-    struct files files;  /* For the reader. */
-    struct files *below; /* Borrowed. */
+    struct files files;  /* The interface to pass to the code under dry run. */
+    struct files *below; /* Borrowed. The real files. */
 };
 
 void dry_run_files_init(struct dry_run_files *frozen, struct files *below_it);

@@ -30,7 +30,8 @@ static void no_log(void *context)
     (void)context;
 }
 
-/* As it was started when the cluster formed; everything else is in the directory. */
+/* Reconstructs the options with which the cluster was formed. Everything else is in the
+ * directory. */
 struct node_options *offline_node_options_new(const struct identity *identity,
                                               uint64_t segment_size)
 {

@@ -1,3 +1,6 @@
+/* The protocol by which new nodes agree on the first cluster map, "map 1" (boot.h). Nodes exchange
+ * hellos with the nonces (random ids) of their data directories. A node's round changes whenever a
+ * nonce that it knows changes. A notice tells that a cluster already exists. */
 #include "core/cluster/boot/boot.h"
 
 #include "base/check.h"
@@ -20,7 +23,8 @@ static bool is_listening(const struct boot *boot, uint64_t now_ms)
     return boot->state == BOOT_WAITING && may_found(boot) && now_ms < boot->listens_until_ms;
 }
 
-/* The wait passes in ten steps, and a late one counts as one: a busy host delays members too. */
+/* Advances the initial wait in ten steps. A late tick extends the wait by its delay, because a busy
+ * host delays the members' connections too. */
 static void listen_on(struct boot *boot, uint64_t now_ms)
 {
     if (boot->listens_until_ms == UINT64_MAX) {
@@ -42,7 +46,7 @@ static bool may_found_now(const struct boot *boot, uint64_t now_ms)
 
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
 {
-    /* A map that is not durable here is not spoken of yet: this node might forget it. */
+    /* A map is not announced before it is durable, because this node might still forget it. */
     const bool has_map = boot->state == BOOT_DONE;
     const bool has_vote = !has_map && boot->config.by_majority;
     const struct bytes self = cluster_address_bytes(&boot->config.self);
@@ -64,7 +68,7 @@ void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
         write_u64(w, boot->rounds[i]);
     }
     if (has_vote) {
-        /* A vote cast before it knew of the existing cluster is not to complete a majority. */
+        /* A vote cast before the node knew of an existing cluster must not complete a majority. */
         const struct founding_vote none = {0};
         founding_vote_write(w, may_found(boot) ? founding_own(&boot->founding) : &none,
                             boot->config.list.count);
@@ -101,7 +105,7 @@ bool boot_hello_seeks_cluster(struct bytes body, struct cluster_address *out_sen
 
 /* --- Protocol --------------------------------------------------------------------------------- */
 
-/* All invariants. */
+/* Asserts the invariants. */
 static void boot_check(const struct boot *boot)
 {
     const struct cluster_list *list = &boot->config.list;
@@ -215,7 +219,8 @@ static bool may_vote(const struct boot *boot, uint64_t now_ms)
            awaited_node(boot, now_ms) == NODE_NONE;
 }
 
-/* From now on this node founds nothing, and its hellos agree with nobody. */
+/* Records an existing cluster. From then on this node founds nothing, and its hellos confirm no
+ * other node's nonces. */
 static void note_existing(struct boot *boot,
                           const struct known_cluster *cluster,
                           struct boot_effects *effects)
@@ -228,11 +233,12 @@ static void note_existing(struct boot *boot,
     memset(boot->known, 0, sizeof boot->known);
     boot->known[boot->self - 1] = boot->config.nonce;
     effects->store_existing = true;
-    boot->hello_at_ms = 0; /* The other listed nodes must hear of it. */
+    boot->hello_at_ms = 0; /* Tell the other listed nodes at once. */
 }
 
-/* A node joins only through a member that has answered it, and hellos go only to listed nodes. The
- * empty check asks the others itself. */
+/* Greets a member outside the list. A node joins only through a member that has answered it, and
+ * regular hellos go only to listed nodes. Not needed with an empty check, which contacts unlisted
+ * members itself. */
 static void greet_unlisted(const struct boot *boot,
                            const struct cluster_address *member,
                            struct boot_effects *effects)
@@ -304,11 +310,12 @@ static void send_to_all(const struct boot *boot, struct boot_effects *effects)
     }
 }
 
-/* The nonces of map 1, once everybody is known to know the same ones, or a majority has decided. */
+/* Returns true, with the nonces of map 1, once all nodes have confirmed the same nonces or a
+ * majority has chosen them. */
 static bool find_nonces(const struct boot *boot, uint64_t out_nonces[CLUSTER_NODES_MAX])
 {
     if (boot->config.by_majority) {
-        /* Decided without this node, it has to ask to be let in. */
+        /* If the map was chosen without this node's nonce, the node must join instead. */
         return founding_is_decided(&boot->founding, out_nonces) &&
                out_nonces[boot->self - 1] == boot->config.nonce;
     }
@@ -369,11 +376,11 @@ static void hear_waiting(struct boot *boot,
     }
     boot->rounds[i] = hello->round;
     if (boot->known[i] != hello->nonce) {
-        /* A nonce that is new or changes restarts the count. */
+        /* A new or changed nonce starts a new round, in which all nodes must agree again. */
         boot->known[i] = hello->nonce;
         boot->round++;
         memset(boot->agrees, 0, sizeof boot->agrees);
-        /* So that agreement does not wait for the next tick; with a long list, n^3 hellos. */
+        /* Send at once instead of at the next tick. Long lists wait, to avoid n^3 hellos. */
         if (boot->config.list.count <= VOTERS_MAX || knows_all(boot)) {
             send_to_all(boot, effects);
         }
@@ -389,7 +396,7 @@ static void hear_waiting(struct boot *boot,
     try_to_form(boot, now_ms, effects);
 }
 
-/* The sender has a map and this node has none. Adopts it, or says why not. */
+/* The sender has a map and this node has none. Adopts the map, or reports why it cannot. */
 static void consider_peer_map(struct boot *boot,
                               uint64_t now_ms,
                               const struct hello *hello,
@@ -412,7 +419,7 @@ static void consider_peer_map(struct boot *boot,
     }
     if (hello->rounds[self - 1] != boot->round) {
         Q_MARK(BOOT_MAP_UNASKED);
-        return; /* Not an answer to us: perhaps of a node that is no more. The next one will be. */
+        return; /* Not an answer to this round, so possibly stale. Wait for the next hello. */
     }
     Q_MARK(BOOT_ADOPTED);
     boot->map = *map;
@@ -439,7 +446,8 @@ static void hear_map(struct boot *boot,
     }
 }
 
-/* From a member without a genesis, or from a node that waits like this one. */
+/* Handles a notice of an existing cluster. The sender is a member that lacks map 1, or a node
+ * without a map that relays what it has heard. */
 static void hear_notice(struct boot *boot,
                         uint64_t now_ms,
                         const struct cluster_notice *notice,
@@ -456,7 +464,8 @@ static void hear_notice(struct boot *boot,
     }
     update_empty_check(boot, now_ms, &notice->cluster, !is_relayed);
     if (boot->config.empty_check != NULL && boot->config.empty_check->has_passed) {
-        /* If nodes learned of it again from each other, they might never all forget it. */
+        /* This node has found the cluster empty. It only waits, because nodes that relearned the
+         * cluster from each other might never all forget it. */
         boot->check_hold = (struct boot_hold){.cluster_id = notice->cluster.cluster_id,
                                               .dialled = notice->sender,
                                               .until_ms = now_ms + BOOT_HOLD_FOR_CHECK_MS};
@@ -508,7 +517,7 @@ void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
     if (!is_listening(boot, now_ms) && may_vote(boot, now_ms)) {
         effects->store_vote = founding_tick(&boot->founding, now_ms, boot->known);
     }
-    try_to_form(boot, now_ms, effects); /* A list of one has nobody to hear from. */
+    try_to_form(boot, now_ms, effects); /* A list of one node forms without any hello. */
     if (now_ms >= boot->hello_at_ms || effects->store_vote) {
         try_to_forget(boot, now_ms, effects);
         effects->ask_unlisted = boot_knows_existing(boot);

@@ -18,8 +18,9 @@ void text_list(struct text *text, const struct cluster_list *list)
     }
 }
 
-/* Returns the empty text of a new complaint. Asks for a log line only if there was no recent one:
- * two peers that complain by turns would otherwise fill the log at the pace of their hellos. */
+/* Starts a new complaint and returns its empty text. Asks for a log line only if there was no
+ * recent complaint: two peers that cause different complaints in turn would otherwise fill the log
+ * at the rate of their hellos. */
 static struct text begin_error(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
 {
     const bool complained =
@@ -32,7 +33,7 @@ static struct text begin_error(struct boot *boot, uint64_t now_ms, struct boot_e
     return text_of(boot->complaint, sizeof boot->complaint);
 }
 
-/* The list, and what else is to be the same on all nodes where that is what differs. */
+/* Appends the list's addresses or, with `only_settings`, its shard count and replication factor. */
 static void text_start(struct text *text, const struct cluster_list *list, bool only_settings)
 {
     if (!only_settings) {

@@ -1,8 +1,9 @@
-/* Messages about a founding that needs the operator: different lists, a lost disk, and so on.
+/* Error messages for bootstrap problems that need the operator, such as different lists or a lost
+ * disk.
  *
- * Only boot.c calls these. Each boot_complain function replaces boot->complaint, which boot_text
- * shows for BOOT_ERROR_KEEP_MS, and sets effects->log unless a complaint is being shown.
- * None can fail.
+ * Only boot.c calls these functions. Each boot_error function replaces boot->complaint, which
+ * boot_text shows for BOOT_ERROR_KEEP_MS, and sets effects->log unless a complaint is already being
+ * shown. None can fail.
  */
 #ifndef Q_CORE_CLUSTER_BOOT_BOOT_ERRORS_H
 #define Q_CORE_CLUSTER_BOOT_BOOT_ERRORS_H
@@ -25,7 +26,8 @@ void boot_error_clusters_differ(struct boot *boot,
                                 const struct hello *hello,
                                 struct boot_effects *effects);
 
-/* Own disk is new, but the cluster of the sender knows this address by another disk. */
+/* This node's directory is new, but the sender's cluster knows this address by another
+ * directory. */
 void boot_error_disk_lost(struct boot *boot,
                           uint64_t now_ms,
                           const struct hello *hello,
@@ -36,7 +38,7 @@ void boot_error_not_listed(struct boot *boot,
                            const struct hello *hello,
                            struct boot_effects *effects);
 
-/* A member without a genesis has answered. */
+/* A member that joined after the founding, and so lacks map 1, has answered. */
 void boot_error_cluster_exists(struct boot *boot,
                                uint64_t now_ms,
                                const struct cluster_notice *notice,
@@ -48,13 +50,14 @@ void boot_error_nonmember(struct boot *boot,
                           const struct hello *hello,
                           struct boot_effects *effects);
 
-/* One waits for all listed nodes and the other for a majority. */
+/* One node uses `--bootstrap all`, and the other `--bootstrap majority`. */
 void boot_error_rules_differ(struct boot *boot,
                              uint64_t now_ms,
                              const struct hello *hello,
                              struct boot_effects *effects);
 
-/* Its word may have been counted already, and it does not remember that. */
+/* The sender has lost its disk during the founding, so it has forgotten a vote that may have been
+ * counted. */
 void boot_error_vote_forgotten(struct boot *boot,
                                uint64_t now_ms,
                                const struct hello *hello,

@@ -1,3 +1,5 @@
+/* Keeps a cluster's verdicts on other clusters that claim its nodes, and encodes the CLAIM message
+ * that spreads them (claim.h). */
 #include "core/cluster/boot/claim.h"
 
 #include "base/check.h"
@@ -5,7 +7,7 @@
 
 /* ---- verdicts ---- */
 
-/* table->count when the cluster is not in it. */
+/* Returns the cluster's index in the table, or table->count if it is absent. */
 static size_t place_of(const struct foreign_clusters *table, uint64_t id)
 {
     size_t place = 0;
@@ -15,7 +17,8 @@ static size_t place_of(const struct foreign_clusters *table, uint64_t id)
     return place;
 }
 
-/* How much is lost if the entry is forgotten. A cluster that stops ours matters most. */
+/* The importance of an entry, for eviction from a full table. A verdict that stops our cluster
+ * matters most. */
 static unsigned weight_of(const struct foreign_cluster *cluster)
 {
     static const unsigned WEIGHTS[] = {
@@ -61,7 +64,8 @@ bool foreign_clusters_note(struct foreign_clusters *table, const struct foreign_
     size_t place = place_of(table, cluster->id);
     if (place == table->count) {
         place = table->count < FOREIGN_CLUSTERS_MAX ? table->count++ : lightest_place(table);
-        /* Equal verdicts do not displace each other, or two members would trade them for ever. */
+        /* Entries of equal weight do not evict each other, or two members would exchange them
+         * forever. */
         if (table->all[place].verdict != FOREIGN_SEEN &&
             weight_of(&table->all[place]) >= weight_of(cluster)) {
             return false;

@@ -1,9 +1,11 @@
-/* The CLAIM message, and what a cluster has decided about other clusters that it has met.
+/* The CLAIM message, with which two clusters that claim the same node detect each other (split
+ * brain), and the table of a cluster's verdicts on other clusters.
  *
- * A member sends a claim to the address of each other member: "my cluster, which is so old, knows
- * you by this data directory". Inside a cluster, claims spread its age and its verdicts. Verdicts
- * only rise, so members agree whatever the order of messages. docs/formats/peer-messages.md has the
- * bytes, docs/internals/boot.md the rules.
+ * A member sends a claim to the address of each other member. The claim gives the age of the
+ * sender's cluster, and the nonce of the data directory that this cluster expects at that address.
+ * Inside a cluster, claims spread its age and its verdicts. Verdicts only rise, so members agree
+ * whatever the order of messages. docs/formats/peer-messages.md has the bytes,
+ * docs/internals/boot.md the rules.
  *
  * Pure. The caller owns everything.
  */
@@ -17,15 +19,16 @@
 /* The cluster was recovered, or founded before cluster version 3. No cluster is older. */
 #define CLAIM_AGE_OLDEST UINT64_MAX
 
-/* A new cluster beyond these takes the place of one that matters less. */
+/* When the table is full, a new cluster replaces a less important entry. */
 #define FOREIGN_CLUSTERS_MAX 8
 
-/* Stored and sent. A higher one replaces a lower one. */
+/* What our cluster has decided about another cluster. The values are stored and sent, and a higher
+ * verdict replaces a lower one. */
 enum foreign_verdict {
-    FOREIGN_SEEN = 0,      /* It is only reported; neither stored nor sent. */
+    FOREIGN_SEEN = 0,      /* The other cluster is only reported; neither stored nor sent. */
     FOREIGN_OLDER = 1,     /* It is older and claims a node of ours: we refuse writes. */
     FOREIGN_OVERRULED = 2, /* The operator has kept our cluster. */
-    FOREIGN_CONCEDED = 3,  /* It has been given up for ours: its late nodes learn that from us. */
+    FOREIGN_CONCEDED = 3,  /* It was given up in favour of ours; we tell its remaining nodes. */
     FOREIGN_KEPT = 4,      /* The operator has kept that cluster: our nodes stop. */
     FOREIGN_FORMER = 5     /* Our cluster was recovered from it: its nodes are told to stop. */
 };
@@ -33,8 +36,9 @@ enum foreign_verdict {
 struct foreign_cluster {
     uint64_t id;
     enum foreign_verdict verdict;
-    struct cluster_address member; /* One of its nodes; empty = unknown. */
-    uint64_t contact_until_ms;     /* It has been heard lately. Neither stored nor sent. */
+    struct cluster_address member; /* One node of that cluster; empty = unknown. */
+    /* Until then it counts as recently heard. Neither stored nor sent. */
+    uint64_t contact_until_ms;
 };
 
 struct foreign_clusters {
@@ -43,11 +47,11 @@ struct foreign_clusters {
 };
 
 struct claim {
-    bool is_answer;        /* It is not answered in turn. */
-    uint64_t member_nonce; /* Of the receiver, as the sender's map has it; 0 = none is claimed. */
+    bool is_answer;        /* An answer to a claim, which is not answered again. */
+    uint64_t member_nonce; /* The receiver's nonce in the sender's map; 0 = none is claimed. */
     uint64_t sender_nonce;
     struct cluster_address sender;
-    uint64_t age_ms; /* Of the sender's cluster. An age, because the two clocks may differ. */
+    uint64_t age_ms; /* Age of the sender's cluster. Not a time, because clocks may differ. */
     struct foreign_clusters verdicts;
 };
 

@@ -1,3 +1,5 @@
+/* Asks all known nodes of a former cluster whether their data directories are empty, so that a new
+ * cluster may be founded (empty_check.h). All must answer within one round. */
 #include "core/cluster/boot/empty_check.h"
 
 static size_t slot_count(const struct empty_check *check)
@@ -82,7 +84,7 @@ void empty_check_init(struct empty_check *check,
     memset(check, 0, sizeof *check);
     check->self = *self;
     check->list = list;
-    check->round = run >> 1;    /* It cannot wrap around to 0. */
+    check->round = run >> 1;    /* Halved, so that the round cannot wrap around to 0. */
     note_member(check, now_ms); /* Members need time to connect after a start. */
 }
 

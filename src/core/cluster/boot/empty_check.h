@@ -22,9 +22,10 @@
 #include "core/cluster/boot/known_members.h"
 #include "core/cluster/text.h"
 
-/* A member counts as running for so long after it was heard. It repeats its claim every second. */
+/* A member counts as running for this long after it was heard. Members send a CLAIM message every
+ * second. */
 #define EMPTY_CHECK_QUIET_MS 1500
-/* A round ends after so long without a new answer, so that old answers do not count. */
+/* A round ends after this long without a new answer, so that old answers do not count. */
 #define EMPTY_CHECK_ROUND_MS 3000
 
 struct empty_answer {
@@ -54,13 +55,13 @@ void empty_check_init(struct empty_check *check,
                       uint64_t run,
                       uint64_t now_ms);
 
-/* The node has heard of that cluster, from one of its members or from another empty node.
- * From now on the member that it names has to answer, whatever the reported maps say. */
+/* Records that the node has heard of `cluster`, from one of its members or from another empty node.
+ * From then on cluster->member must answer, whatever the reported maps say. */
 void empty_check_note_cluster(struct empty_check *check,
                               uint64_t now_ms,
                               const struct known_cluster *cluster,
                               bool is_from_member);
-/* Takes any report. The caller answers questions. */
+/* Handles a report of any kind. Answering a MEMBERS_QUESTION is left to the caller. */
 void empty_check_receive(struct empty_check *check,
                          uint64_t now_ms,
                          const struct members_report *report,
@@ -68,8 +69,8 @@ void empty_check_receive(struct empty_check *check,
 /* Returns has_passed, after updating it. */
 bool empty_check_tick(struct empty_check *check, uint64_t now_ms);
 
-/* Up to `max` unlisted members that have not answered in this round, taking turns; borrowed until
- * the next call on `check`. Returns their number. */
+/* Selects, round-robin, up to `max` unlisted members that have not answered in this round, and
+ * returns their number. The addresses are valid until the next call on `check`. */
 size_t empty_check_next_unlisted(struct empty_check *check,
                                  const struct cluster_address **out_addresses,
                                  size_t max);

@@ -1,3 +1,5 @@
+/* Single-decree Paxos that chooses the first cluster map with a majority of the listed nodes
+ * (founding.h). The value is one nonce, the random id of a data directory, for each listed node. */
 #include "core/cluster/boot/founding.h"
 
 #include "base/check.h"
@@ -7,12 +9,13 @@
 
 _Static_assert(CLUSTER_NODES_MAX <= UINT8_MAX, "an id fits below a ballot's number");
 
-/* Between ballots; each node has a pause of its own, so that two do not outbid each other for ever.
- */
+/* The pause between ballots differs for each node, so that two proposers do not outbid each other
+ * forever. */
 #define BALLOT_EVERY_MS   500
 #define BALLOT_STAGGER_MS 300
 
-/* Room for an id below a ballot's number. Release 0.1.0 has three bits, and lists that fit them. */
+/* Number of low bits of a ballot that hold the proposer's id. Release 0.1.0 uses three bits, and
+ * supports only lists that fit them. */
 static unsigned owner_bits(size_t count)
 {
     return count < 8 ? 3 : 8;
@@ -66,18 +69,19 @@ const struct founding_vote *founding_own(const struct founding *founding)
     return &founding->votes[founding->self - 1];
 }
 
-/* Of a listed node that was not heard of: one that no directory has. */
+/* Returns a nonce that no directory has, for a listed node that has not been heard. */
 static uint64_t placeholder_nonce(uint64_t ballot, uint64_t own_nonce, size_t place)
 {
     if (cluster_nonce_version(own_nonce) >= CLUSTER_VERSION_2) {
         return cluster_vacant_nonce((node_id)(place + 1));
     }
-    /* As release 0.1.0: that node can only join as a new member. */
+    /* As in release 0.1.0: the absent node can only join as a new member. */
     const uint64_t parts[3] = {ballot, own_nonce, place};
     return cluster_nonce_new(hash_bytes(bytes_of(parts, sizeof parts)), CLUSTER_VERSION_1);
 }
 
-/* The owner of the promised ballot accepts a value in it when a majority has promised it. */
+/* If this node proposed the promised ballot and a majority has promised it, picks and accepts a
+ * value. Returns true if it did. */
 static bool try_to_accept(struct founding *founding, const uint64_t *known)
 {
     struct founding_vote *own = own_vote(founding);
@@ -108,7 +112,7 @@ static bool try_to_accept(struct founding *founding, const uint64_t *known)
         nonces[i] = highest != NULL ? highest->nonces[i] : mine;
     }
     if (nonces[founding->self - 1] != known[founding->self - 1]) {
-        return false; /* Decided, perhaps, without this node: not by its vote. */
+        return false; /* Never accept a value that has another nonce for this node. */
     }
     memcpy(own->nonces, nonces, sizeof own->nonces);
     own->accepted = own->promised;
@@ -120,7 +124,7 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
     const size_t voters = founding->voter_count > 0 ? founding->voter_count : founding->count;
     size_t voters_there = 0;
     size_t there = 0;
-    uint64_t rank = 0; /* Among those that are there. */
+    uint64_t rank = 0; /* This node's position among the nodes that are present. */
     for (size_t i = 0; i < founding->count; i++) {
         there += known[i] != 0 ? 1 : 0;
         rank += known[i] != 0 && i + 1 < founding->self ? 1 : 0;
@@ -147,7 +151,7 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
     const unsigned bits = owner_bits(founding->count);
     own_vote(founding)->promised = (((highest >> bits) + 1) << bits) | (uint64_t)founding->self;
     founding->ballot_at_ms = now_ms + BALLOT_EVERY_MS + (rank + 1) * BALLOT_STAGGER_MS;
-    (void)try_to_accept(founding, known); /* A list of one has its majority. */
+    (void)try_to_accept(founding, known); /* A single node is its own majority. */
     return true;
 }
 

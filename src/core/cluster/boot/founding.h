@@ -2,8 +2,8 @@
  *
  * If any majority simply wrote a map of the nodes that it had heard, two overlapping majorities
  * could write different maps. So the map is chosen by single-decree Paxos. The value is the nonce
- * of each listed address. An absent node gets cluster_vacant_nonce, and takes that seat when it
- * starts (docs/internals/joining.md).
+ * of each listed address. An absent node gets a placeholder, cluster_vacant_nonce, and takes over
+ * that vacant membership when it starts (docs/internals/joining.md).
  *
  * There are no separate prepare and accept messages. Every hello carries its sender's vote:
  *
@@ -31,14 +31,15 @@
 #include "base/ids.h"
 #include "base/limits.h"
 
-/* From the moment a majority is there, others have so long to come before it goes on without them.
- */
+/* Once a majority is present, the remaining nodes have this long to appear before the founding
+ * proceeds without them. */
 #define FOUNDING_GRACE_MS 2000
-/* Likewise from cluster version 2 on, where a node that is late only has to take its seat. */
+/* The grace period from cluster version 2 on, where a late node can simply take over its vacant
+ * membership. */
 #define FOUNDING_SHORT_GRACE_MS 750
 
-/* A ballot is a number, and in its lowest bits the id of its owner; 0 = none. Invariant: accepted
- * <= promised. */
+/* One node's Paxos state. A ballot is a counter with its proposer's id in the lowest bits; 0 =
+ * none. Invariant: accepted <= promised. */
 struct founding_vote {
     uint64_t promised;
     uint64_t accepted;
@@ -47,14 +48,14 @@ struct founding_vote {
 
 struct founding {
     size_t count; /* Listed nodes. */
-    /* So many of the first nodes will vote on the cluster map; 0 = all. A ballot waits for a
-     * majority of them too, or the cluster could never seat the absent ones. */
+    /* The number of nodes, from the start of the list, that will be voters of group 0; 0 = all. A
+     * ballot also waits for a majority of these, or group 0 could never admit the absent nodes. */
     size_t voter_count;
     node_id self;
     struct founding_vote
-        votes[CLUSTER_NODES_MAX]; /* Last seen of each, by id - 1; the own one included. */
-    uint64_t ready_at_ms;         /* When a majority was first there; 0 = not yet. */
-    uint64_t ballot_at_ms;        /* Next own ballot, unless it is decided by then. */
+        votes[CLUSTER_NODES_MAX]; /* Last vote of each node, by id - 1, including this node's. */
+    uint64_t ready_at_ms;         /* When a majority was first present; 0 = not yet. */
+    uint64_t ballot_at_ms;        /* When this node starts its next ballot, if still undecided. */
 };
 
 /* `vote` is what this directory has stored; all zero = nothing. */
@@ -63,32 +64,32 @@ void founding_init(struct founding *founding,
                    node_id self,
                    const struct founding_vote *vote);
 
-/* Begins again with the directories that the listed nodes have now, by id - 1. An accepted value is
- * dropped if it does not name a majority of them: no ballot can choose it any more, and it would
- * block all others. True: the own vote has changed. */
+/* Restarts the founding with `nonces`, the listed nodes' current nonces by id - 1. An accepted
+ * value is dropped unless it names a majority of them: no ballot could choose it any more, and it
+ * would block all other values. Returns true if this node's vote has changed. */
 bool founding_restart(struct founding *founding, const uint64_t *nonces);
 
-/* The own vote: to be stored whenever one of the functions below returns true, before it is shown.
- */
+/* Returns this node's vote. Whenever a function here reports that it has changed, store it before
+ * sending it. */
 const struct founding_vote *founding_own(const struct founding *founding);
 
-/* `known` has the nonces heard, by id - 1; 0 = not yet. Begins a ballot when it is time. True: the
- * own vote has changed. */
+/* Starts a ballot when one is due. `known` has the nonces heard so far, by id - 1; 0 = not heard.
+ * Returns true if this node's vote has changed. */
 bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *known);
 
-/* Another node has shown its vote. True: the own one has changed. */
+/* Handles another node's vote. Returns true if this node's vote has changed. */
 bool founding_hear(struct founding *founding,
                    node_id from,
                    const struct founding_vote *vote,
                    const uint64_t *known);
 
-/* True when it is decided: `out_nonces` are those of map 1. */
+/* Returns true, with the nonces of map 1, if a value has been chosen. */
 bool founding_is_decided(const struct founding *founding, uint64_t out_nonces[CLUSTER_NODES_MAX]);
 
 /* promised u64, accepted u64, a u64 for each of `count` nodes. */
 #define FOUNDING_VOTE_ENCODED_MAX (16 + 8 * CLUSTER_NODES_MAX)
 void founding_vote_write(struct writer *w, const struct founding_vote *vote, size_t count);
-/* Sets r->failed on a vote that nobody can have. */
+/* Sets r->failed on a vote that breaks the invariants. */
 void founding_vote_read(struct reader *r, size_t count, struct founding_vote *out_vote);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 
-/* Says what it does: the sender is in its own list, under its own nonce. */
+/* Whether the sender appears in its own list, with its own nonce. */
 static bool hello_is_consistent(const struct hello *hello)
 {
     const node_id id = cluster_list_find(&hello->map.list, cluster_address_bytes(&hello->self));

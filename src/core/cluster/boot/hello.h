@@ -1,4 +1,4 @@
-/* Decodes the HELLO messages that boot.c writes. Pure. */
+/* Decodes the HELLO messages with which new nodes found a cluster; boot.c writes them. Pure. */
 #ifndef Q_CORE_CLUSTER_BOOT_HELLO_H
 #define Q_CORE_CLUSTER_BOOT_HELLO_H
 

@@ -1,3 +1,5 @@
+/* Tracks the highest term and log index that each peer has acknowledged as durable (its "promise"),
+ * for the rollback check (high_water_mark.h). An incarnation identifies one process of a peer. */
 #include "core/cluster/boot/high_water_mark.h"
 
 #define COUNT_MAX UINT32_MAX
@@ -52,15 +54,15 @@ bool high_water_promise_of(const struct raft_message *message,
 {
     struct high_water_promise promise = {.term = message->term};
     switch (message->kind) {
-    case RAFT_MSG_VOTE:       /* Asked for once the candidate's own vote is durable. */
-    case RAFT_MSG_VOTE_REPLY: /* Gated, rejections too. */
+    case RAFT_MSG_VOTE:       /* Sent once the candidate's own vote is durable. */
+    case RAFT_MSG_VOTE_REPLY: /* Sent only after a sync, even if it is a rejection. */
     case RAFT_MSG_HEARTBEAT: break;
     case RAFT_MSG_APPEND:
-        promise.index = message->index; /* A leader's own disk; its log only grows in its term. */
+        promise.index = message->index; /* On the leader's disk; its log only grows in its term. */
         break;
     case RAFT_MSG_APPEND_REPLY:
         if (message->reject || message->index == 0) {
-            return false; /* Not gated: rejections, and news of the term to an old leader. */
+            return false; /* Sent without a sync: rejections, and notices of a newer term. */
         }
         promise.index = message->index;
         break;

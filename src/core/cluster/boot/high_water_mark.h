@@ -24,8 +24,8 @@ static inline uint64_t incarnation_count(uint64_t incarnation)
     return incarnation >> 32;
 }
 
-/* Durable at whoever made it: it is in `term` or a later one, and as long as it is in that term its
- * log reaches `index`. */
+/* What a peer has promised to be durable: it is in `term` or a later term, and while it is in
+ * `term` its log reaches `index`. */
 struct high_water_promise {
     raft_term term;
     raft_index index;
@@ -34,25 +34,27 @@ struct high_water_promise {
 struct high_water_tracker {
     uint64_t incarnation; /* Newest heard from; 0 = none. */
     struct high_water_promise promise;
-    uint64_t earlier_incarnation; /* Newest but that one; 0 = none. */
+    uint64_t earlier_incarnation; /* The second newest; 0 = none. */
     struct high_water_promise earlier;
 };
 
-/* What is remembered of processes other than the asking one. All zero: nothing. */
+/* What this node remembers of a peer's processes other than the one that asks. All zero =
+ * nothing. */
 struct high_water_mark {
-    uint64_t incarnation; /* The newest of them. */
+    uint64_t incarnation; /* The newest of those processes. */
     struct high_water_promise promise;
 };
 
-/* Something came from this incarnation. Earlier ones than the newest change nothing. */
+/* Records that a message came from `incarnation`. An incarnation older than the newest is
+ * ignored. */
 void high_water_note_incarnation(struct high_water_tracker *tracker, uint64_t incarnation);
-/* The newest incarnation made this promise. */
+/* Records a promise made by the newest incarnation. */
 void high_water_note_promise(struct high_water_tracker *tracker, struct high_water_promise promise);
 struct high_water_mark high_water_mark_for(const struct high_water_tracker *tracker,
                                            uint64_t asker);
 
-/* What a message promises of its sender's disk. False when it promises nothing: most replies leave
- * before the term they carry is durable. */
+/* Extracts what a Raft message promises about its sender's disk. Returns false if it promises
+ * nothing: most replies are sent before the term that they carry is durable. */
 bool high_water_promise_of(const struct raft_message *message,
                            struct high_water_promise *out_promise);
 

@@ -30,20 +30,20 @@ struct known_cluster {
     struct cluster_address member; /* The member that answered. */
 };
 
-/* What the sender of a notice knows about the receiver's place in the cluster. */
+/* What the sender of a notice knows about the receiver's membership. */
 enum notice_standing {
-    NOTICE_RELAYED,  /* Nothing: the sender is no member itself. */
+    NOTICE_RELAYED,  /* Nothing, because the sender is not a member itself. */
     NOTICE_LISTED,   /* The cluster map has a node at the receiver's address. */
-    NOTICE_UNLISTED, /* It has none. */
-    /* Nothing: the cluster dials the sender, which is no member and gives its own address as the
-     * member's. The receiver founds nothing for a while (boot_hold), and stores nothing. */
+    NOTICE_UNLISTED, /* The cluster map has no node at the receiver's address. */
+    /* Nothing. A running cluster dials the sender, which is not a member, and puts its own address
+     * in `member`. The receiver founds nothing for a while (boot_hold), and stores nothing. */
     NOTICE_HELD
 };
 
 struct cluster_notice {
     enum notice_standing standing;
     struct cluster_address sender;
-    uint64_t list_hash; /* From a non-member: of the list that the sender was started with. */
+    uint64_t list_hash; /* Hash of the sender's address list; set only by non-members. */
     struct known_cluster cluster;
 };
 

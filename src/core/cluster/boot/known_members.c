@@ -1,3 +1,5 @@
+/* Collects and encodes the addresses at which known clusters may still have data (known_members.h).
+ * A pinned address is never removed by a newer map. */
 #include "core/cluster/boot/known_members.h"
 
 #include "base/err.h"
@@ -132,7 +134,7 @@ void known_members_read(struct reader *r, struct known_members *out_known)
     const size_t count = read_u8(r);
     for (size_t i = 0; i < count && !r->failed; i++) {
         const uint64_t cluster_id = read_u64(r);
-        /* The count shows a duplicate, or one too many. */
+        /* A duplicate or an overflow is detected by the check of map_count below. */
         (void)known_members_add_map(out_known, (struct known_map){cluster_id, read_u64(r)});
         r->failed = r->failed || cluster_id == 0 || out_known->map_count != i + 1;
     }

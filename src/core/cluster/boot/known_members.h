@@ -44,10 +44,10 @@ enum members_report_kind {
     MEMBERS_EMPTY      /* The sender is empty. */
 };
 
-/* What precedes the known members in a report. */
+/* The header of a report, which precedes the known members. */
 struct members_report {
-    uint64_t nonce; /* Of the sender's data directory. */
-    uint64_t round; /* Of the question, which an answer repeats; 0 = no answer to one. */
+    uint64_t nonce; /* Nonce of the sender's data directory. */
+    uint64_t round; /* The question's round, which an answer repeats; 0 = not an answer. */
     enum members_report_kind kind;
     struct cluster_address sender;
 };

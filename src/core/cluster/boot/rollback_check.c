@@ -66,7 +66,7 @@ size_t rollback_check_tick(struct rollback_check *check, uint64_t now_ms, node_i
     return count;
 }
 
-/* resume->peer_count when it is none of the peers. */
+/* Returns the peer's index in check->peers, or check->peer_count if it is absent. */
 static size_t place_of(const struct rollback_check *check, node_id peer)
 {
     size_t place = 0;

@@ -1,3 +1,5 @@
+/* Applies commands to the cluster map (change.h): dispatch, shard targets and placements, and the
+ * cluster version. */
 #include "core/cluster/change/change.h"
 
 #include "base/check.h"
@@ -53,7 +55,8 @@ const struct cluster_keyspace *change_find_short_keyspace(const struct cluster_m
 
 /* --- Shards ----------------------------------------------------------------------------------- */
 
-/* NULL, with *out_result, when the group is not there. */
+/* Returns the command's shard. If it does not exist, writes the refusal, sets *out_result and
+ * returns NULL. */
 static struct cluster_shard *find_shard(struct change *change, int *out_result)
 {
     const group_id group = change->command->group;
@@ -74,7 +77,7 @@ static bool members_identical(const struct cluster_members *a, const struct clus
     return a->count == b->count && memcmp(a->nodes, b->nodes, a->count * sizeof a->nodes[0]) == 0;
 }
 
-/* Nodes that are new to the shard must be normal; those it has may be leaving. */
+/* Nodes that are new to the shard must be in the normal state. Its current nodes may be leaving. */
 static int check_target(struct change *change, const struct cluster_shard *shard)
 {
     const struct cluster_members *wanted = &change->command->members;
@@ -133,14 +136,15 @@ int change_target(struct change *change)
     shard->target = command->members;
     shard->abandoned = abandoned;
     if (!cluster_shard_is_moving(shard)) {
-        shard->replicas = shard->target; /* Only another order: nothing is to be moved. */
+        shard->replicas = shard->target; /* Only the order differs, so nothing has to move. */
     }
     successor_retarget(change->map, shard);
     return Q_OK;
 }
 
-/* A replica that takes writes may have some that nobody else has: one that leaves stays known until
- * another report says that it has passed them on. */
+/* Returns the nodes that stay abandoned after a placement. A leaderless replica may have writes
+ * that no other has, so a leaving replica stays listed until a second PLACED report confirms that
+ * it has handed them over. */
 static struct cluster_members who_must_drain(const struct change *change,
                                              const struct cluster_shard *shard)
 {
@@ -189,7 +193,7 @@ int change_placed(struct change *change)
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, shard->keyspace);
     if (successor != NULL) {
         successor_note_drained(change->map, successor, &drained);
-        successor_advance(change->map, successor->id); /* It may have waited for this. */
+        successor_advance(change->map, successor->id); /* A reshard may be waiting for this move. */
     }
     return Q_OK;
 }
@@ -209,7 +213,8 @@ static int change_finalize(struct change *change)
         }
     }
     const uint64_t version = change_begin(change, command->cluster_version);
-    /* Version 4 changed the text of scripts' numbers, and stored names may have the old one. */
+    /* Cluster version 4 changed how scripts format numbers, and stored names may use the old
+     * format. */
     if (map->cluster_version < CLUSTER_VERSION_4 && command->cluster_version >= CLUSTER_VERSION_5) {
         for (size_t i = 0; i < map->keyspace_count; i++) {
             map->keyspaces[i].has_legacy_numbers = true;
@@ -220,7 +225,7 @@ static int change_finalize(struct change *change)
     return Q_OK;
 }
 
-/* --- All -------------------------------------------------------------------------------------- */
+/* --- Dispatch --------------------------------------------------------------------------------- */
 
 static int apply_command(struct change *change)
 {

@@ -1,18 +1,20 @@
-/* Commands that change the cluster map: entries of group 0's log, and what they do.
+/* The commands that change the cluster map, which are the entries of group 0's log.
  *
  * DESIGN
  *
- * A command says what is wanted and what it was made for: the version in which the item it changes
- * was last changed, as its sender saw it (for what is created: the map's version; for a placement:
- * the shard's epoch, too). So a command that is repeated, or comes late, changes nothing:
- *   - what it wants is so already: Q_OK, nothing changed;
- *   - the item has changed since: Q_ESTALE. Look at the new map and decide again;
- *   - it cannot be: Q_EINVAL, with a sentence that says why and what to do.
- * Applying depends on the map and the command alone, so that every replica of group 0 comes to the
- * same map and the same answer. A command that changes something makes the map one version newer.
+ * A command states the desired result, and in `made_for` the map version that it is based on: the
+ * version in which the affected item last changed, as the sender saw it. A command that creates
+ * something gives the map's version, and a placement also gives the shard's epoch. So a repeated or
+ * late command changes nothing. A command that has no effect returns:
+ * - Q_OK if the desired state already holds;
+ * - Q_ESTALE if the item has changed since. The sender must read the new map and decide again;
+ * - Q_EINVAL if the change is not allowed, with a sentence that says why and what to do.
  *
- * What is checked here is what the map knows. Whether a node is alive, and whether a keyspace is
- * empty, its sender has to find out, and says so in the command.
+ * Applying depends only on the map and the command, so every replica of group 0 reaches the same
+ * map and the same answer. A command that changes something increments the map's version.
+ *
+ * Only facts in the map are checked here. The sender must find out whether a node is alive or a
+ * keyspace is empty, and states that in the command.
  */
 #ifndef Q_CORE_CLUSTER_CHANGE_CHANGE_H
 #define Q_CORE_CLUSTER_CHANGE_CHANGE_H
@@ -20,69 +22,75 @@
 #include "core/cluster/map.h"
 
 enum cluster_command_kind {
-    /* A data directory (nonce) with its addresses, listeners and zone wants to be a member. It gets
-     * an id and is joining until it says that it is ready (a state command to normal). */
+    /* Adds a member with the given nonce, addresses, listeners and zone. It gets an id, and is
+     * joining until it sends a STATE command for the normal state. */
     CLUSTER_COMMAND_JOIN = 1,
-    /* A member has other addresses, listeners or another zone. Only the directory's owner, who
-     * knows the nonce, may say so. */
+    /* Changes a member's addresses, listeners or zone. The command must carry the nonce of the
+     * member's data directory. */
     CLUSTER_COMMAND_UPDATE,
-    /* A node is to be normal (ready, or no longer to be drained), draining, removing, or left. It
-     * leaves only when nothing in the map names it. */
+    /* Sets a node's state to normal (ready, or no longer draining), draining, removing or left. A
+     * node can leave only when nothing in the map names it. */
     CLUSTER_COMMAND_STATE,
-    /* One node takes the place of another: the old one is removing, the new one, which joins by
-     * this very command unless it is a member without replicas, gets what the old one has. */
+    /* Replaces a node. The old node becomes removing, and the new node takes over its replicas. The
+     * new node joins by this command, unless it is already a member without replicas. */
     CLUSTER_COMMAND_REPLACE,
     CLUSTER_COMMAND_CREATE,
     CLUSTER_COMMAND_ALTER,
     CLUSTER_COMMAND_DROP,
-    /* The planner wants a shard, or group 0, on these nodes. */
+    /* The planner sets the target replicas of a shard or of group 0. */
     CLUSTER_COMMAND_TARGET,
-    /* A group's leader reports: exactly the nodes of the target are its members now. */
+    /* A group's leader reports that the group's members are exactly the target. */
     CLUSTER_COMMAND_PLACED,
-    /* A keyspace is to have another number of shards. That which it has means: no reshard after
-     * all, which is possible until the first shard gives keys away. */
+    /* Changes a keyspace's number of shards. Asking for the current number cancels a reshard, which
+     * is possible until the first shard begins to migrate keys. */
     CLUSTER_COMMAND_RESHARD,
-    /* A shard's leader reports how far it has handed over its keys; when all have done so the
-     * reshard is over. */
+    /* A shard's leader reports how far it has migrated its slots. The reshard ends when all shards
+     * have finished. */
     CLUSTER_COMMAND_PASSED,
-    /* A replica of a successor has all that was written before its question, or before the seal.
-     * When all have the first the keyspace is sealed; when all have the second, handed over. */
+    /* A replica of a successor (change_successor.c) reports that it has copied all writes made
+     * before it asked, or before the seal. When all replicas have reported the former, the old
+     * keyspace is sealed against writes. When all have reported the latter, the successor takes
+     * over. */
     CLUSTER_COMMAND_FILLED,
-    /* That takes too long: the keyspace takes writes again, and its successor goes on following. */
+    /* Lifts a seal that lasts too long. The keyspace accepts writes again, and its successor
+     * continues to copy. */
     CLUSTER_COMMAND_UNSEAL,
-    /* A user is to be so, whether there is one of that name or not; or is to be no more. */
+    /* SET_USER creates or replaces a user, and DELETE_USER deletes one. */
     CLUSTER_COMMAND_SET_USER,
     CLUSTER_COMMAND_DELETE_USER,
-    /* The cluster is to use a newer cluster version. The sender has checked that every member of
-     * map version `made_for` supports it; a member that came or changed since makes it stale. */
+    /* Raises the cluster version. The sender has checked that every member in map version
+     * `made_for` supports it. A member that has joined or changed since makes the command stale. */
     CLUSTER_COMMAND_FINALIZE,
-    /* Since cluster version 2. An empty node has answered at the address of a member. As REPLACE,
-     * but all members at that address are lost (epoch.h), also one that was still joining. */
+    /* Since cluster version 2. An empty node has answered at the address of a member. Like REPLACE,
+     * but marks all members at that address as lost (epoch.h), even one that was still joining. */
     CLUSTER_COMMAND_DISPLACE = 17,
-    /* Since cluster version 2. A keyspace is in use: it is no longer provisional, and with
-     * keyspace.has_cross_slot it gets that mark. Never stale. */
+    /* Since cluster version 2. Marks a keyspace as used: clears is_provisional, and sets
+     * has_cross_slot if the command has it. Never stale. */
     CLUSTER_COMMAND_USE,
-    /* Since cluster version 3 (core/cluster/leadership.h). `group` is pinned to node.id, or with
-     * NODE_NONE to none. */
+    /* Since cluster version 3 (core/cluster/leadership.h). Pins the leader of `group` to node.id.
+     * NODE_NONE removes the pin. */
     CLUSTER_COMMAND_PIN_LEADER = 26,
-    /* Likewise. All cells of the process of node.id get node.evicts_leaders. */
+    /* Since cluster version 3. Sets evicts_leaders as in `node` for all cells of the process of
+     * node.id. */
     CLUSTER_COMMAND_EVICT_LEADERS,
-    /* Likewise. keyspace.id and `partner` exchange their numbers and names; keyspace.number is the
-     * one that the first gets. Made for the later of their two versions. */
+    /* Since cluster version 3. keyspace.id and `partner` exchange their numbers and names;
+     * keyspace.number is the number that keyspace.id gets. `made_for` is the later of their two
+     * versions. */
     CLUSTER_COMMAND_SWAP,
     /* Since cluster version 4. keyspace.id gets the record keyspace.import. */
     CLUSTER_COMMAND_IMPORT
 };
 
-/* Only the fields of its kind count; the rest is zero. */
+/* A command uses only the fields for its kind; the others are zero. Each field's comment names the
+ * kinds that use it. */
 struct cluster_command {
     enum cluster_command_kind kind;
-    node_id old;       /* Replace, displace. */
-    uint64_t made_for; /* See above. */
+    node_id old;       /* Replace, displace: the node that is replaced. */
+    uint64_t made_for; /* The map version that the command is based on; see DESIGN. */
     /* Join, update, replace: nonce, zone, peer, listeners. Update and state: id. State: state. */
     struct cluster_node node;
-    /* Create: all but id, versions and first_count. Alter: id, and all that is to be so from now
-     * on. Drop, unseal, use: id. Reshard: id and shard_count. */
+    /* Create: all fields except id, versions and first_count. Alter: id and all the new settings.
+     * Drop, unseal, use: id. Reshard: id and shard_count. */
     struct cluster_keyspace keyspace;
     /* Create, reshard: first keys of the new ranges, see cluster_command_add_split. Borrowed. */
     struct bytes splits;
@@ -90,29 +98,30 @@ struct cluster_command {
      * cluster_command_add_seats. Borrowed. */
     struct bytes seats;
     keyspace_id partner; /* Swap. */
-    uint64_t key_count;  /* Drop: that were found in it. */
-    uint64_t epoch;      /* Target, placed, filled. Passed: when the reshard began. */
-    /* Filled: whose replica, for which seal (0 = none yet), and a time above all that it has. */
+    uint64_t key_count;  /* Drop: number of keys found in the keyspace. */
+    uint64_t epoch;      /* Target, placed, filled: the shard's epoch. Passed: keyspace.reshard. */
+    /* Filled: the seal that the report is for (0 = none yet), a time above all the replica's
+     * writes, and the replica's node. */
     uint64_t sealed;
     hlc_time time;
     node_id filler;
     group_id group;                 /* Target, placed, passed, filled. */
     struct cluster_members members; /* Target, placed. */
-    /* Create, reshard: nodes that are not alive and get no replica at first. */
+    /* Create, reshard: dead nodes, which get no replica at first. */
     node_id dead[CLUSTER_NODES_MAX];
-    uint16_t passed;          /* Passed: the hash slots below it. */
+    uint16_t passed;          /* Passed: the hash slots below this one are migrated. */
     uint16_t cluster_version; /* Finalize. */
     uint8_t dead_count;
-    bool is_forced;           /* Drop: whatever there is in it. */
+    bool is_forced;           /* Drop: even if the keyspace has keys. */
     struct cluster_user user; /* Set user; delete user: its name. */
 };
 
 #define CLUSTER_COMMAND_SPLIT_MAX  (1 + (size_t)CLUSTER_SPLIT_SIZE_MAX)
 #define CLUSTER_COMMAND_SPLITS_MAX (CLUSTER_COMMAND_SPLIT_MAX * (CLUSTER_SHARDS_MAX - 1))
-/* Members of one shard: a count, and as many ids. */
+/* Encoded size of one shard's replicas: a count and the ids. */
 #define CLUSTER_COMMAND_SEATS_SIZE (1 + 4 * (size_t)CLUSTER_REPLICAS_MAX)
 #define CLUSTER_COMMAND_SEATS_MAX  (CLUSTER_COMMAND_SEATS_SIZE * CLUSTER_SHARDS_MAX)
-/* Without splits and seats. */
+/* Encoded size of a command without `splits` and `seats`. */
 #define CLUSTER_COMMAND_HEAD_MAX (4096 + 2 * (size_t)USER_RULES_SIZE)
 #define CLUSTER_COMMAND_ENCODED_MAX                                                                \
     (CLUSTER_COMMAND_SPLITS_MAX + CLUSTER_COMMAND_SEATS_MAX + CLUSTER_COMMAND_HEAD_MAX)
@@ -121,12 +130,12 @@ struct cluster_command {
 
 struct cluster_answer {
     bool changed;
-    uint32_t id; /* Of the node or keyspace: the new one, or the one it is already. */
+    uint32_t id;                        /* Id of the node or keyspace, whether new or existing. */
     char text[CLUSTER_ANSWER_TEXT_MAX]; /* The refusal, terminated; empty with Q_OK. */
 };
 
-/* Applies a command that came out of cluster_command_read or is as well formed. Q_OK, Q_EINVAL or
- * Q_ESTALE as above; without Q_OK the map has not changed. */
+/* Applies a well-formed command, such as one from cluster_command_read. Returns Q_OK, Q_EINVAL or
+ * Q_ESTALE; see DESIGN. On failure the map is unchanged. */
 int cluster_map_apply(struct cluster_map *map,
                       const struct cluster_command *command,
                       struct cluster_answer *out_answer);
@@ -139,11 +148,12 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
  */
 bool cluster_command_is_of_version_1(struct bytes bytes);
 
-/* Appends a split point to those of a create command: the first keys of the second shard and of all
- * after it, ascending. False when the key is empty or above CLUSTER_SPLIT_SIZE_MAX bytes. */
+/* Appends a split point for a create command. The split points are the first keys of all shards but
+ * the first, in ascending order. Returns false if the key is empty or longer than
+ * CLUSTER_SPLIT_SIZE_MAX. */
 bool cluster_command_add_split(struct writer *w, struct bytes key);
-/* Appends the replicas of the next shard to the seats of a create command, from the first one on.
- */
+/* Appends one shard's replicas to the `seats` of a create command. Call it for each shard in index
+ * order. */
 void cluster_command_add_seats(struct writer *w, const struct cluster_members *members);
 
 #endif

@@ -1,4 +1,4 @@
-/* Encoding of commands. docs/formats/cluster-map.md. */
+/* Encodes and decodes the commands that change the cluster map (docs/formats/cluster-map.md). */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change.h"
@@ -6,7 +6,7 @@
 #include "core/cluster/slot.h"
 
 #define COMMAND_FORMAT 3
-/* In a state command: removing, and given up. */
+/* State byte of a STATE command for a removing node with is_given_up. */
 #define STATE_GIVEN_UP (CLUSTER_NODE_LEFT + 1)
 
 bool cluster_command_add_split(struct writer *w, struct bytes key)
@@ -126,7 +126,7 @@ static void read_node(struct reader *r, struct cluster_command *out_command)
         (out_command->node.id != NODE_NONE) != is_update || out_command->node.nonce == 0) {
         r->failed = true;
     }
-    /* One name stands for one door. */
+    /* Listener names must be non-empty and unique. */
     for (size_t i = 0; i < out_command->node.listener_count && !r->failed; i++) {
         const struct cluster_listener *listener = &out_command->node.listeners[i];
         const struct bytes name = cluster_name_bytes(&listener->name);
@@ -270,6 +270,6 @@ bool cluster_command_is_of_version_1(struct bytes bytes)
 {
     struct reader r = reader_of(bytes);
     const uint8_t format = read_u8(&r);
-    (void)map_read_choice(&r, CLUSTER_COMMAND_DELETE_USER); /* Only its range matters. */
+    (void)map_read_choice(&r, CLUSTER_COMMAND_DELETE_USER); /* Only the range check matters. */
     return format == COMMAND_FORMAT && !r.failed;
 }

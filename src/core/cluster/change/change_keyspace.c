@@ -1,4 +1,4 @@
-/* Commands about keyspaces: what may be made of them, and why not. */
+/* Validates and applies the map commands that create, alter and drop keyspaces. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
@@ -14,7 +14,7 @@ void change_print_keyspace(struct change *change, const struct cluster_keyspace 
     text_bytes(&change->text, cluster_name_bytes(&keyspace->name));
 }
 
-/* --- What a description may say --------------------------------------------------------------- */
+/* --- Validation ------------------------------------------------------------------------------- */
 
 /* The name is part of paths: /v1/<name>/<key> beside /v1/cluster/... */
 static int check_name(struct change *change, keyspace_id self)
@@ -58,7 +58,8 @@ static int check_number(struct change *change, keyspace_id self)
     return change_refuse(change, ": choose another number, or none");
 }
 
-/* The replicas of the next shard; false at the end, or when the rest is malformed (r->failed). */
+/* Reads the next shard's replicas from a command's `seats`. Returns false at the end, or on
+ * malformed input (r->failed). */
 static bool next_seats(struct reader *r, struct cluster_members *out_seats)
 {
     if (reader_left(r) == 0) {
@@ -69,7 +70,7 @@ static bool next_seats(struct reader *r, struct cluster_members *out_seats)
     return !r->failed;
 }
 
-/* At least one node, each process once, and all of them may be given replicas. */
+/* Whether `seats` has at least one node, and all are normal nodes of different processes. */
 static bool seats_are_fine(const struct cluster_map *map, const struct cluster_members *seats)
 {
     bool is_fine = seats->count > 0;
@@ -80,7 +81,8 @@ static bool seats_are_fine(const struct cluster_map *map, const struct cluster_m
     return is_fine && cluster_members_are_apart(map, seats);
 }
 
-/* For a new keyspace they come with the command; an old one has them. */
+/* With CLUSTER_RF_GIVEN, a new keyspace gets its replicas from the command, and an existing one
+ * must already use that mode. */
 int change_check_placement(struct change *change, keyspace_id self)
 {
     const struct cluster_keyspace *old = cluster_map_keyspace(change->map, self);
@@ -136,7 +138,8 @@ static int check_replication(struct change *change, keyspace_id self)
     return Q_EINVAL;
 }
 
-/* Connections begin in number 0, and MULTI, counters and lists are expected there. */
+/* Keyspace 0 must use Raft: connections begin there, and clients expect MULTI, counters and
+ * lists. */
 static int check_engine(struct change *change)
 {
     const struct cluster_keyspace *asked = &change->command->keyspace;
@@ -201,7 +204,7 @@ static int check_leader_zone(struct change *change, keyspace_id self)
     return change_refuse(change, ": see quorate member list");
 }
 
-/* What create and alter have in common; `self` is KEYSPACE_NONE for a new one. */
+/* The checks that create and alter share. `self` is KEYSPACE_NONE for a new keyspace. */
 static int check_description(struct change *change, keyspace_id self)
 {
     int result = check_name(change, self);
@@ -222,7 +225,8 @@ static int check_description(struct change *change, keyspace_id self)
 
 /* --- Creating --------------------------------------------------------------------------------- */
 
-/* While the keys of a prefix move, they are in two shards. */
+/* Prefix rules need cross-shard operations, because the keys of a prefix are in two shards while
+ * they move. */
 static int refuse_slot_rule(struct change *change)
 {
     return change_refuse(
@@ -342,7 +346,7 @@ bool change_mark_dead(const struct change *change, uint8_t replication, bool *ou
     return takers > 0 && (replication > CLUSTER_REPLICAS_MAX || takers >= replication);
 }
 
-/* Everything but what applying the command chose itself. */
+/* Compares the settings that a command gives, ignoring ids, versions and other derived fields. */
 static bool is_same(const struct cluster_keyspace *a, const struct cluster_keyspace *b)
 {
     return a->number == b->number && memcmp(&a->name, &b->name, sizeof a->name) == 0 &&
@@ -369,7 +373,7 @@ void change_set_splits(struct change *change, keyspace_id id, size_t first)
     }
 }
 
-/* In the place of what was chosen for them. */
+/* Replaces the automatically chosen replicas with those that the command gives. */
 void change_set_placement(struct change *change, keyspace_id id)
 {
     struct reader r = reader_of(change->command->seats);
@@ -404,7 +408,8 @@ int change_create(struct change *change)
     struct cluster_keyspace wanted = command->keyspace;
     const struct cluster_keyspace *there =
         cluster_map_keyspace_by_name(change->map, cluster_name_bytes(&wanted.name));
-    /* Made since the sender looked, and just as asked for: the command was repeated. */
+    /* The keyspace was created after the sender read the map, with the same settings: this is a
+     * repeated command. */
     if (there != NULL && there->created > command->made_for && is_same(there, &wanted)) {
         return change_none(change, there->id);
     }
@@ -477,7 +482,7 @@ struct cluster_keyspace *change_find_keyspace(struct change *change, int *out_re
     return NULL;
 }
 
-/* Of what decides where keys are, nothing can be altered. */
+/* Refuses changes to the settings that decide where keys are stored. */
 static int check_unalterable(struct change *change, const struct cluster_keyspace *keyspace)
 {
     const struct cluster_keyspace *asked = &change->command->keyspace;

@@ -1,4 +1,5 @@
-/* Commands that say where leaders should be (core/cluster/leadership.h). */
+/* Applies the map commands that pin leaders and evict them from nodes
+ * (core/cluster/leadership.h). */
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"

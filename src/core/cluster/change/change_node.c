@@ -1,4 +1,4 @@
-/* Commands about nodes: joining, leaving, and what their addresses are. */
+/* Applies the map commands for nodes: joining, address changes, state changes and replacement. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
@@ -14,13 +14,14 @@ static void print_node(struct change *change, node_id id)
 
 /* --- Joining ---------------------------------------------------------------------------------- */
 
-/* From this version on a replacement can be cancelled, and superseded at any stage. */
+/* From cluster version 3 on, a replacement can be cancelled, or superseded by another, at any
+ * stage. */
 static bool has_version_3(const struct cluster_map *map)
 {
     return map->cluster_version >= CLUSTER_VERSION_3;
 }
 
-/* The node `id` replaces `earlier`, directly or through a chain of replacements. */
+/* Whether node `id` replaces `earlier`, directly or through a chain of replacements. */
 static bool descends_from(const struct cluster_map *map, node_id id, node_id earlier)
 {
     const struct cluster_node *node = cluster_map_node(map, id);
@@ -33,7 +34,8 @@ static bool descends_from(const struct cluster_map *map, node_id id, node_id ear
     return false;
 }
 
-/* The member that has the address, but for `except` and for one that is being replaced anyway. */
+/* Returns the member at address `peer`, or NULL. Ignores `except`, and removing nodes that are lost
+ * or that `except` replaces. */
 static const struct cluster_node *holder_of(const struct cluster_map *map,
                                             const struct cluster_address *peer,
                                             node_id except)
@@ -50,7 +52,8 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
     return NULL;
 }
 
-/* Another member at the same address: its disk was lost, or somebody mistyped. */
+/* Refuses an address that another member has: either that member's disk was lost, or the address is
+ * a mistake. */
 static int refuse_address(struct change *change, const struct cluster_node *holder)
 {
     text_bytes(&change->text, cluster_address_bytes(&change->command->node.peer));
@@ -65,7 +68,8 @@ static int refuse_address(struct change *change, const struct cluster_node *hold
     return change_refuse(change, "; otherwise give the new node an address of its own");
 }
 
-/* What stands against a new member; `old` is the one that it replaces, or NODE_NONE. */
+/* Checks that the command's node may become a member. `old` is the node that it replaces, or
+ * NODE_NONE. */
 static int check_newcomer(struct change *change, node_id old)
 {
     const struct cluster_node *asked = &change->command->node;
@@ -95,7 +99,7 @@ static int check_newcomer(struct change *change, node_id old)
     return Q_OK;
 }
 
-/* The version has been opened. */
+/* Call after change_begin. */
 static void add_newcomer(struct change *change, node_id replaces)
 {
     struct cluster_node node = change->command->node;
@@ -143,7 +147,7 @@ static bool places_equal(const struct cluster_node *a, const struct cluster_node
     return true;
 }
 
-/* NULL, with *out_result, when the node is not there. */
+/* Returns the node. If it does not exist, writes the refusal, sets *out_result and returns NULL. */
 static struct cluster_node *find_node(struct change *change, node_id id, int *out_result)
 {
     struct cluster_node *node = map_edit_node(change->map, id);
@@ -161,8 +165,9 @@ static struct cluster_node *find_node(struct change *change, node_id id, int *ou
     return NULL;
 }
 
-/* The first directory to claim a vacant seat becomes that member. A later one is refused like any
- * other directory, so a seat is taken once. */
+/* A node that was absent at the founding is in the map with a placeholder nonce. The first
+ * directory to claim that vacant membership gets it. Later directories are refused, because the
+ * nonce no longer is the placeholder. */
 static int take_seat(struct change *change, struct cluster_node *node)
 {
     const struct cluster_node *asked = &change->command->node;
@@ -228,7 +233,7 @@ static struct cluster_node *replacer_of(struct cluster_map *map, node_id old)
     return NULL;
 }
 
-/* May the cluster do with one normal node less? */
+/* Checks that every keyspace has enough processes for its replicas without `node`. */
 static int check_enough(struct change *change, const struct cluster_node *node, const char *verb)
 {
     bool stays[CLUSTER_NODES_MAX] = {false};
@@ -274,7 +279,7 @@ static int set_state(struct change *change,
     return Q_OK;
 }
 
-/* A removing node cannot stay when a later one has its address. */
+/* A removing node cannot stay in the cluster if a newer node has its address. */
 static int check_may_stay(struct change *change, const struct cluster_node *node)
 {
     const struct cluster_node *last =
@@ -288,7 +293,7 @@ static int check_may_stay(struct change *change, const struct cluster_node *node
     return change_refuse(change, " has its address now");
 }
 
-/* Of a node that is being replaced, this cancels the replacement. The new node stays a member. */
+/* For a node that is being replaced, this cancels the replacement. The new node stays a member. */
 static int make_normal(struct change *change, struct cluster_node *node)
 {
     struct cluster_node *replacer = replacer_of(change->map, node->id);
@@ -311,7 +316,7 @@ static int make_normal(struct change *change, struct cluster_node *node)
     return Q_OK;
 }
 
-/* To draining or removing. */
+/* Sets the state to draining or removing. */
 static int make_drain(struct change *change, struct cluster_node *node)
 {
     const enum cluster_node_state wanted = change->command->node.state;
@@ -361,7 +366,7 @@ static int make_leave(struct change *change, struct cluster_node *node)
     return Q_OK;
 }
 
-/* A process ends with its first cell. */
+/* A process exits when its first cell leaves, so its other cells must leave first. */
 static int refuse_first_cell(struct change *change, node_id first, node_id other)
 {
     print_node(change, first);
@@ -411,7 +416,7 @@ int change_state(struct change *change)
 
 /* --- Replacing -------------------------------------------------------------------------------- */
 
-/* May this member, which is there already, take the place of another one? */
+/* Checks that an existing member may replace another node. */
 static int check_replacer(struct change *change, const struct cluster_node *node)
 {
     const bool is_fit =
@@ -445,7 +450,7 @@ static int check_replaced(struct change *change, const struct cluster_node *old)
     return change_refuse(change, " HOST:PORT");
 }
 
-/* The process of `cell` has a normal node other than `except`. */
+/* Whether the process of `cell` has a normal node other than `except`. */
 static bool has_normal_cell(const struct cluster_map *map,
                             const struct cluster_node *cell,
                             const struct cluster_node *except)
@@ -460,7 +465,8 @@ static bool has_normal_cell(const struct cluster_map *map,
     return false;
 }
 
-/* There is a process less when its last normal cell gives way to one that counts already. */
+/* The cluster loses a process if the process's last normal cell is replaced by a cell of a process
+ * that is already counted. */
 static int check_processes_left(struct change *change,
                                 const struct cluster_node *old,
                                 const struct cluster_node *replacer)
@@ -471,7 +477,7 @@ static int check_processes_left(struct change *change,
     return is_one_less ? check_enough(change, old, "replaced by that cell") : Q_OK;
 }
 
-/* Who replaces a first cell replaces its process. */
+/* Replacing a first cell replaces its whole process, so the other cells become removing. */
 static void remove_cells(struct cluster_map *map, const struct cluster_node *first)
 {
     for (size_t i = 0; i < map->node_count; i++) {

@@ -1,4 +1,4 @@
-/* What the parts of change share: private to them. */
+/* Internal helpers and handlers for applying a command to the cluster map (change.h). */
 #ifndef Q_CORE_CLUSTER_CHANGE_CHANGE_PRIVATE_H
 #define Q_CORE_CLUSTER_CHANGE_CHANGE_PRIVATE_H
 
@@ -10,62 +10,69 @@ struct change {
     struct cluster_map *map;
     const struct cluster_command *command;
     struct cluster_answer *answer;
-    struct text text; /* Of the refusal, into answer->text. */
+    struct text text; /* Writes the refusal into answer->text. */
 };
 
-/* It is so already. */
+/* Returns Q_OK for a command whose desired state already holds. `id` goes into the answer. */
 int change_none(struct change *change, uint32_t id);
-/* The map is changed by now, or right after: opens the next version and returns it. */
+/* Increments the map's version and returns it. Call it once the command is sure to change the
+ * map. */
 uint64_t change_begin(struct change *change, uint32_t id);
-/* Q_EINVAL, the text being complete. */
+/* Appends `text` to the refusal and returns Q_EINVAL. */
 int change_refuse(struct change *change, const char *text);
-/* Q_ESTALE with a text about `what`, e.g. "node 3". */
+/* Writes a refusal that names `what` and `id`, such as "node 3", and returns Q_ESTALE. */
 int change_stale(struct change *change, const char *what, uint32_t id, uint64_t changed);
 
-/* The keyspace that would lack nodes if only that many were normal; NULL = none. */
+/* Returns a keyspace whose replication factor exceeds `normal`, or NULL. */
 const struct cluster_keyspace *change_find_short_keyspace(const struct cluster_map *map,
                                                           size_t normal);
 
-/* "keyspace <name>" */
+/* Appends "keyspace <name>" to the refusal. */
 void change_print_keyspace(struct change *change, const struct cluster_keyspace *keyspace);
-/* The one that the command names; NULL, with *out_result, when it is not there. */
+/* Returns the command's keyspace. If it does not exist, writes the refusal, sets *out_result and
+ * returns NULL. */
 struct cluster_keyspace *change_find_keyspace(struct change *change, int *out_result);
-/* Q_OK when `wanted` is a possible description and the map has room for `added` more shards. */
+/* Checks that `wanted` has a valid placement, and that the map has room for `added` more shards. */
 int change_check_shards(struct change *change, const struct cluster_keyspace *wanted, size_t added);
-/* The command's dead nodes, by place in the map. False when too few are left for the replicas. */
+/* Sets out_dead[i] if the command lists map->nodes[i] as dead. Returns false if too few processes
+ * are left for `replication`. */
 bool change_mark_dead(const struct change *change, uint8_t replication, bool *out_dead);
-/* The next split of a command; false at the end, or when the rest is malformed (r->failed). */
+/* Reads a command's next split point. Returns false at the end, or on malformed input
+ * (r->failed). */
 bool change_next_split(struct reader *r, struct bytes *out_split);
-/* Deals the command's splits out to the keyspace's shards from that index on. */
+/* Assigns the command's split points to the keyspace's shards from index `first` on. */
 void change_set_splits(struct change *change, keyspace_id id, size_t first);
 
-/* CLUSTER_RF_GIVEN: the command says where each replica is to be. Whether it does, for as many
- * shards as it asks for (`self` as in a description); and puts them there. */
+/* With CLUSTER_RF_GIVEN, the command lists the replicas of each shard. change_check_placement
+ * validates that list (`self` is the keyspace, or KEYSPACE_NONE for new shards), and
+ * change_set_placement applies it. */
 int change_check_placement(struct change *change, keyspace_id self);
 void change_set_placement(struct change *change, keyspace_id id);
 
-/* The map has room for one more keyspace. */
+/* Checks that the map has room for one more keyspace. */
 int change_check_keyspace_count(struct change *change);
 
-/* change_successor.c: reshards of leaderless keyspaces. */
+/* change_successor.c: a leaderless keyspace is resharded by filling a successor keyspace, which
+ * then takes over. */
 
-/* Whether one can be filled: Q_OK, or as change_refuse. */
+/* Checks that a successor can be created. Returns Q_OK, or Q_EINVAL with a refusal. */
 int successor_check(struct change *change, const struct cluster_keyspace *keyspace);
-/* Adds it, in the version that has been opened; next_count is set. */
+/* Adds the successor. Call after change_begin, with keyspace->next_count set. */
 void successor_begin(struct change *change,
                      const struct cluster_keyspace *keyspace,
                      const bool *is_dead);
-/* Calls the reshard of that keyspace off. */
+/* Cancels the reshard of keyspace `id`, and removes its successor. */
 void successor_end(struct cluster_map *map, keyspace_id id);
-/* The shard has another target. One of a successor has nothing yet that would have to be moved;
- * and whoever is sealed begins anew, with other replicas. */
+/* Call when a shard's target has changed. A successor's shard adopts the target at once, because it
+ * has no data that must move. If the old keyspace is sealed against writes, the seal is lifted. */
 void successor_retarget(struct cluster_map *map, struct cluster_shard *shard);
-/* These nodes may have left a shard of the successor's predecessor. If one is being removed, and
- * that was its last such shard, the successor's shards are replaced by empty ones. */
+/* Call when the `drained` nodes may have left a shard of the old keyspace. If one of them is being
+ * removed and has left its last such shard, the successor's shards are replaced by empty ones. */
 void successor_note_drained(struct cluster_map *map,
                             const struct cluster_keyspace *successor,
                             const struct cluster_members *drained);
-/* Seals or takes over, if that is what it has come to. `id` is the successor's. */
+/* If all replicas of successor `id` are filled, seals the old keyspace or, if it is sealed, takes
+ * over from it. */
 void successor_advance(struct cluster_map *map, keyspace_id id);
 
 int change_join(struct change *change);

@@ -1,11 +1,12 @@
-/* Another number of shards, or other prefix rules: how a reshard begins, goes on, and ends. */
+/* Applies the map commands that start, advance and cancel a reshard, which changes a keyspace's
+ * number of shards or its prefix rules. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/placement.h"
 
-/* --- What may be asked for -------------------------------------------------------------------- */
+/* --- Validation ------------------------------------------------------------------------------- */
 
 static int check_split(struct change *change,
                        const struct cluster_keyspace *keyspace,
@@ -104,9 +105,10 @@ static int check_reshard(struct change *change, const struct cluster_keyspace *k
     return result == Q_OK ? check_splits(change, keyspace, added) : result;
 }
 
-/* --- The beginning, and no beginning ---------------------------------------------------------- */
+/* --- Starting and cancelling ------------------------------------------------------------------ */
 
-/* Lets shards go from the index `kept` on, the last ones first; the others hand over nothing. */
+/* Ends a reshard: removes the shards from index `kept` on, last first, and resets the migration
+ * progress of the others. */
 static void end_reshard(struct cluster_map *map, keyspace_id id, uint16_t kept)
 {
     for (size_t i = map->shard_count; i > 0; i--) {

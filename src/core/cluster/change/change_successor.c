@@ -1,12 +1,13 @@
-/* Another number of shards for a leaderless keyspace: a successor is filled beside it, and takes
- * over (docs/decisions/0025-leaderless-keyspaces-have-successors.md).
+/* Reshards a leaderless keyspace: a successor keyspace with the new shards is filled alongside it,
+ * and then takes over (docs/decisions/0025-leaderless-keyspaces-have-successors.md). The commands
+ * are:
+ *   RESHARD   creates the successor, whose replicas begin to copy their keys.
+ *   FILLED    from each replica. The last report seals the old keyspace: it refuses writes.
+ *   FILLED    again from each replica, once it has all writes from before the seal. The last
+ *             report gives the successor's shards to the keyspace, and removes the old ones.
  *
- *   RESHARD   the successor is there; its replicas fetch what they are to have
- *   FILLED    by each of them; the last one seals the keyspace: it takes no writes any more
- *   FILLED    by each of them once more, when it has what was written before the seal; the last one
- *             gives the successor's shards to the keyspace, and lets the old ones go
- *
- * UNSEAL goes back to before the first, as does whatever changes the replicas of one of the two.
+ * UNSEAL lifts the seal and discards the reports. So does a new target for a shard of either
+ * keyspace.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -14,10 +15,11 @@
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/placement.h"
 
-/* A replica of the successor keeps two vectors for each shard that there was. */
+/* Limit on old shards times new shards, because each replica of the successor keeps two vectors for
+ * each old shard. */
 #define PAIRS_MAX 16384
 
-/* --- The beginning, and no beginning ---------------------------------------------------------- */
+/* --- Starting and cancelling ------------------------------------------------------------------ */
 
 int successor_check(struct change *change, const struct cluster_keyspace *keyspace)
 {
@@ -33,7 +35,7 @@ int successor_check(struct change *change, const struct cluster_keyspace *keyspa
     return change_refuse(change, " after one reshard; go there in several steps");
 }
 
-/* Ranges that stay begin where they did, and labels stay. */
+/* New shards inherit the split point or label of the old shard with the same index. */
 static void copy_splits(struct cluster_map *map, keyspace_id from, keyspace_id to)
 {
     for (size_t i = 0; i < map->shard_count; i++) {
@@ -222,7 +224,7 @@ static bool any_is_moving(const struct cluster_map *map, keyspace_id id)
     return false;
 }
 
-/* The old shards go, and those of the successor become the keyspace's. */
+/* Removes the old shards, and moves the successor's shards into the keyspace. */
 static void take_over(struct cluster_map *map, const struct cluster_keyspace *successor)
 {
     const keyspace_id from = successor->id;
@@ -298,7 +300,8 @@ int change_unseal(struct change *change)
     const keyspace_id id = change->command->keyspace.id;
     struct cluster_keyspace *successor = map_edit_keyspace(change->map, id);
     if (successor == NULL || successor->sealed == 0) {
-        return change_none(change, id); /* It has taken over, or was called off. */
+        /* The successor has taken over, was cancelled, or is not sealed. */
+        return change_none(change, id);
     }
     if (successor->sealed != change->command->made_for) {
         return change_stale(change, "keyspace", id, successor->changed);

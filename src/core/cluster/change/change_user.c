@@ -1,9 +1,10 @@
-/* Commands about users. They are made for the version in which any user was changed last: what
- * their sender has checked, such as that an administrator is left, is about all of them. */
+/* Applies the map commands that set and delete users. Their `made_for` is the version in which any
+ * user last changed, because the sender's checks, such as that an administrator remains, concern
+ * all users. */
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
 
-/* Where the user of that name is, or would be. */
+/* Returns the index at which the user of that name is, or would be inserted. */
 static size_t place_of(const struct cluster_map *map, const char *name, bool *out_is_there)
 {
     for (size_t i = 0; i < map->user_count; i++) {

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "core/cluster/planner/spread.h"
 
-/* An array whose items begin with their id, of 32 bits, and ascend by it. */
+/* An array of items that begin with a 32-bit id and are sorted by it. */
 struct items {
     uint8_t *memory;
     size_t item_size;
@@ -22,7 +22,7 @@ static uint32_t item_id(const struct items *items, size_t at)
     return id;
 }
 
-/* Where the id is or belongs. */
+/* Returns the index at which `id` is, or would be inserted. */
 static size_t item_place(const struct items *items, uint32_t id)
 {
     size_t low = 0;
@@ -161,7 +161,7 @@ void map_edit_let_go(struct cluster_map *map, enum cluster_gone_kind kind, uint3
         map->forgotten = map->gone[0].changed;
         map_edit_forget(map, map->forgotten);
     }
-    /* More than there is room for may go in one version. Then none of it is listed. */
+    /* If one version removes more items than the list holds, none of them is listed. */
     if (map->forgotten < map->version) {
         map->gone[map->gone_count++] = gone;
     }
@@ -192,7 +192,7 @@ void map_edit_add_shards(struct cluster_map *map,
     }
 }
 
-/* Lookups are written once, for maps that are only read; here the map may be written. */
+/* These reuse the const lookups, and turn their results into writable pointers. */
 struct cluster_node *map_edit_node(struct cluster_map *map, node_id id)
 {
     const struct cluster_node *found = cluster_map_node(map, id);

@@ -1,4 +1,5 @@
-/* Rates the moves that balance a cluster equally well (docs/decisions/0174-few-replica-sets.md).
+/* Breaks ties between replica moves that balance a cluster equally well
+ * (docs/decisions/0174-few-replica-sets.md).
  *
  * A node sends each peer one batch for all shards that they share, so nodes should share many
  * shards with few peers. Pure; 48 KiB.
@@ -8,7 +9,8 @@
 
 #include "core/cluster/planner/spread.h"
 
-/* Nodes and keyspaces are indexed by their place in the map. */
+/* Counts of shards by node pair, and of replicas by keyspace and node. Indexes are positions in the
+ * map's arrays. */
 struct affinity {
     uint16_t shared[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX]; /* Shards that both nodes have. */
     uint16_t of_keyspace[CLUSTER_KEYSPACES_MAX][CLUSTER_NODES_MAX];

@@ -1,17 +1,18 @@
 /* The rule that protects the last complete replica of a leaderless shard (decision 0151).
  *
- * A replica is complete once it has been filled, even if it lacks writes that never reached it.
- * The last one is given up only if a client named its node while it was dead, or an empty node has
- * answered at its address. Plans ask before they evict a node, and moves before a shard restarts
- * empty.
+ * A replica is complete once it has been filled, even if it lacks writes that never reached it. The
+ * last complete replica is given up only if a client asked to remove its node while that was dead,
+ * or an empty node has answered at its address. The rule is checked before a node is evicted, and
+ * before a shard restarts empty.
  */
 #ifndef Q_CORE_CLUSTER_PLANNER_LAST_REPLICA_H
 #define Q_CORE_CLUSTER_PLANNER_LAST_REPLICA_H
 
 #include "core/cluster/epoch.h"
 
-/* Counts the complete replicas whose nodes stay in the cluster and are not in `excluded`. The map
- * lists a late founder as a replica while it is filled, so the caller excludes those. */
+/* Counts the complete replicas whose nodes stay in the cluster and are not in `excluded`. A node
+ * that was absent at the founding is listed as a replica while it is still being filled, so the
+ * caller must exclude such nodes. */
 size_t last_replica_survivors(const struct cluster_map *map,
                               const struct cluster_shard *shard,
                               const struct node_set *excluded);

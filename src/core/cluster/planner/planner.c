@@ -1,3 +1,5 @@
+/* Runs the steps of one plan (planner.h). A node's "place" is its index in map->nodes. A shard's
+ * abandoned nodes are those that may still hold its data from a target that was given up. */
 #include "core/cluster/planner/planner.h"
 
 #include "base/check.h"
@@ -38,7 +40,7 @@ size_t planner_replicas(const struct planner *planner, const struct cluster_shar
                : shard->replicas.count;
 }
 
-/* Counts every node that is in one of the two sets only. */
+/* Counts a move for each node that is in only one of the two sets. */
 static void count_moves(struct planner *planner,
                         const struct cluster_members *a,
                         const struct cluster_members *b)
@@ -160,9 +162,9 @@ static void count_progress(struct planner *planner)
     planner->plan->misplaced = misplaced;
 }
 
-/* The map knows a replacement only by the link from the new node to the old one. The old one stays
- * while that link is needed: until the new node is normal, and in a chain of replacements until the
- * node before it has left. */
+/* The map records a replacement only as a link from the new node to the old node (`replaces`). The
+ * old node stays while that link is needed: until the new node is normal and, in a chain of
+ * replacements, until the node that it replaced has left. */
 static bool is_link_needed(const struct cluster_map *map, const struct cluster_node *old)
 {
     for (size_t i = 0; i < map->node_count; i++) {

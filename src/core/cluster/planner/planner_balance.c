@@ -1,4 +1,6 @@
-/* What the planner does with time left: equal loads, and equally many leaders. */
+/* The planner's optional work: evens out the number of replicas, and then of preferred leaders, per
+ * node. A node's "place" is its index in map->nodes, and its "share" is the load that it has in an
+ * even distribution. */
 #include "base/check.h"
 #include "core/cluster/planner/affinity.h"
 #include "core/cluster/planner/planner_private.h"
@@ -6,7 +8,8 @@
 
 /* --- Shares ----------------------------------------------------------------------------------- */
 
-/* The live and normal nodes of each zone, by the place of the zone's first node. */
+/* Counts the live, normal nodes of each zone. A zone is identified by the place of its first
+ * node. */
 static void count_zones(const struct planner *planner, size_t *out_nodes)
 {
     memset(out_nodes, 0, CLUSTER_NODES_MAX * sizeof out_nodes[0]);
@@ -16,7 +19,8 @@ static void count_zones(const struct planner *planner, size_t *out_nodes)
     }
 }
 
-/* Likewise their processes: the most replicas of one shard that each zone can hold. */
+/* Counts the processes of those nodes in each zone, which is the most replicas of one shard that
+ * the zone can hold. */
 static void count_processes(const struct planner *planner,
                             const size_t *zone_nodes,
                             size_t *out_processes)
@@ -36,7 +40,8 @@ static size_t min_count(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* The smallest number of replicas in a zone with which all zones together hold a whole shard. */
+/* Returns the smallest per-zone limit on replicas with which the zones together can hold `replicas`
+ * replicas of a shard. */
 static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
 {
     for (size_t limit = 1; limit < replicas; limit++) {
@@ -51,7 +56,8 @@ static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
     return replicas;
 }
 
-/* How many shards have how many replicas, and what live nodes are to hold of them in all. */
+/* Sets out_shards[n] to the number of shards with n replicas. Returns the total number of replicas
+ * that the live nodes must hold. */
 static uint64_t count_demand(const struct planner *planner, uint64_t *out_shards)
 {
     const struct cluster_map *map = planner->map;
@@ -73,7 +79,7 @@ static uint64_t count_demand(const struct planner *planner, uint64_t *out_shards
     }
     for (size_t i = 0; i < map->node_count; i++) {
         const struct spread_node *node = &planner->spread.nodes[i];
-        /* A dead node keeps what it has until it is given up. */
+        /* A dead node keeps its replicas until it is given up. */
         if (node->may_keep && !node->may_take) {
             demand -= demand < node->load ? demand : node->load;
         }
@@ -91,8 +97,8 @@ static void share_in_zone(struct planner *planner, size_t zone, uint64_t load, u
     }
 }
 
-/* Nodes of a small zone hold what the zone may hold; the others share the rest. Each round settles
- * at least one zone, or all that are left. */
+/* A zone that cannot hold its even share is capped at what it can hold, and the other zones share
+ * the rest. Each round either caps at least one zone or is the last. */
 void planner_share_out(struct planner *planner)
 {
     size_t zone_nodes[CLUSTER_NODES_MAX];
@@ -130,7 +136,8 @@ void planner_share_out(struct planner *planner)
     }
 }
 
-/* Prefers emptier zones, then emptier nodes, then those whose turn it is. */
+/* Prefers the zone with the fewest of the shard's replicas, then the least loaded node, then
+ * round-robin order. */
 size_t planner_choose(const struct planner *planner,
                       const struct cluster_members *members,
                       bool is_urgent)
@@ -157,8 +164,9 @@ size_t planner_choose(const struct planner *planner,
 
 /* --- Loads ------------------------------------------------------------------------------------ */
 
-/* A process with more cells than others may be unable to reach their shares, for it holds each
- * shard once. What it has is spread over its cells all the same. */
+/* Whether the move evens out two cells (nodes) of one process. A process with more cells than
+ * others may be unable to reach their shares, because it holds each shard at most once. Its
+ * replicas are still spread evenly over its cells. */
 static bool evens_cells(const struct planner *planner, size_t from, size_t to)
 {
     const struct spread_node *giver = &planner->spread.nodes[from];
@@ -176,8 +184,8 @@ static bool has_too_many(const struct planner *planner, size_t place)
     return has;
 }
 
-/* Is it one of the moves that have to be made? From above a share to below one; not from one node
- * to another that is as near to its share. */
+/* Whether the move is necessary: from a node above its share to a node below its share. A move
+ * between nodes that are equally near their shares is not. */
 static bool brings_nearer(const struct planner *planner, size_t from, size_t to)
 {
     const uint32_t has = planner->spread.nodes[from].load;
@@ -187,7 +195,7 @@ static bool brings_nearer(const struct planner *planner, size_t from, size_t to)
            evens_cells(planner, from, to);
 }
 
-/* A replica to move to a node, and what speaks for that, the weightiest first. */
+/* A candidate move of one replica, with the criteria that is_better_move compares. */
 struct move {
     const struct cluster_shard *shard; /* NULL = none found. */
     struct affinity_replica replica;
@@ -195,8 +203,8 @@ struct move {
     bool is_lacking; /* `to` is below its share, so it will not have to pass a replica on. */
     int32_t gain;
     int32_t excess;
-    uint32_t load; /* Of `to`. */
-    bool leads;    /* The node it comes from is the preferred leader: better another one. */
+    uint32_t load; /* The load of `to`. */
+    bool leads;    /* The source is the shard's preferred leader, which is a drawback. */
 };
 
 static bool is_better_move(const struct move *a, const struct move *b)
@@ -207,7 +215,7 @@ static bool is_better_move(const struct move *a, const struct move *b)
     if (a->is_lacking != b->is_lacking) {
         return a->is_lacking;
     }
-    /* Before the gain, or a keyspace could stay on the nodes that it began with. */
+    /* Compared before the gain, or a keyspace could stay on the nodes that it began with. */
     if ((a->excess > 0) != (b->excess > 0)) {
         return a->excess > 0;
     }
@@ -220,7 +228,6 @@ static bool is_better_move(const struct move *a, const struct move *b)
     return a->load != b->load ? a->load < b->load : b->leads && !a->leads;
 }
 
-/* The shard's members but for that node. */
 static struct cluster_members members_without(const struct cluster_members *members, node_id node)
 {
     struct cluster_members others = {0};
@@ -280,7 +287,8 @@ static struct move find_move(const struct planner *planner,
     return best;
 }
 
-/* The fullest node above its share that was not tried in vain. */
+/* Returns the most loaded node that is above its share, is not busy and has not been tried in vain,
+ * or SPREAD_NOBODY. */
 static size_t find_fullest_node(const struct planner *planner, const bool *is_tried)
 {
     size_t best = SPREAD_NOBODY;
@@ -323,12 +331,13 @@ void planner_balance(struct planner *planner)
 
 /* --- Leaders ---------------------------------------------------------------------------------- */
 
-/* Who prefers whom while leads are turned; and, for one chain, how each node was reached. */
+/* State for evening out preferred leaders: the planned leader of each shard, and a breadth-first
+ * search for a chain of shards that can each pass their leadership to another replica. */
 struct leads {
-    uint8_t of_shard[CLUSTER_SHARDS_MAX]; /* The leader's place, by the shard's. */
+    uint8_t of_shard[CLUSTER_SHARDS_MAX]; /* The leader's place, by shard index in the map. */
     uint32_t count[CLUSTER_NODES_MAX];
     size_t distance[CLUSTER_NODES_MAX]; /* SPREAD_NOBODY = not reached. */
-    size_t by_shard[CLUSTER_NODES_MAX]; /* That the node could lead instead of the one before it. */
+    size_t by_shard[CLUSTER_NODES_MAX]; /* The shard through which the search reached the node. */
     bool is_tried[CLUSTER_NODES_MAX];
 };
 
@@ -355,8 +364,8 @@ static void begin_leads(const struct planner *planner, struct leads *leads)
     }
 }
 
-/* One step outwards from the nodes at that distance. Returns a node that leads at least two less
- * than the first one did, or SPREAD_NOBODY. */
+/* Expands the search by one step from the nodes at `distance`. Returns a node that leads at least
+ * two shards fewer than `first`, or SPREAD_NOBODY. */
 static size_t expand_search(const struct planner *planner,
                             struct leads *leads,
                             size_t distance,
@@ -383,7 +392,8 @@ static size_t expand_search(const struct planner *planner,
     return SPREAD_NOBODY;
 }
 
-/* The nearest node, by way of shards that each could pass on the lead, that should lead more. */
+/* Searches breadth-first from node `first`, along shards that could change their leader, for the
+ * nearest node that should lead more shards. */
 static size_t find_leader_path(const struct planner *planner, struct leads *leads, size_t first)
 {
     for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
@@ -399,7 +409,8 @@ static size_t find_leader_path(const struct planner *planner, struct leads *lead
     return SPREAD_NOBODY;
 }
 
-/* The node that leads most and was not tried; SPREAD_NOBODY when all are within one. */
+/* Returns the untried node that leads the most shards, or SPREAD_NOBODY if the counts differ by at
+ * most one. */
 static size_t leads_most(const struct planner *planner, const struct leads *leads)
 {
     size_t best = SPREAD_NOBODY;
@@ -418,7 +429,8 @@ static size_t leads_most(const struct planner *planner, const struct leads *lead
                : SPREAD_NOBODY;
 }
 
-/* Each shard on the way passes its lead on by one; all others keep theirs. */
+/* Each shard on the path passes its leadership to the next node, so only the counts of `first` and
+ * `last` change. */
 static void pass_on(struct leads *leads, size_t first, size_t last)
 {
     leads->count[first]--;
@@ -431,7 +443,7 @@ static void pass_on(struct leads *leads, size_t first, size_t last)
     }
 }
 
-/* The same members, turned round until that node is in front. */
+/* Returns the members rotated so that `leader` is first. */
 static struct cluster_members led_by(const struct cluster_members *members, node_id leader)
 {
     struct cluster_members turned = {.count = members->count};
@@ -449,7 +461,7 @@ static struct cluster_members led_by(const struct cluster_members *members, node
 void planner_turn_leads(struct planner *planner)
 {
     if (!all_is_settled(planner)) {
-        return; /* What moves changes leaders, too. */
+        return; /* Moves change the leaders too, so wait for them. */
     }
     struct leads leads;
     begin_leads(planner, &leads);

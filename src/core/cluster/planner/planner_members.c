@@ -1,4 +1,4 @@
-/* What the planner asks about the members of a group: who is alive, and who takes over. */
+/* The planner's queries about a group's members: which are alive, and which node replaces which. */
 #include "core/cluster/epoch.h"
 #include "core/cluster/planner/planner_private.h"
 
@@ -33,7 +33,8 @@ size_t planner_replacer(const struct planner *planner, node_id old)
     const struct cluster_map *map = planner->map;
     const struct cluster_node *lost = cluster_map_node(map, old);
     if (cluster_node_is_lost(lost)) {
-        /* The nodes between the two were lost before they had taken over, and may have left. */
+        /* Intermediate replacements were lost before they took over, and may have left the map, so
+         * search by address. */
         const struct cluster_node *last =
             cluster_map_node_by_peer(map, cluster_address_bytes(&lost->peer));
         if (last->state != CLUSTER_NODE_REMOVING && last != lost) {

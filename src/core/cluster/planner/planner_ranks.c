@@ -1,8 +1,8 @@
 /* Placement by rank, for clusters in which replicas leave a node whenever it stops.
  *
- * Each shard ranks the nodes by rendezvous hashing, and is on the highest ones that run. So a
- * failure moves only the replicas of the failed node, and exactly those return. Balancing by load
- * has no such memory, but is more even.
+ * Each shard ranks the nodes by rendezvous hashing, and is placed on the highest-ranked live nodes.
+ * So a failure moves only the replicas of the failed node, and exactly those move back when it
+ * returns. Balancing by load has no such memory, but is more even.
  */
 #include "core/cluster/placement.h"
 #include "core/cluster/planner/planner_private.h"
@@ -12,9 +12,9 @@
  * shard, and is less than two shards from its share. */
 #define SHARD_HASH_BASE UINT64_C(13483984)
 
-/* What shards 16 to 27 add to the base in place of their index. Chosen by search to even out the
- * first 16: with 28 shards of one replica, each of up to 7 nodes is at most one shard from its
- * share. */
+/* Shards 16 to 27 add these offsets to the base, instead of their index. They were chosen by search
+ * to even out the first 16 shards: with 28 shards of one replica, each of up to 7 nodes is at most
+ * one shard from its share. */
 #define BALANCING_FIRST 16
 #define BALANCING_COUNT 12
 static const uint16_t BALANCING_OFFSETS[BALANCING_COUNT] = {21,  139, 144, 355, 527, 572,
@@ -25,11 +25,12 @@ static int compare_addresses(const struct cluster_node *a, const struct cluster_
     return cluster_address_compare(&a->peer, &b->peer);
 }
 
-/* Labels follow the addresses, so that a replacement has the rank of its predecessor. */
+/* A node's label is the position of its address in sorted order, so that a replacement at the same
+ * address inherits the ranks. */
 void planner_label_nodes(struct planner *planner)
 {
     const struct cluster_map *map = planner->map;
-    bool is_first[CLUSTER_NODES_MAX]; /* At its address. */
+    bool is_first[CLUSTER_NODES_MAX]; /* The first node in the map with its address. */
     planner->has_ranks = planner->view->ranks_ring_shards;
     for (size_t i = 0; i < map->node_count && planner->has_ranks; i++) {
         planner->has_ranks = planner->spread.nodes[i].zone == 0 && map->nodes[i].first_cell == 0;
@@ -55,7 +56,8 @@ bool planner_is_ranked(const struct planner *planner, const struct cluster_shard
            cluster_map_keyspace(planner->map, shard->keyspace)->placement == CLUSTER_PLACEMENT_RING;
 }
 
-/* Before cluster version 4 an older release may plan too, and would move these shards back. */
+/* Whether the shard uses BALANCING_OFFSETS. Not before cluster version 4, because an older release
+ * may plan too, and would move these shards back. */
 static bool is_balancing(const struct cluster_map *map, const struct cluster_shard *shard)
 {
     const size_t count = BALANCING_FIRST + BALANCING_COUNT;
@@ -96,7 +98,7 @@ static void return_replica(struct planner *planner, const struct cluster_shard *
     for (size_t i = 0; i < members.count; i++) {
         const size_t place = planner_place(planner, &members, i);
         if (!planner->spread.nodes[place].may_take) {
-            return; /* The repair comes first. */
+            return; /* planner_repair must handle this replica first. */
         }
         from =
             planner_rank(planner, shard, place) < planner_rank(planner, shard, from) ? place : from;

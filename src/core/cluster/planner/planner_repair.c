@@ -1,16 +1,17 @@
-/* What the planner does first: enough replicas, on the right nodes, in the right zones. */
+/* The planner's urgent work: gives each shard enough replicas, on eligible nodes, spread over the
+ * zones. */
 #include "core/cluster/epoch.h"
 #include "core/cluster/planner/planner_private.h"
 #include "core/cluster/processes.h"
 
-/* A shard on its way from one set of members to the next. */
+/* The next set of members being planned for a shard. */
 struct repair {
     const struct cluster_shard *shard;
-    size_t wanted; /* Replicas. */
+    size_t wanted; /* Number of replicas. */
     struct cluster_members members;
 };
 
-/* Which member a shard drops first; larger goes first. */
+/* Scores a member for removal from the shard. The highest score is dropped first. */
 static uint64_t surplus_of(const struct planner *planner,
                            const struct cluster_shard *shard,
                            const struct cluster_members *members,
@@ -28,8 +29,8 @@ static uint64_t surplus_of(const struct planner *planner,
            (uint64_t)planner->view->is_disk_low[place] << 39 | excess;
 }
 
-/* The member that the shard can do without best: a silent or leaving one, else of the most crowded
- * zone a full node, or the most loaded one. */
+/* Chooses the member that the shard needs least: a silent or leaving one, or else, in the most
+ * crowded zone, a node with a low disk or the highest load. */
 static size_t choose_surplus_member(const struct planner *planner,
                                     const struct cluster_shard *shard,
                                     const struct cluster_members *members,
@@ -45,7 +46,8 @@ static size_t choose_surplus_member(const struct planner *planner,
     return worst;
 }
 
-/* A member whose zone has more of the shard than it needs to; members->count when there is none. */
+/* Returns the most loaded member whose zone has more of the shard's replicas than necessary, or
+ * members->count if there is none. */
 static size_t find_crowded_member(const struct planner *planner, const struct repair *repair)
 {
     const struct cluster_members *members = &repair->members;
@@ -80,7 +82,7 @@ static bool add_replicas(struct planner *planner, struct repair *repair)
     while (members.count < repair->wanted) {
         const size_t place = choose_node(planner, repair, &members, true);
         if (place == SPREAD_NOBODY) {
-            break; /* As many as there are nodes for, or the others are busy. */
+            break; /* No node is left, or the remaining ones are busy. */
         }
         spread_add(&planner->spread, &members, place);
     }
@@ -89,8 +91,9 @@ static bool add_replicas(struct planner *planner, struct repair *repair)
     return grew;
 }
 
-/* Silent members go first. A keyspace on all nodes has nowhere to put a leaving node's replica, so
- * there that one goes first, unless the shard would be left without a live majority. */
+/* Silent members are dropped first. A keyspace that is replicated on all nodes has nowhere to move
+ * a leaving node's replica, so there the leaving node is dropped first, unless the shard would lose
+ * its live majority. */
 static bool remove_replicas(struct planner *planner, struct repair *repair)
 {
     const struct cluster_keyspace *keyspace =
@@ -110,8 +113,9 @@ static bool remove_replicas(struct planner *planner, struct repair *repair)
     return true;
 }
 
-/* The node for which the seat of `old` beside `others` is kept; SPREAD_NOBODY when any may take it.
- * A seat that the keyspace's owner has chosen is kept for a dead replacement too. */
+/* Returns the place of the replacement node for which the replica of `old` is reserved, or
+ * SPREAD_NOBODY if any node may take it. `others` are the remaining members. With CLUSTER_RF_GIVEN,
+ * the replica stays reserved even for a dead replacement. */
 static size_t heir_of(const struct planner *planner,
                       const struct repair *repair,
                       const struct cluster_members *others,
@@ -128,7 +132,7 @@ static size_t heir_of(const struct planner *planner,
     return is_fit ? place : SPREAD_NOBODY;
 }
 
-/* Puts one node in the place of the member at `at`. False when that has to wait. */
+/* Replaces the member at index `at` by another node. Returns false if that has to wait. */
 static bool replace_member(struct planner *planner, struct repair *repair, size_t at)
 {
     const size_t old = planner_place(planner, &repair->members, at);
@@ -140,7 +144,7 @@ static bool replace_member(struct planner *planner, struct repair *repair, size_
     size_t place = heir_of(planner, repair, &others, repair->members.nodes[at]);
     if (place != SPREAD_NOBODY &&
         (!planner->spread.nodes[place].may_take || planner_is_busy(planner, place))) {
-        return false; /* The seat is kept for it. */
+        return false; /* The replica is reserved for the replacement node. */
     }
     if (place == SPREAD_NOBODY) {
         place = choose_node(planner, repair, &others, false);
@@ -153,7 +157,8 @@ static bool replace_member(struct planner *planner, struct repair *repair, size_
     return true;
 }
 
-/* Swaps one member that may not stay, among the silent ones or among the others. */
+/* Replaces one member that may not keep its replica, choosing among the silent or the responsive
+ * members according to `is_silent`. */
 static bool swap_leaver(struct planner *planner, struct repair *repair, bool is_silent)
 {
     for (size_t i = 0; i < repair->members.count; i++) {
@@ -175,7 +180,7 @@ static bool has_leaver(const struct planner *planner, const struct cluster_membe
     return has;
 }
 
-/* What is most urgent for a settled shard, one step of it. False when nothing is, or can be. */
+/* Plans one step of the shard's most urgent repair. Returns false if none is needed or possible. */
 static bool next_step(struct planner *planner, struct repair *repair)
 {
     if (repair->members.count > repair->wanted) {
@@ -200,16 +205,18 @@ static bool next_step(struct planner *planner, struct repair *repair)
     return at < repair->members.count && replace_member(planner, repair, at);
 }
 
-/* A leaderless shard that waits for what a replica has that is gone, maybe for long, is not to be
- * left with fewer meanwhile. */
+/* Whether a move is in progress, so that no new step is planned. A leaderless shard that only waits
+ * for an abandoned replica to drain does not count: that may take long, and repairs must continue
+ * meanwhile. */
 static bool is_under_way(const struct planner *planner, const struct cluster_shard *shard)
 {
     return !cluster_members_same(&shard->replicas, &shard->target) ||
            (shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard));
 }
 
-/* A leaderless move ends when a majority of its target has the data, not counting members whose
- * directory is known to be lost. Dead members that may not stay will never have it. */
+/* Whether a move to `target` can finish. A leaderless move ends when a majority of its target has
+ * the data, not counting members whose directory is known to be lost. Dead members that may not
+ * stay will never get the data. */
 static bool can_end(const struct planner *planner,
                     const struct cluster_shard *shard,
                     const struct cluster_members *target)
@@ -228,7 +235,7 @@ static bool can_end(const struct planner *planner,
     return 2 * given_up < counted || !cluster_shard_is_leaderless(planner->map, shard);
 }
 
-/* Counts the loads of `to` in the place of those of `from`. */
+/* Moves one unit of load from each node of `from` to each node of `to`. */
 static void recount_loads(struct planner *planner,
                           const struct cluster_members *from,
                           const struct cluster_members *to)
@@ -241,7 +248,8 @@ static void recount_loads(struct planner *planner,
     }
 }
 
-/* The next members, beginning from the replicas. They stay as they are when no step can end. */
+/* Plans the shard's next members, starting from its replicas. Returns false, leaving them
+ * unchanged, if no step is needed or none could finish. */
 static bool plan_step(struct planner *planner, struct repair *repair)
 {
     const struct cluster_shard *shard = repair->shard;
@@ -259,8 +267,8 @@ static bool plan_step(struct planner *planner, struct repair *repair)
     return true;
 }
 
-/* The replicas without the dead leavers, in one step. The group's majority is not asked for,
- * because it may rest on an abandoned node that has become a voter. */
+/* Plans a target without the dead leaving nodes, in one step. No live majority of the replicas is
+ * required, because the group's majority may include an abandoned node that has become a voter. */
 static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
 {
     recount_loads(planner, &repair->shard->target, &repair->members);
@@ -285,7 +293,8 @@ static void repair_shard(struct planner *planner, size_t at)
     struct repair repair = {
         .shard = shard, .wanted = planner_replicas(planner, shard), .members = shard->replicas};
     if (is_lost) {
-        recount_loads(planner, &shard->target, &shard->replicas); /* Back to where it is. */
+        /* Plan from the current replicas. */
+        recount_loads(planner, &shard->target, &shard->replicas);
         (void)plan_step(planner, &repair);
     } else if (planner_cannot_reach(planner, shard)) {
         if (!drop_dead_leavers(planner, &repair)) {

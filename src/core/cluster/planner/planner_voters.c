@@ -1,4 +1,4 @@
-/* The voters of group 0, which replicates the cluster map. */
+/* The part of the planner that chooses the voters of group 0, which replicates the cluster map. */
 #include "core/cluster/planner/planner_private.h"
 #include "core/cluster/processes.h"
 
@@ -7,7 +7,8 @@ enum reason {
     TO_REPLACE /* Leaving voters go first, then dead ones. */
 };
 
-/* Smaller goes first; among equals one of a crowded zone, then the one with the largest id. */
+/* Scores a voter; the lowest score is dropped first. Ties go against a voter in a crowded zone,
+ * then against the largest id. */
 static uint64_t worth_of(const struct planner *planner,
                          const struct cluster_members *voters,
                          size_t at,
@@ -52,7 +53,8 @@ static bool add_voter(const struct planner *planner,
     return true;
 }
 
-/* Two at a time: an even number of voters would be no better than one less. */
+/* Adds voters in pairs, because an even number tolerates no more failures than the odd number below
+ * it. */
 static bool add_voters(const struct planner *planner, struct cluster_members *voters)
 {
     const size_t before = voters->count;
@@ -91,16 +93,16 @@ static bool replace_one(const struct planner *planner, struct cluster_members *v
     const node_id old = voters->nodes[least];
     planner_drop_member(voters, least);
     struct cluster_members others = *voters;
-    others.nodes[others.count++] = old; /* It is not to be chosen again. */
+    others.nodes[others.count++] = old; /* Keeps `old` from being chosen again. */
     if (!add_voter(planner, &others, old)) {
-        return add_voter(planner, voters, old); /* Another cell of its process. */
+        return add_voter(planner, voters, old); /* Allow another cell of the same process. */
     }
     voters->nodes[voters->count++] = others.nodes[others.count - 1];
     return true;
 }
 
-/* Moves a vote to a zone that has at least two fewer. The founders get their votes before their
- * zones are known, and the loss of one zone must not take the majority. */
+/* Moves a vote to a zone that has at least two voters fewer. The founders become voters before
+ * their zones are known, and the loss of one zone must not cost the majority. */
 static bool even_out_zones(const struct planner *planner, struct cluster_members *voters)
 {
     const struct spread *spread = &planner->spread;
@@ -117,7 +119,7 @@ static bool even_out_zones(const struct planner *planner, struct cluster_members
     return true;
 }
 
-/* A target without the dead leavers, in one step. */
+/* Plans a target without the dead leaving voters, in one step. */
 static bool drop_dead_leavers(const struct planner *planner, struct cluster_members *voters)
 {
     (void)remove_voters(planner, voters);
@@ -144,7 +146,7 @@ void planner_vote(struct planner *planner)
         replace_one(planner, &voters)) {
         planner_propose(planner, root, &voters);
     } else if (is_lost) {
-        planner_propose(planner, root, &root->replicas); /* Back to where it is. */
+        planner_propose(planner, root, &root->replicas); /* Cancel the move. */
     } else if (cluster_members_same(&voters, &root->replicas) && even_out_zones(planner, &voters)) {
         planner_propose(planner, root, &voters);
     }

@@ -1,3 +1,5 @@
+/* Chooses nodes for replicas by process, zone and load (spread.h). A node's "place" is its index in
+ * map->nodes. */
 #include "core/cluster/planner/spread.h"
 
 #include "base/check.h"
@@ -64,7 +66,7 @@ size_t spread_in_zone(const struct spread *spread,
     return count;
 }
 
-/* How far a node is from being next in turn. */
+/* A node's position in the round-robin order; 0 = next. */
 static size_t turns_until(const struct spread *spread, size_t place)
 {
     const size_t count = spread->map->node_count;
@@ -143,7 +145,7 @@ void spread_lead(struct spread *spread, struct cluster_members *members)
             best = i;
         }
     }
-    /* Turned round, not swapped: the others keep their order behind it. */
+    /* Rotate instead of swapping, so that the others keep their cyclic order. */
     struct cluster_members turned = {.count = members->count};
     for (size_t i = 0; i < members->count; i++) {
         turned.nodes[i] = members->nodes[(best + i) % members->count];

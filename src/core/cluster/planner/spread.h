@@ -1,13 +1,14 @@
-/* Choosing nodes for the replicas of a shard, one at a time: of distinct processes, zones first,
- * then least load.
+/* Chooses nodes for a shard's replicas, one at a time: in distinct processes, spread over zones,
+ * and by least load.
  *
- * A struct spread counts what each node is to hold. Whoever plans begins with the targets of all
- * shards and then adds, moves and takes away replicas in it; the map itself is not touched.
+ * A struct spread counts the replicas planned for each node. The planner starts from the targets of
+ * all shards, and then adds, moves and removes replicas in these counts; the map is not changed. A
+ * node's "place" is its index in map->nodes.
  *
- * The rule: a replica goes to the zone that holds fewest of its shard, there to the node with the
- * fewest replicas, then to the one with the fewest of this keyspace, then to the next one after the
- * node chosen last, in order of ids, round and round. So equal nodes are taken in turn, and the
- * same map gives the same choice on every node. Pure; about 5 KiB, fit for the stack.
+ * A replica goes to the zone that holds the fewest replicas of its shard. Ties go to the node with
+ * the fewest replicas, then to the node with the fewest of this keyspace, then round-robin in id
+ * order. So the same map gives the same choice on every node. Pure; about 5 KiB, which fits on the
+ * stack.
  */
 #ifndef Q_CORE_CLUSTER_PLANNER_SPREAD_H
 #define Q_CORE_CLUSTER_PLANNER_SPREAD_H
@@ -17,8 +18,8 @@
 #define SPREAD_NOBODY SIZE_MAX
 
 struct spread_node {
-    bool may_take; /* New replicas: normal, and not known as dead. */
-    bool may_keep; /* What it has: normal, and not given up. */
+    bool may_take; /* May get new replicas: normal, and not known to be dead. */
+    bool may_keep; /* May keep its replicas: normal, and not given up. */
     uint16_t zone; /* Place of the first node in the same zone. */
     uint64_t process;
     uint32_t load;
@@ -27,40 +28,40 @@ struct spread_node {
 };
 
 struct spread {
-    const struct cluster_map *map;               /* Borrowed. */
-    keyspace_id keyspace;                        /* Whose replicas keyspace_load counts. */
-    size_t last;                                 /* Chosen last; the map's last node at first. */
+    const struct cluster_map *map; /* Borrowed. */
+    keyspace_id keyspace;          /* The keyspace that keyspace_load counts. */
+    size_t last; /* Place of the node chosen last; initially the map's last node. */
     struct spread_node nodes[CLUSTER_NODES_MAX]; /* By place in the map. */
 };
 
-/* Nobody holds anything. `is_dead` and `is_given_up` are by place in the map; NULL = none. A node
- * that is dead takes nothing new; one that is given up also loses what it has. */
+/* Starts with all counts at zero. `is_dead` and `is_given_up` are indexed by place; NULL = none. A
+ * dead node gets no new replicas; a node that is given up also loses its current ones. */
 void spread_init(struct spread *spread,
                  const struct cluster_map *map,
                  const bool *is_dead,
                  const bool *is_given_up);
-/* Counts the targets of all shards, keyspace_load for that keyspace alone (it may have none yet).
- */
+/* Counts the targets of all shards. keyspace_load counts only `keyspace`, which need not have
+ * shards yet. */
 void spread_count(struct spread *spread, keyspace_id keyspace);
 
-/* The place of the node that is to hold one more replica beside these members; SPREAD_NOBODY when
- * no node may. Counts nothing yet. */
+/* Returns the place of the best node for a replica in addition to `members`, or SPREAD_NOBODY if no
+ * node is eligible. Changes no counts. */
 size_t spread_choose(const struct spread *spread, const struct cluster_members *members);
-/* Adds and counts / takes out and counts off. Leads are counted for neither. */
+/* Add a node to `members` or remove it, and update its load. Neither changes `leads`. */
 void spread_add(struct spread *spread, struct cluster_members *members, size_t place);
 void spread_remove(struct spread *spread, struct cluster_members *members, size_t place);
 
-/* Puts the member that leads least in front and counts it as leader. */
+/* Moves the member that leads the fewest shards to the front, and counts it as leader. */
 void spread_lead(struct spread *spread, struct cluster_members *members);
 
-/* The members of a shard that is new: `wanted` of them, or as many as may be. */
+/* Chooses `wanted` members for a new shard, or as many as are eligible. */
 void spread_fill(struct spread *spread, size_t wanted, struct cluster_members *out_members);
 
-/* Replicas of the members in a zone. */
+/* Counts the members in `zone`. */
 size_t spread_in_zone(const struct spread *spread,
                       const struct cluster_members *members,
                       uint16_t zone);
-/* The place of a node in the map. It must be there. */
+/* Returns the place of node `id`, which must be in the map. */
 size_t spread_place(const struct spread *spread, node_id id);
 
 #endif

@@ -1,3 +1,6 @@
+/* Keeps a node's leaderless time near the median of all nodes' times (median_clock.h). A step is a
+ * jump forward to cluster time, the lead is how far this clock stays ahead of cluster time, and the
+ * ceiling is the logged upper bound of its timestamps. */
 #include "core/leaderless/clock/median_clock.h"
 
 #include "base/check.h"
@@ -11,7 +14,8 @@
 #define SET_BIT      UINT64_C(1)
 
 #define SAMPLE_AGE_MS_MAX 5000
-/* A sample hides earlier times only this long, because a restarted peer may have gone back. */
+/* For this long after a sample, announcements of an earlier time are ignored as reordered. Later
+ * ones count, because a restarted peer's time may have gone back. */
 #define OVERTAKING_MS 1000
 /* A smaller difference from the median may be only the delay of messages. */
 #define TOLERANCE_MS 20
@@ -24,9 +28,9 @@
 /* The downtime that a node may add to a step which it asks its peers to follow. */
 #define RESTART_MS_MAX 600000
 #define LEAD_UNIT_MS   1000
-/* Between two polls of the wall clocks while no majority confirms a change. */
+/* Interval between polls of the wall clocks while no majority confirms a change. */
 #define POLL_MS 1000
-/* Between two records that reserve no new timestamps. */
+/* Least interval between logged records that reserve no new timestamps. */
 #define SAVE_MS 1000
 
 /* The phases that may follow each phase, a bit each. */
@@ -60,14 +64,16 @@ static void add_offset(struct offsets *offsets, int64_t offset_ms)
     offsets->ms[at] = offset_ms;
 }
 
-/* Of an even number, the later of the middle two, so that both of two nodes choose the same. */
+/* With an even count, takes the later middle value, so that in a cluster of two both nodes choose
+ * the same. */
 static int64_t median_offset(const struct offsets *offsets)
 {
     return offsets->ms[offsets->count / 2];
 }
 
-/* A peer with a wrong wall clock may have started alone, and have taken its time from it. Of two
- * nodes one must follow the other all the same, or they would refuse each other's writes. */
+/* Whether to ignore a peer that is far ahead and has a wrong wall clock: it may have started alone
+ * and taken its time from that clock. With only two nodes, one must follow the other anyway, or
+ * they would refuse each other's writes. */
 static bool is_falseticker(const struct median_clock *clock,
                            const struct median_view *view,
                            const struct median_sample *sample)
@@ -104,9 +110,10 @@ static int64_t target_offset(const struct median_clock *clock, const struct medi
 
 /* ---- LISTENING ---- */
 
-/* A wall clock that was behind may have been corrected while the node was down. Its logged error is
- * ignored if it now shows a possible time: a node that is behind catches up at once, but one that
- * is ahead has to wait. */
+/* Chooses the offset of a node that hears no peer. A wall clock that was behind may have been
+ * corrected while the node was down, so its logged error is ignored if it shows a plausible time.
+ * That errs on the safe side: a node that is behind catches up at once, but one that is ahead has
+ * to wait. */
 static int64_t offset_alone(const struct median_clock *clock,
                             const struct median_view *view,
                             int64_t least_ms)
@@ -193,7 +200,8 @@ static int64_t correction_ms(const struct median_clock *clock,
     const uint64_t since_ms = view->now_ms - clock->adjusted_at_ms;
     const int64_t elapsed_ms = since_ms < ELAPSED_MS_MAX ? (int64_t)since_ms : ELAPSED_MS_MAX;
     int64_t change_ms = median_offset(all) - clock->offset_ms;
-    /* Of an even number, those that are behind may hear other nodes, and so never come forward. */
+    /* With an even count, follow the lower middle value if it is far behind: those nodes may hear
+     * different peers, and so never catch up. */
     const int64_t lower_ms = all->ms[(all->count - 1) / 2] - clock->offset_ms;
     if (change_ms < TOLERANCE_MS && lower_ms < -ORIGIN_CLOCK_DRIFT_MS / 2) {
         change_ms = lower_ms;
@@ -217,8 +225,8 @@ static int64_t correction_ms(const struct median_clock *clock,
     return change_ms < -elapsed_ms ? -elapsed_ms : change_ms;
 }
 
-/* Steps, or changes the lead, once wall clocks that were sampled after that seemed due confirm it.
- */
+/* Steps the clock or changes the lead to match cluster time. The change is made only after wall
+ * clock samples that are newer than its detection confirm it. */
 static void follow_cluster_time(struct median_clock *clock,
                                 const struct median_view *view,
                                 uint64_t lead_ms,
@@ -276,7 +284,7 @@ void median_clock_init(struct median_clock *clock,
         clock->saved = *record;
         clock->lead_ms = record->lead_ms;
         clock->is_lead_recovered = has_lead;
-        clock->knows_stable = true; /* It is logged with the record. */
+        clock->knows_stable = true; /* The stable time is logged with the record. */
     }
     origin_clock_init(&clock->stamps, clock->saved.ceiling, ORIGIN_CLOCK_DRIFT_MS);
 }

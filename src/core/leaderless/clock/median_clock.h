@@ -9,12 +9,10 @@
  * So each node keeps an offset from its monotonic clock, and sends the resulting time with every
  * message. Ten times a second it moves to the median of all nodes: forward at once, or backward by
  * no more than has elapsed. While the nodes agree, they slew towards cluster time by up to 0.5 %.
- *
- * If a confirmed cluster time is ahead, the clock *steps* to it. If that is behind, the clock keeps
- * the difference as its *lead*, by which times of day are converted. The lead is in whole seconds,
- * so that all nodes compute the same.
- *
- *     IDLE ── first use ──> LISTENING ── peers heard, or 2 s ──> FOLLOWING <──> STEPPING
+ * If a confirmed cluster time is ahead, the clock *steps* to it. If cluster time is behind, the
+ * clock keeps the difference as its *lead*, by which times of day are converted. The lead is in
+ * whole seconds, so that all nodes compute the same lead.
+ *     IDLE -- first use --> LISTENING -- peers heard, or 2 s --> FOLLOWING <--> STEPPING
  *
  * An `offset_ms` is a time in ms since 1970, minus this node's monotonic clock. The caller owns all
  * memory, and logs `saved` when told to.
@@ -45,13 +43,13 @@ struct median_record {
 
 struct median_clock {
     struct origin_clock stamps;
-    hlc_time first_stamp; /* Of this process; 0 = none yet. */
+    hlc_time first_stamp; /* First timestamp issued by this process; 0 = none yet. */
     int64_t offset_ms;
     uint64_t lead_ms;
     uint64_t stepped_to_ms; /* The time after this process's last step. */
-    uint64_t started_at_ms; /* When it began to listen. */
+    uint64_t started_at_ms; /* When the clock entered LISTENING. */
     uint64_t adjusted_at_ms;
-    uint64_t off_since_ms; /* A step or another lead has seemed due since then; 0 = none does. */
+    uint64_t off_since_ms; /* Since when a step or a new lead has seemed due; 0 = none does. */
     uint64_t saved_at_ms;
     struct median_record saved; /* The last record logged, durable or not. */
     enum median_phase phase;
@@ -71,27 +69,29 @@ struct median_sample {
 
 /* The input of one adjustment. */
 struct median_view {
-    uint64_t now_ms;       /* The monotonic clock at the start of the event, for intervals. */
-    uint64_t exact_now_ms; /* The same, read just now, for comparing offsets with stored times. */
+    uint64_t now_ms; /* The monotonic clock at the start of the event, for intervals. */
+    /* The monotonic clock read just now, to compare offsets with stored times. */
+    uint64_t exact_now_ms;
     int64_t wall_offset_ms;
     int64_t cluster_offset_ms;
     const struct median_sample *samples; /* Borrowed; at most CLUSTER_NODES_MAX. */
     size_t sample_count;
-    size_t node_count;    /* Nodes with leaderless replicas, ... */
-    size_t awaited_count; /* ... and how many of them a starting clock waits for. */
+    size_t node_count;    /* Nodes with leaderless replicas. */
+    size_t awaited_count; /* How many of those nodes a starting clock waits for. */
     uint32_t latency_ms;  /* One way, to the farthest peer. */
     bool has_replicas;
-    bool is_cluster_settled;     /* The first vote on cluster time has ended. */
-    bool is_cluster_confirmed;   /* A majority of wall clocks agrees with cluster time, ... */
-    bool is_cluster_reconfirmed; /* ... in samples since `off_since_ms`, or now if that is 0. */
+    bool is_cluster_settled;   /* The first vote on cluster time has ended. */
+    bool is_cluster_confirmed; /* A majority of wall clocks agrees with cluster time. */
+    /* It also agrees in samples since `off_since_ms`, if that is set. */
+    bool is_cluster_reconfirmed;
 };
 
 /* What the caller must do; 0 = nothing. */
 struct median_effects {
-    int64_t stepped_ms;     /* Warn of a step by so much. */
+    int64_t stepped_ms;     /* Log a warning that the clock stepped by this much. */
     uint64_t announce_ms;   /* Keep all nodes reporting until this time is stable. */
     uint64_t poll_since_ms; /* Sample the wall clocks, unless that was done since then. */
-    bool has_new_lead;      /* Warn of it. */
+    bool has_new_lead;      /* Log a warning that the lead has changed. */
 };
 
 /* `record` is the last durable one, or NULL. Before cluster version 2, records have no lead. */
@@ -123,7 +123,7 @@ static inline uint64_t median_clock_time(const struct median_clock *clock, uint6
 /* Sets or adjusts the clock. Call it before reading the time, if median_clock_is_due. */
 struct median_effects median_clock_adjust(struct median_clock *clock,
                                           const struct median_view *view);
-/* Steps a clock that is set forward to `offset_ms`, and adds to `effects`. */
+/* Steps the clock forward to `offset_ms`, and adds to `effects`. The clock must be set. */
 void median_clock_step(struct median_clock *clock,
                        uint64_t now_ms,
                        int64_t offset_ms,
@@ -136,8 +136,8 @@ bool median_clock_stamp(struct median_clock *clock,
 /* This clock's offset, or the median of the peers' if that is less. Reads no clock of `view`. */
 int64_t median_clock_earliest(const struct median_clock *clock, const struct median_view *view);
 
-/* The word that carries `time_ms` and the phase in each message. `tells_volatile`: the node logs
- * its clock, and its peers understand `is_step_volatile`. */
+/* Returns the word that carries `time_ms` and the phase in each message. Pass `tells_volatile` if
+ * the node logs its clock and its peers understand `is_step_volatile`. */
 uint64_t median_clock_announce(const struct median_clock *clock,
                                uint64_t time_ms,
                                bool tells_volatile);
@@ -150,7 +150,7 @@ bool median_clock_is_behind(const struct median_clock *clock,
 
 /* Whether a restart would undo at most ORIGIN_CLOCK_RESERVE_MS_MAX of the last step. */
 bool median_clock_is_step_durable(const struct median_clock *clock);
-/* Whether `saved` would mislead a restart, and may be replaced by now. */
+/* Whether `saved` would mislead a restart, and is old enough to be replaced. */
 bool median_clock_must_save(const struct median_clock *clock,
                             uint64_t now_ms,
                             int64_t wall_offset_ms);

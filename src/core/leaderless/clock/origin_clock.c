@@ -22,7 +22,8 @@ hlc_time origin_clock_reserve(struct origin_clock *clock, uint64_t wall_ms)
     }
     const uint64_t ahead_ms =
         clock->is_log_slow ? ORIGIN_CLOCK_RESERVE_MS_MAX : ORIGIN_CLOCK_RESERVE_MS;
-    /* From the wall alone: a node that restarts in a loop must not climb away from it. */
+    /* Based on the wall clock alone, so that a node that restarts in a loop does not run ever
+     * further ahead. */
     if (clock->asked >= hlc_from_ms(wall_ms + ahead_ms / 2)) {
         return 0;
     }

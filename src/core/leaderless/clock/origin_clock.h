@@ -16,11 +16,13 @@
 
 #include <stddef.h>
 
-/* How far ahead the ceiling is. Long against an fdatasync; writes wait so long after a restart. */
+/* How far ahead the ceiling is set. Much longer than an fdatasync; writes wait this long after a
+ * restart. */
 #define ORIGIN_CLOCK_RESERVE_MS 1500
 /* How far ahead the ceiling is while the log is slow, and in releases before 0.3.0. */
 #define ORIGIN_CLOCK_RESERVE_MS_MAX 2000
-/* Default of the largest drift: NTP keeps within some 10 ms, virtual machines may jump by 100. */
+/* Default limit on drift. NTP keeps clocks within about 10 ms; virtual machines may jump by 100
+ * ms. */
 #define ORIGIN_CLOCK_DRIFT_MS 500
 
 struct origin_clock {
@@ -35,14 +37,14 @@ struct origin_clock {
 
 /* `ceiling` is what the log holds: 0 for a new origin. */
 void origin_clock_init(struct origin_clock *clock, hlc_time ceiling, uint32_t drift_ms);
-/* The ceiling that is to be made durable now, then told with origin_clock_reserved; 0 = none. Call
- * it every turn. */
+/* Returns a new ceiling to log, or 0 if none is due. Call it in every turn of the node's loop, and
+ * call origin_clock_reserved once the ceiling is durable. */
 hlc_time origin_clock_reserve(struct origin_clock *clock, uint64_t wall_ms);
 void origin_clock_reserved(struct origin_clock *clock, hlc_time ceiling);
 
-/* A time above every one given out or taken, and above `after`. Q_OK, or Q_EAGAIN when there is
- * none now: the ceiling is not durable yet, or the wall clock has not got there. Nothing was
- * promised then. */
+/* Issues a timestamp above all issued or observed ones, and above `after`. Returns Q_EAGAIN,
+ * without a change, if none can be issued yet: the ceiling is not durable, or the wall clock has
+ * not caught up. */
 int origin_clock_stamp(struct origin_clock *clock,
                        uint64_t wall_ms,
                        hlc_time after,
@@ -51,11 +53,11 @@ int origin_clock_stamp(struct origin_clock *clock,
  * the wall clock; the peer must then send it again later. */
 bool origin_clock_take(struct origin_clock *clock, uint64_t wall_ms, hlc_time time);
 
-/* How far this clock is ahead of its peers' (behind: negative), in ms: the median, because one of
- * them may be wrong. 0 without peers. Sorts `offsets_ms`. */
+/* Returns how far this clock is ahead of its peers' clocks in ms, negative if behind, or 0 without
+ * peers. Uses the median, because some peers may be wrong. Sorts `offsets_ms`. */
 int64_t origin_clock_offset(int64_t *offsets_ms, size_t count);
-/* True when that is so much (80 % of the drift) that peers will soon refuse what this node writes:
- * it should stop taking writes and say so. */
+/* Whether the offset exceeds 80 % of the allowed drift, so that peers will soon refuse this node's
+ * writes. The node should then stop accepting writes, and report that. */
 bool origin_clock_is_off(const struct origin_clock *clock, int64_t offset_ms);
 
 #endif

@@ -1,4 +1,6 @@
-/* The text form of a context of siblings (crdt.h). */
+/* Prints and parses the text form of a context, the list of concurrent values (siblings) that a
+ * client has read (crdt.h). Each sibling is written as origin.time in hex, and they are joined by
+ * '_'. */
 #include "core/leaderless/crdt/crdt.h"
 
 static char *print_hex(char *out, uint64_t number)
@@ -30,7 +32,8 @@ size_t crdt_context_print(const struct crdt_context *context, char *out)
     return (size_t)(at - out);
 }
 
-/* Up to `end` or the end of the text. False when it is none, or above `max`. */
+/* Parses a hex number up to `end` or the end of the text. Returns false if it is empty, malformed
+ * or above `max`. */
 static bool parse_hex(struct reader *r, char end, uint64_t max, uint64_t *out_number)
 {
     const uint8_t *start = r->at;

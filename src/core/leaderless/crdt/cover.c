@@ -1,3 +1,6 @@
+/* Covers let a SET or DEL of a CRDT void writes that its replica has not received yet (cover.h). A
+ * cover names a time range of one origin's writes. A history holds checkpoints of an origin's count
+ * (its sum of increments), so that a part of it can be voided. */
 #include "core/leaderless/crdt/cover.h"
 
 #include "base/check.h"
@@ -132,8 +135,9 @@ void cover_write_history(const struct crdt *held,
 
 /* ---- merging ---- */
 
-/* The end of the furthest cover that applies to the cell; 0 = none does. A count is covered from
- * its start: its replica had what lies before the cover, and has replaced that by name. */
+/* Returns the end of the furthest cover that applies to the entry, or 0. A count is covered from
+ * its start, because the removing replica had the increments before the cover, and has replaced
+ * them explicitly. */
 static hlc_time covered_until(struct bytes covers, const struct crdt_entry *entry)
 {
     struct reader r = reader_of(covers);
@@ -161,7 +165,7 @@ static struct crdt_entry history_of(const struct crdt *held,
                                            : (struct crdt_entry){0};
 }
 
-/* The count began within the cover, and its origin had not applied the cover when it wrote it. */
+/* Whether the count began within the cover, and its origin wrote it before applying the cover. */
 static bool is_open(const struct crdt_entry *count,
                     const struct crdt_entry *history,
                     hlc_time until)

@@ -2,20 +2,21 @@
  *
  * DESIGN
  *
- * A SET or DEL of a merged value (crdt.h) names the cells that it removes. When the client has
- * seen writes that no reachable replica has, their cells cannot be named. The write then carries a
- * cover cell for each such origin: "what this origin wrote to the key in (from, until] is void".
- * crdt_merge applies covers to every cell that passes, so the order of arrival does not matter.
+ * A SET or DEL of a CRDT (crdt.h) names the CRDT entries that it removes. If the client has seen
+ * writes that no reachable replica has, their entries cannot be named. The write then carries a
+ * cover entry for each such origin, which says: "what this origin wrote to the key in (from, until]
+ * is void". crdt_merge applies covers to every entry that it handles, so the order of arrival does
+ * not matter.
  *
- * A covered member, field or sibling becomes a tombstone under its own dot, and so still hides
- * older writes of its name. A count is one running sum, of which only the part up to `until` is
- * void. So each increment comes with a history cell: checkpoints (until, sum) that say what the sum
- * was before the increments that are not stable yet. Only the origin writes and thins its history,
- * so all replicas compute the same result. Where a checkpoint was dropped the next one is used: a
- * removal is never ignored, but may take concurrent increments with it.
+ * A covered member, field or sibling becomes a tombstone under its own dot (write id), and so still
+ * hides older writes of its name. An origin's count is one running sum, of which only the part up
+ * to `until` is void. So each increment comes with a history entry: checkpoints (until, sum) that
+ * give the sum before each increment that is not stable yet. Only the origin writes and thins its
+ * history, so all replicas compute the same result. Where a checkpoint was dropped, the next one is
+ * used: a removal is never ignored, but may also remove concurrent increments.
  *
  * A cover is dropped when its write is stable and the origin's history shows that the origin has
- * applied it. Both kinds of cell need cluster version 2.
+ * applied it. Cover and history entries need cluster version 2.
  */
 #ifndef Q_CORE_LEADERLESS_CRDT_COVER_H
 #define Q_CORE_LEADERLESS_CRDT_COVER_H
@@ -30,28 +31,28 @@
 /* What cover_write or cover_write_history adds to a delta. */
 #define COVER_SIZE_MAX (34 * VECTOR_MAX + 25 + COVER_CHECKPOINT_SIZE * COVER_CHECKPOINTS_MAX)
 
-/* What a write has to cover and its replica lacks: of each origin in `wanted`, the writes after
- * `had`. */
+/* The writes that a removal must cover but its replica lacks: for each origin in `wanted`, those
+ * after `had`. */
 struct cover_gap {
     struct vector had;
     struct vector wanted;
 };
 
-/* Ends the delta of the SET or DEL `dot` with its covers. `spares_siblings`: the write names the
- * siblings that it replaces. */
+/* Appends covers to the delta of the SET or DEL `dot`. Pass `spares_siblings` if the write
+ * explicitly names the siblings that it replaces. */
 void cover_write(const struct cover_gap *gap,
                  struct dot dot,
                  bool spares_siblings,
                  struct writer *w);
-/* Ends the delta that crdt_add has made from `held`, the only content of `w`, with the history of
- * its count: at most `checkpoints_max` checkpoints, 1 to COVER_CHECKPOINTS_MAX. */
+/* Appends a history entry to the delta that crdt_add has made from `held`, which must be the only
+ * content of `w`. Keeps at most `checkpoints_max` checkpoints, in 1..COVER_CHECKPOINTS_MAX. */
 void cover_write_history(const struct crdt *held,
                          hlc_time stable,
                          size_t checkpoints_max,
                          struct writer *w);
 
-/* For crdt_merge: voids what the covers of either side cover of `cell`. False when the cell is a
- * cover that is no longer needed. */
+/* For crdt_merge: voids the part of `entry` that the covers in `held` or `news` apply to. Returns
+ * false if `entry` is itself a cover that is no longer needed. */
 bool cover_apply(const struct crdt *held,
                  const struct crdt *news,
                  hlc_time stable,

@@ -1,3 +1,7 @@
+/* Encodes, reads and merges CRDT values (crdt.h). A value is a sorted list of entries: a text, a
+ * count for each origin (writing replica), set members, hash fields, and siblings (concurrent
+ * texts). Each entry has a dot, the id of its write; `seen` is the vector of the writes in the
+ * value. */
 #include "core/leaderless/crdt/crdt.h"
 
 #include "base/check.h"
@@ -129,7 +133,7 @@ static bool is_named(const struct crdt_entry *entry)
     return entry->kind == CRDT_ENTRY_MEMBER || entry->kind == CRDT_ENTRY_FIELD;
 }
 
-/* The order in which cells stand; 0 = of two with the same name one stays. */
+/* The order of entries in a value. 0 means the same kind and name, of which a merge keeps one. */
 static int compare_names(const struct crdt_entry *a, const struct crdt_entry *b)
 {
     if (a->kind != b->kind) {
@@ -252,7 +256,7 @@ static hlc_time count_expiry(const struct crdt *crdt, const struct crdt_entry *c
     return expires;
 }
 
-/* Something of the count is left at `now`. */
+/* Whether part of the count is still in effect at `now`. */
 static bool is_counted(const struct crdt *crdt, const struct crdt_entry *count, hlc_time now)
 {
     if (count->replaced >= count->dot.hlc) {
@@ -276,7 +280,8 @@ static bool is_sibling(const struct crdt_entry *entry, hlc_time now)
     return entry->kind == CRDT_ENTRY_SIBLING && !entry->is_gone && !has_expired(entry, now);
 }
 
-/* The newest one, or a cell that is gone. */
+/* Returns the newest live sibling, or an entry with is_gone if there is none. Also counts the live
+ * siblings. */
 static struct crdt_entry newest_sibling(const struct crdt *crdt, hlc_time now, size_t *out_count)
 {
     struct reader r = reader_of(crdt->bytes);
@@ -454,8 +459,9 @@ void crdt_describe(const struct crdt *crdt, struct version *version)
 
 /* ---- merging ---- */
 
-/* When there is no room, what is stable needs no name: every replica has it. Beyond that the vector
- * says more than is true, which makes others send and ask more. */
+/* Adds the dot to `seen`. If the vector is full, raises its floor to the stable time, which every
+ * replica has reached, or further if necessary. It then overstates, which only makes replicas send
+ * and ask more. */
 static void add_seen(struct vector *seen, struct dot dot, hlc_time stable)
 {
     while (!vector_raise(seen, dot)) {
@@ -500,7 +506,8 @@ static void keep_entry(const struct crdt *held,
     }
 }
 
-/* For a cell of a name that the replica does not hold. */
+/* Whether an entry whose name the replica does not hold was applied before, and so has been
+ * removed. */
 static bool was_applied(const struct crdt_entry *entry, const struct vector *applied)
 {
     struct version version = version_of(entry);
@@ -570,7 +577,7 @@ static void write_gone(struct writer *w, struct crdt_entry entry, struct dot dot
     crdt_write(w, &entry);
 }
 
-/* The counts, members, siblings or fields that the key held. */
+/* Writes entries that void or remove all held entries of that kind. */
 static void replace_all(const struct crdt *held,
                         enum crdt_entry_kind kind,
                         const struct version *version,
@@ -603,7 +610,7 @@ void crdt_replace(const struct crdt *held,
     replace_all(held, CRDT_ENTRY_FIELD, version, w);
 }
 
-/* The sibling that reads show, and those that have expired. */
+/* Writes tombstones for the sibling that reads show, and for the expired ones. */
 static void replace_newest(const struct crdt *held, struct dot dot, struct writer *w)
 {
     size_t count = 0;
@@ -698,7 +705,8 @@ bool crdt_add(
     }
     entry.dot = dot;
     if (follows_sibling && !entry.follows_sibling) {
-        /* Unless it has outlived its sibling under the old rule: then it keeps its value. */
+        /* A count that has already outlived its sibling does not get the flag, so that it keeps its
+         * value. */
         struct crdt_entry following = entry;
         following.follows_sibling = true;
         entry.follows_sibling = is_counted(held, &following, dot.hlc);

@@ -1,48 +1,46 @@
-/* Values that merge instead of replacing each other: counters, sets, hashes and siblings of
- * leaderless keyspaces.
+/* The CRDTs of leaderless keyspaces (counters, sets, hashes and siblings): values whose concurrent
+ * writes merge instead of replacing each other.
  *
  * DESIGN
  *
- * A merged value is made of cells (a delta-state CRDT; Almeida, Shoker and Baquero 2018). Each has
- * a dot, the write that it is from; of two cells of one name the newer one stays. Replicas that
- * have met the same writes in any order hold the same cells, and what one client counts or adds
- * takes nothing away from another one.
+ * A value is a list of entries (a delta-state CRDT; Almeida, Shoker and Baquero 2018). Each entry
+ * has a dot, the id of the write that made it (origin and time; vector.h). Of two entries with the
+ * same kind and name, the newer one stays. So replicas that have applied the same writes in any
+ * order hold the same entries, and one client's increments or additions never undo another's.
+ *   kind     one per     holds
+ *   text     value       what the last SET wrote, or that it was deleted
+ *   count    origin      the sum of the increments made at that origin
+ *   member   member      that it is in the set, or was removed
+ *   field    field name  its value, or that it was deleted
+ *   sibling  write       one of several concurrent texts, or that it was replaced
  *
- *   text     one        what the last SET wrote, or that it was deleted
- *   count    an origin  the sum of what this origin was told to add
- *   member   itself     that it is in the set, or was taken out
- *   field    its name   its value, or that it was deleted
- *   sibling  its write  one of several texts, or that it was replaced
+ * A counter's value is the text, if that is a number, plus all counts. Only its origin adds to a
+ * count, so the newest version of a count is complete. A SET or DEL replaces what its replica had
+ * seen and, through covers (cover.h), what else its client had seen: it records in each count how
+ * much of it is void. Concurrent increments stay. When all of a count was replaced, its origin
+ * restarts it: `since` is the new start, and earlier voided amounts no longer apply.
  *
- * A counter is the text, when that is a number, and all counts. Only its origin changes a count, so
- * the newest one has everything. A SET or DEL replaces what its replica had seen, and by covers
- * (cover.h) what its client had seen besides: it notes in each
- * count how much that was. What others add at the same time stays. When all of a count was
- * replaced, its origin begins anew: `since` says from when on it counts, and what was noted before
- * is void.
+ * Concurrent writers may give a key several types. A string then hides a hash, and a hash hides a
+ * set.
  *
- * Writers that knew nothing of each other may have given a key several types. A string then hides a
- * hash, and a hash hides a set.
+ * In a keyspace that keeps siblings, a SET replaces the texts that its context names, or else the
+ * newest one. All others stay beside it until a client has seen them (dotted version vectors;
+ * Preguica et al. 2010). A context is a list of siblings. The client's causal token is not used
+ * instead, because it also covers writes that were not read.
  *
- * Where siblings are kept a SET replaces the texts that its context names, or the newest one, and
- * all others stay beside it until a client has seen them (dotted version vectors; Preguica et al.
- * 2010). A context is a list of siblings and never the client's token: that covers what was not
- * read.
- *
- * `seen` names the writes that a value has in it, whether they have left a cell or not. Two
- * replicas hold the same when these are equal, and one has all that another one has when it
+ * `seen` is a vector of the writes merged into a value, whether or not they left an entry. Two
+ * replicas hold the same value if their `seen` are equal, and one includes the other if its `seen`
  * dominates.
  *
- * A write travels as a delta: the cells that it changes. A whole value has the same form, and
- * taking either in is one function, which may be repeated. What was here and is gone is known by
- * the vector of the replica, as for all versions (version.h).
+ * A write travels as a delta: the entries that it changes. A whole value has the same form, and one
+ * idempotent function merges either. Purged entries are recognized by the replica's version vector
+ * V, as for all versions (version.h).
  *
  * BYTES, little endian
- *
  *   floor 8, count 1, and as many dots (origin 4, hlc 8): `seen`
- *   cells, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | then
- *     text    expires 8, size 4, value; with bit 5 of the kind (cluster version 5), the stamp of a
- *             copy follows: origin 4, hlc 8
+ *   entries, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | then
+ *     text    expires 8, size 4, value; with bit 5 of the kind (cluster version 5), the stamp of
+ *             a retried write follows: origin 4, hlc 8
  *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin; bit 6 of the
  *             kind: it expires with the sibling that it was added to
  *     member  size 4, name
@@ -57,17 +55,18 @@
 #include "base/cursor.h"
 #include "core/leaderless/version.h"
 
-/* The bytes that a merge adds to both its inputs, or a delta to its contents and its base. */
+/* Most bytes by which a merge exceeds the size of its two inputs, or a delta the size of its
+ * contents plus the held value. */
 #define CRDT_HEAD_MAX (9 + 12 * VECTOR_MAX + 64 + 37 * CRDT_SIBLINGS_MAX)
 
 /* The siblings of one key, or in one context. A write that would make more is refused, but a merge
  * of concurrent writes may exceed it. */
 #define CRDT_SIBLINGS_MAX ((size_t)64)
 
-/* Bytes of the siblings of one key: one reply can show them all. */
+/* Limit on the bytes of one key's siblings, so that one reply can hold them all. */
 #define CRDT_SIBLINGS_SIZE_MAX ((size_t)63 * 1024 * 1024)
-/* Bytes of the tombstones in one value: each write of the key rewrites them until they are stable.
- */
+/* Limit on the bytes of tombstones in one value, because each write of the key rewrites them until
+ * they are stable. */
 #define CRDT_TOMBSTONES_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
 enum crdt_entry_kind {
@@ -82,113 +81,117 @@ enum crdt_entry_kind {
 
 struct crdt_entry {
     enum crdt_entry_kind kind;
-    bool is_gone;         /* Text, member, sibling, field. */
+    bool is_gone;         /* Text, member, sibling, field: the entry is a tombstone. */
     bool follows_sibling; /* Count: it expires with a sibling. Cluster version 2. */
     bool spares_siblings; /* Cover. */
     struct dot dot;
     struct bytes name; /* Member, field. */
-    /* Sibling: the write that it is from; `dot` may be the one that replaced it. Cover: it
-     * voids the writes of that origin after that time, up to `replaced`. Text: version.stamp. */
+    /* Sibling: the write that created it; `dot` may be the write that replaced it. Cover: voids the
+     * writes of born.origin after born.hlc, up to `replaced`. Text: version.stamp. */
     struct dot born;
     struct bytes text; /* Text, sibling, field; the checkpoints of a history. */
     hlc_time expires;  /* Text, sibling; 0 = never. */
-    /* Count: what `dot.origin` has added from `since` on, and how much of that, up to the write
-     * `replaced`, is void. */
+    /* Count: `sum` is what dot.origin has added from time `since` on. Of that, `replaced_sum`,
+     * added up to time `replaced`, is void. */
     hlc_time since;
     int64_t sum;
     hlc_time replaced;
     int64_t replaced_sum;
 };
 
-/* A merged value. Empty bytes are one without any cell. */
+/* A decoded view of a CRDT value. Empty bytes decode to a value without entries. */
 struct crdt {
     struct vector seen;
-    struct bytes bytes;  /* Of the cells, borrowed. */
-    struct bytes covers; /* The end of `bytes`. */
+    struct bytes bytes;  /* The encoded entries, borrowed. */
+    struct bytes covers; /* The tail of `bytes` that holds the cover entries. */
 };
 
 /* False when malformed. */
 bool crdt_read(struct bytes in, struct crdt *out_crdt);
-/* The next cell; false at the end. */
+/* Reads the next entry. Returns false at the end. */
 bool crdt_next(struct reader *r, struct crdt_entry *out_entry);
 void crdt_write(struct writer *w, const struct crdt_entry *entry);
 
 enum crdt_kind { CRDT_NOTHING, CRDT_STRING, CRDT_SET, CRDT_HASH };
-/* As TYPE says it. */
+/* Returns the name that the TYPE command uses. */
 const char *crdt_kind_name(enum crdt_kind kind);
 
 /* What a reader finds at `now`. */
 struct crdt_view {
     enum crdt_kind kind;
-    /* Of a string: its text, or the number that it is. */
+    /* A string has either a `number` or a `text`. */
     bool is_number;
     int64_t number;
-    struct bytes text; /* When it is no number. */
+    struct bytes text; /* Valid unless is_number. */
     hlc_time expires;
     size_t member_count;
     size_t field_count;
-    size_t sibling_count; /* The text is the newest of them. */
+    size_t sibling_count; /* `text` is that of the newest sibling. */
 };
 void crdt_view(const struct crdt *crdt, hlc_time now, struct crdt_view *out_view);
-/* A string as clients have it, a number written into `number`; empty when it is none. */
+/* Returns a string value as clients see it, formatting a number into `number`. Empty if the value
+ * is not a string. */
 struct bytes crdt_text(const struct crdt_view *view, char number[24]);
-/* A member, field or sibling that is there at `now`. */
+/* Whether the entry is a member, field or sibling that is live at `now`. */
 bool crdt_is_element(const struct crdt_entry *entry, hlc_time now);
 
-/* It holds a count, member or field: something that a newer text does not replace by itself. */
+/* Whether the value has a live count, member or field, which a newer text does not replace by
+ * itself. */
 bool crdt_has_parts(const struct crdt *crdt);
 
-/* It consists of a text, or its deletion, and nothing else. */
+/* Whether the value's only entry is a text or its tombstone. */
 bool crdt_is_text(const struct crdt *crdt);
 
-/* All that reads find at `now` is the string that this write has set. */
+/* Whether reads at `now` find only the string that `write` has set. */
 bool crdt_show_only(const struct crdt *crdt, struct dot write, hlc_time now);
 
-/* Bytes of cells. */
+/* Encoded bytes of a value's entries. */
 struct crdt_size {
     size_t living;
     size_t tombstones; /* Removed members, fields and siblings, kept until they are stable. */
 };
 struct crdt_size crdt_size_of(const struct crdt *crdt);
 
-/* Goes through what a view consists of: members, siblings, or names and values of fields in turn.
- */
+/* Iterator over a view's parts: members, siblings, or the names and values of fields
+ * alternately. */
 struct crdt_parts {
-    size_t count; /* Of all. */
+    size_t count; /* Total number of parts. */
     struct reader crdt;
     enum crdt_entry_kind kind;
     hlc_time now;
-    bool is_at_value; /* The next part is ... */
+    bool is_at_value; /* The next part is `value`. */
     struct bytes value;
 };
 struct crdt_parts crdt_parts_of(const struct crdt *crdt,
                                 const struct crdt_view *view,
                                 hlc_time now);
-/* False at the end. The part borrows from the cells. */
+/* Returns false at the end. The part points into the value's bytes. */
 bool crdt_parts_next(struct crdt_parts *parts, struct bytes *out_part);
 
-/* Fills in whether the value is gone, or will be. */
+/* Sets version->is_tombstone and version->expires from the value. */
 void crdt_describe(const struct crdt *crdt, struct version *version);
 /* The dot of the last SET or DEL, whichever is later; zeroed if there was neither. */
 struct dot crdt_text_dot(const struct crdt *crdt);
 /* The dot and stamp of the last SET or DEL; zeroed if there is none. */
 struct version crdt_text_version(const struct crdt *crdt);
-/* The same, when that is what reads find at `now`. */
+/* Like crdt_text_dot, but zeroed if the text is deleted or has expired at `now`. */
 struct dot crdt_shown_dot(const struct crdt *crdt, hlc_time now);
 
-/* ---- writing; each appends a merged value to `w` ---- */
+/* ---- writing; each appends an encoded CRDT to `w` ---- */
 
-/* A version that is no merged value, as one. */
+/* Converts a plain version and its text to a CRDT. */
 void crdt_of_version(const struct version *version, struct bytes text, struct writer *w);
-/* Takes `news` into `held`. `had` is V of the replica that holds it: a cell that it covers and that
- * is not there has been taken away. What is gone and stable is left out. */
+/* Writes the merge of `held` and `news`. `had` is V of the replica that holds `held`: an entry of
+ * `news` that V covers but `held` lacks was removed, and is ignored. Stable tombstones are
+ * dropped. */
 void crdt_merge(const struct crdt *held,
                 const struct crdt *news,
                 const struct vector *had,
                 hlc_time stable,
                 struct writer *w);
 
-/* Deltas, made from the value as the replica has it. The version's dot is the write. */
+/* The functions below that take `held`, the replica's current value, write the delta of a new
+ * write. `version` or `dot` identifies that write. */
 
 /* Siblings that a client has read, ascending. */
 struct crdt_context {
@@ -196,26 +199,27 @@ struct crdt_context {
     struct dot dots[CRDT_SIBLINGS_MAX];
 };
 
-/* As text, in [0-9a-f._]: none is the empty one. */
+/* The text form uses [0-9a-f._]. An empty context is the empty text. */
 #define CRDT_CONTEXT_TEXT_MAX (CRDT_SIBLINGS_MAX * 26)
 size_t crdt_context_print(const struct crdt_context *context, char *out);
 bool crdt_context_parse(struct bytes text, struct crdt_context *out_context);
 /* The context that names the siblings alive at `now`, or the newest that fit. */
 void crdt_context_of(const struct crdt *crdt, hlc_time now, struct crdt_context *out_context);
 
-/* SET, or DEL when it is a tombstone, where siblings are kept. Without a context (NULL) a SET
- * replaces the newest sibling and a DEL all of them. */
+/* Writes the delta of a SET, or of a DEL if `version` is a tombstone, in a keyspace that keeps
+ * siblings. If `context` is NULL, a SET replaces the newest sibling and a DEL all of them. */
 void crdt_replace_siblings(const struct crdt *held,
                            const struct version *version,
                            struct bytes text,
                            const struct crdt_context *context,
                            struct writer *w);
-/* SET, or DEL when it is a tombstone. */
+/* Writes the delta of a SET, or of a DEL if `version` is a tombstone. */
 void crdt_replace(const struct crdt *held,
                   const struct version *version,
                   struct bytes text,
                   struct writer *w);
-/* False when the origin's sum would overflow. `follows_sibling` needs cluster version 2. */
+/* Writes the delta of an increment. Returns false if the origin's sum would overflow.
+ * `follows_sibling` needs cluster version 2. */
 bool crdt_add(
     const struct crdt *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w);
 
@@ -233,13 +237,15 @@ struct crdt_change {
     size_t count;
 };
 
-/* Returns how many elements were not there; of a removal: how many were. A member is removed only
- * if it is there. A field is deleted anyway: an older value of it may be on its way. */
+/* Writes the delta of the change, and returns the number of elements added or removed. A member
+ * gets a tombstone only if it is present. A field always gets one, because an older value of it may
+ * be in flight. */
 size_t crdt_change(const struct crdt *held,
                    struct dot dot,
                    const struct crdt_change *change,
                    struct writer *w);
-/* The same at a replica that lacks writes which the client has seen: members are removed anyway. */
+/* Like crdt_change, for a replica that lacks writes which the client has seen: absent members get
+ * tombstones too. */
 size_t crdt_change_unseen(const struct crdt *held,
                           struct dot dot,
                           const struct crdt_change *change,

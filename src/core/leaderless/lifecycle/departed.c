@@ -1,3 +1,6 @@
+/* Tracks whether all replicas agree on the writes of origins that have left a leaderless shard, so
+ * that their entries in the version vector V can be freed (departed.h). Holders are the shard's
+ * current replicas. */
 #include "core/leaderless/lifecycle/departed.h"
 
 /* The other entries of V are reserved for the holders. */

@@ -12,7 +12,7 @@
 #include "core/leaderless/lifecycle/life_view.h"
 #include "core/leaderless/message.h"
 
-/* The peers whose last report matched V in every departed origin. Zeroed: none. */
+/* The peers whose last report agreed with V on every departed origin. Zeroed = none. */
 struct departed {
     uint64_t version; /* The cluster_shard.changed for which they reported. */
     size_t count;
@@ -27,8 +27,8 @@ void departed_reported(struct departed *departed,
 bool departed_all_agree(const struct departed *departed, const struct life_view *view);
 /* The latest time in V of an origin that is not among `holders`; 0 = there is none. */
 hlc_time departed_newest(const struct leaderless *core, const struct holders *holders);
-/* False when a replica with that vector must free entries before the shard's leaving replicas
- * depart. What it keeps then leaves an entry for every holder of any later map. */
+/* Returns false if a replica with the vector `applied` must free entries before the shard's leaving
+ * replicas depart. The limit leaves a free entry for every replica of any later map. */
 bool departed_has_room(const struct cluster_shard *shard, const struct vector *applied);
 
 #endif

@@ -12,18 +12,19 @@
 struct life_view {
     const struct leaderless *core;
     const struct cluster_shard *shard;
-    struct holders holders; /* With their liveness, the map's version and the stable time. */
+    struct holders holders; /* Includes their liveness, the map's version and the stable time. */
     hlc_time first_stamp;   /* This process's first timestamp; 0 = none yet. */
 
     /* Needed only while the shard moves or the replica joins. Bit i is holders.members[i]. */
-    uint32_t lost;          /* Nodes that will never answer again. */
-    uint32_t wiped;         /* Of those, the ones whose directory the map records as lost. */
-    uint64_t wiped_version; /* The last map that recorded that of a present or leaving replica. */
+    uint32_t lost;  /* Nodes that will never answer again. */
+    uint32_t wiped; /* Lost nodes whose directory the map records as lost. */
+    /* Last map version that marked a current or leaving replica as wiped. */
+    uint64_t wiped_version;
 
     bool gives_up_lost;     /* A shard whose replicas are all lost may restart empty. */
     bool can_force_floor;   /* The cluster version allows a floor above the stable time. */
     bool is_successor;      /* A reshard fills this replica, not its peers. */
-    bool is_proposing;      /* A PLACED is in flight, or was answered just now. */
+    bool is_proposing;      /* A PLACED map command is in flight, or was just answered. */
     bool is_vector_pending; /* A fetched vector or a floor is logged and not yet applied. */
 };
 

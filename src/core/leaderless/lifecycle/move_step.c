@@ -1,3 +1,6 @@
+/* Decides when a step of a leaderless shard's move is complete (move_step.h). In a fill the new
+ * replicas fetch the data; in a drain the leaving replicas hand over their last writes. A step ends
+ * when the target's replicas have reached its goal, a version vector. */
 #include "core/leaderless/lifecycle/move_step.h"
 
 #include "base/check.h"
@@ -65,7 +68,7 @@ bool move_step_starts_empty(const struct life_view *view)
     for (size_t i = 0; i < replicas->count; i++) {
         lost += life_view_is_lost(view, replicas->nodes[i]);
     }
-    /* A late founder is listed as a replica before it has a state. */
+    /* A node that was absent at the founding is listed as a replica before it has a state. */
     const size_t own = cluster_members_have(replicas, view->core->self);
     return is_in_target(view) && view->gives_up_lost && lost > 0 && lost + own == replicas->count;
 }
@@ -141,7 +144,7 @@ bool move_step_is_reached(const struct move_step *step, const struct life_view *
         const node_id id = shard->target.nodes[i];
         const bool is_new = !cluster_members_have(&shard->replicas, id);
         if (!is_new && life_view_is_wiped(view, id)) {
-            continue; /* That member only keeps a place for its replacement. */
+            continue; /* This member is only a placeholder for its replacement. */
         }
         const struct move_report *report = move_step_report_of(step, id);
         const bool is_needed = move_step_is_drain(shard) ? !life_view_is_lost(view, id) : is_new;

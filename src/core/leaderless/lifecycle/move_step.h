@@ -1,4 +1,4 @@
-/* Decides when one step of a change of a shard's replicas is complete.
+/* Decides when one step of a change of a leaderless shard's replicas is complete.
  *
  * Copying the data and then switching would lose writes: every replica accepts them, also one that
  * has not yet heard of the switch. So a move has two steps, and each ends with a PLACED command to
@@ -23,7 +23,7 @@
 struct move_report {
     node_id node;
     bool is_done;     /* The replica accepts no more writes, and `applied` covers all of its own. */
-    bool has_drained; /* Set by move_step_reported: it was done while it was still a holder. */
+    bool has_drained; /* Set by move_step_reported: it reported is_done while still a replica. */
     uint64_t map_version;
     struct vector applied;
 };
@@ -35,7 +35,7 @@ struct move_step {
     struct move_report reports[REPLICAS_MAX]; /* The latest of each node. */
     struct vector goal;
     bool has_goal;
-    bool is_making_room; /* The resync that precedes a forced floor has begun. */
+    bool is_making_room; /* The resync has begun that must precede raising the vector's floor. */
 };
 
 /* Identifies the step in which this replica has a part; 0 = there is none. */
@@ -59,7 +59,8 @@ const struct move_report *move_step_report_of(const struct move_step *step, node
 bool move_step_is_reached(const struct move_step *step, const struct life_view *view);
 /* Whether every leaving replica has reported that it is done, or is lost. */
 bool move_step_have_drained(const struct move_step *step, const struct life_view *view);
-/* Whether ending a drain would leave a replica with too many departed origins (departed.h). */
+/* Whether ending a drain would leave a replica with too many departed origins in its vector
+ * (departed.h). */
 bool move_step_needs_room(const struct move_step *step, const struct life_view *view);
 /* The time up to which the replicas that are not lost have each other's writes; 0 = unknown. The
  * goal of a drain must have been reached. */

@@ -1,3 +1,6 @@
+/* The life cycle of a leaderless replica (replica_life.h). A resync fetches the state of every
+ * other replica after one was lost. Departed origins are former replicas whose writes the version
+ * vector still tracks, until its floor covers them. */
 #include "core/leaderless/lifecycle/replica_life.h"
 
 #include "base/check.h"
@@ -115,9 +118,10 @@ static const struct move_report *move_report_of(const struct replica_life *life,
     return life->move != NULL ? move_step_report_of(life->move, peer) : NULL;
 }
 
-/* The holders whose state the resync has yet to fetch, a bit each. A drain hands over only what
- * vectors cover, so leaving replicas count too, unless they have reported that they have nothing.
- * So do joining ones: a new target can take a leaving replica back, with its state. */
+/* Returns, as a bit set, the holders whose state the resync has yet to fetch. A drain hands over
+ * only what vectors cover, so leaving replicas count too, unless they have reported that they have
+ * nothing. Joining replicas also count, because a new target can take a leaving replica back, with
+ * its state. */
 static uint32_t resync_sources(const struct replica_life *life, const struct life_view *view)
 {
     uint32_t sources = 0;
@@ -232,7 +236,7 @@ static void take_report(struct replica_life *life,
         move_step_reported(life->move, view, &its);
     }
     if (report->applied.count == 0 || view->is_successor) {
-        return; /* One of the two has no vector to compare. */
+        return; /* The peer or this replica has no vector to compare. */
     }
     note_seal(life, from, report);
     if (rollback_is_proven(&life->rollback, view, replica_life_has_state(life), from, report)) {

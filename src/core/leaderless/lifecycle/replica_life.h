@@ -6,17 +6,17 @@
  * its peers. And a tombstone that is purged at any of these times can let a deleted key return.
  *
  * Each replica therefore goes through these phases (TRANSITIONS in replica_life.c):
+ *     JOINING ------- has fetched a state ------> ACTIVE -- may leave --> DRAINED
+ *        +-- has nothing to fetch --> ACTIVATING ---^
+ *        +-- may leave --> CANCELLED
  *
- *     JOINING ─────── has fetched a state ──────> ACTIVE ── may leave ──> DRAINED
- *        ├── has nothing to fetch ──> ACTIVATING ───┘
- *        └── may leave ──> CANCELLED
- *
- * and follows three rules: replica_life_must_fetch, replica_life_may_purge and
+ * It follows three rules: replica_life_must_fetch, replica_life_may_purge and
  * replica_life_may_leave. Two conditions are independent of the phase:
- *
  * - A *resync* fetches the state of every other replica once. Read repair and hints spread writes
- *   outside their origin's stream, so if that origin is lost, no vector shows who has them.
- * - A *seal* stops writes at the end of a reshard, so that the new shards can get the last ones.
+ *   outside their origin's stream, so if that origin is lost, no version vector (V) shows who has
+ *   them.
+ * - A *seal* stops writes at the end of a reshard, so that the new shards, the *successors*, can
+ *   get the last ones.
  *
  * The caller passes each event to replica_life_step and carries out the effects. It owns all
  * memory.
@@ -89,14 +89,14 @@ struct life_effects {
     bool proposes;     /* Send PLACED to the cluster map: the move's step is complete. */
     bool logs_floor;   /* Log a vector with only `floor`, and adopt it when it is durable. */
     hlc_time floor;
-    node_id fetch_from; /* Start a state transfer, unless one runs or has just ended, ... */
-    bool is_resync;     /* ... or with this flag even then. */
+    node_id fetch_from; /* Start a state transfer, unless one runs or has just ended. */
+    bool is_resync;     /* Start the transfer from `fetch_from` even in those cases. */
 };
 
 /* The result of replica_life_must_fetch is a set of these. */
 enum life_fetch { LIFE_FETCH_ANY = 1, LIFE_FETCH_PEER = 2, LIFE_FETCH_ALL = 4 };
 
-/* The arguments are those last saved. A replica that was saved as retired is never started. */
+/* The arguments are the last saved values. A replica that was saved as retired is never started. */
 void replica_life_init(struct replica_life *life,
                        bool has_state,
                        bool needs_resync,
@@ -122,8 +122,9 @@ static inline bool replica_life_is_retired(const struct replica_life *life)
     return life->phase == LIFE_DRAINED || life->phase == LIFE_CANCELLED;
 }
 
-/* Whose state the replica needs: that of any replica, of the peer whose vector is `reported` (which
- * may be NULL), or of all replicas. 0 = streams suffice. */
+/* Returns the enum life_fetch flags for the state that the replica needs: from any replica, from
+ * the peer whose vector is `reported` (which may be NULL), or from all replicas. 0 = streams
+ * suffice. */
 unsigned replica_life_must_fetch(const struct replica_life *life,
                                  const struct life_view *view,
                                  const struct vector *reported);

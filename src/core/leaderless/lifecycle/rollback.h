@@ -1,9 +1,9 @@
-/* Detects that a replica was started on an older version of its data directory.
+/* Detects that a leaderless replica was started on an older version of its data directory.
  *
  * Such a replica would tell its peers that writes which it has forgotten were never made. Comparing
- * a peer's report with the present V is not enough, because one new write or heartbeat hides the
- * gap. So the replica remembers where its own stream ended at startup. A peer that knows a time
- * between that and the process's first timestamp proves the rollback.
+ * a peer's report with the current version vector is not enough, because one new write or heartbeat
+ * hides the gap. So the replica remembers where its own stream ended at startup. A peer that
+ * reports a time between that point and the process's first timestamp proves the rollback.
  */
 #ifndef Q_CORE_LEADERLESS_LIFECYCLE_ROLLBACK_H
 #define Q_CORE_LEADERLESS_LIFECYCLE_ROLLBACK_H
@@ -18,7 +18,7 @@ struct rollback {
     hlc_time logged;
 };
 
-/* For a replica that has just been recovered with a complete state. */
+/* Call when a replica with a complete state has just been loaded at startup. */
 struct rollback rollback_baseline(const struct leaderless *core);
 /* Whether the report names writes or heartbeats of this node that its log has lost. */
 bool rollback_is_proven(const struct rollback *baseline,

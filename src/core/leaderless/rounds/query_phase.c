@@ -44,7 +44,7 @@ void query_phase_answered(struct query_phase *round, const struct query_answer *
     if (answer->time > round->newest) {
         round->newest = answer->time;
     }
-    /* Without room it claims less, which is safe. */
+    /* If the vector is full, it covers fewer writes than it could, which is safe. */
     (void)vector_merge(&round->seen, answer->applied);
     if (!query_phase_has(round, answer->node) && round->answered_count < REPLICAS_MAX) {
         round->answered[round->answered_count++] = answer->node;

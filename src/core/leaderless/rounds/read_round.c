@@ -1,3 +1,6 @@
+/* The state machine of one leaderless read (read_round.h). A "place" is the round's state for one
+ * replica. `seen` merges the version vectors of all answers, and the token names the writes that
+ * the client depends on. */
 #include "core/leaderless/rounds/read_round.h"
 
 #include "base/check.h"
@@ -17,7 +20,7 @@ int read_round_begin(struct read_round *round,
     if (!holders_suffice(holders, level, holders_live(holders))) {
         return Q_EUNAVAILABLE;
     }
-    /* Places are ten kilobytes, and most reads need one: add_place clears it. */
+    /* `places` is 10 KB, and most reads need one entry, which add_place clears. */
     memset(round, 0, offsetof(struct read_round, places));
     round->level = level;
     round->shard = shard;
@@ -53,7 +56,7 @@ static bool writes_back(const struct read_round *round)
     return round->level == LEADERLESS_QUORUM || round->level == LEADERLESS_ALL;
 }
 
-/* The answers must have what the token names. */
+/* Whether the answers must cover the token. */
 static bool is_bound(const struct read_round *round)
 {
     switch (round->level) {
@@ -129,8 +132,9 @@ static bool take_in(struct read_round *round,
     return false;
 }
 
-/* Values come from the first replica, from one whose version is known, and from all if the token is
- * not covered. A late answer alone fetches none, because that would add to congestion. */
+/* Values are requested from the first replica, from one whose version is known, and from all if the
+ * token is not covered. A slow answer alone triggers no such request, because that would add to
+ * congestion. */
 static bool needs_value_of(const struct read_round *round, const struct read_place *place)
 {
     return place == &round->places[0] || place->answered != 0 || round->is_short;
@@ -156,7 +160,7 @@ bool read_round_next(struct read_round *round,
             continue;
         }
         if (place->answered < place->asked) {
-            round->is_wide = true; /* It is slow, or lost: others may be faster. */
+            round->is_wide = true; /* This replica is slow or lost, so ask the others too. */
         }
         place->asked++;
         place->asked_at_ms = now_ms;
@@ -173,7 +177,7 @@ bool read_round_next(struct read_round *round,
     return false;
 }
 
-/* Reading it again would find the chosen version or something newer. */
+/* Whether reading that replica again would find the chosen version or a newer one. */
 static bool has_had(const struct read_round *round, const struct read_answer *answer)
 {
     if (!version_exists(&answer->version) && version_is_empty_copy(&round->chosen)) {
@@ -189,7 +193,8 @@ static bool has_had(const struct read_round *round, const struct read_answer *an
     return vector_covers(answer->applied, round->chosen.dot);
 }
 
-/* More than the replica has answered with so far, or the value of that. */
+/* Whether the answer is newer than the replica's earlier answers, or adds the value to the same
+ * version. */
 static bool answer_is_newer(const struct read_place *place, const struct read_answer *answer)
 {
     const int order = version_compare(&answer->version, &place->version);
@@ -200,8 +205,8 @@ static bool answer_is_newer(const struct read_place *place, const struct read_an
     return order > 0 || (order == 0 && answer->has_value);
 }
 
-/* Questions to one replica may overtake each other, so the last answer need not be the newest. It
- * does not matter: each says what was true, and the newest version of them all counts. */
+/* Questions to one replica may be reordered, so the last answer need not be the newest. That is
+ * harmless: each answer was true at some time, and the newest version among them counts. */
 bool read_round_answered(struct read_round *round, const struct read_answer *answer)
 {
     struct read_place *place = place_of(round, answer->node);
@@ -231,7 +236,8 @@ bool read_round_answered(struct read_round *round, const struct read_answer *ans
     return is_new;
 }
 
-/* The newest version of all answers, or none when it is dead. */
+/* Returns the newest version of all answers, or a zeroed one if a replica has purged a later
+ * tombstone. */
 static struct version newest_answer(const struct read_round *round)
 {
     struct version newest = {0};
@@ -244,7 +250,7 @@ static struct version newest_answer(const struct read_round *round)
     return is_dead ? (struct version){0} : newest;
 }
 
-/* The answer that has all that the others have; NULL when there is none. */
+/* Returns the CRDT answer that includes all the others, or NULL. */
 static const struct read_place *fullest_answer(const struct read_round *round)
 {
     for (size_t i = 0; i < round->place_count; i++) {
@@ -261,7 +267,8 @@ static const struct read_place *fullest_answer(const struct read_round *round)
     return NULL;
 }
 
-/* Likewise of a value that merges. False: this node has to take in what others have first. */
+/* The counterpart of newest_answer for CRDTs. Returns false if this node must first merge the other
+ * answers. */
 static bool find_fullest(struct read_round *round, struct version *out_version)
 {
     const struct read_place *fullest = fullest_answer(round);
@@ -292,7 +299,7 @@ static bool is_live(const struct holders *holders, node_id node)
     return at < holders->count && holders->members[at].is_live;
 }
 
-/* Takes the newest version there is. False when its value has to be fetched first. */
+/* Chooses the newest version. Returns false if its value must be fetched or merged first. */
 static bool choose_newest(struct read_round *round, const struct holders *holders)
 {
     struct version newest = {0};
@@ -356,7 +363,8 @@ static bool is_within_reach(struct read_round *round,
 }
 
 /* The only replica that has reported a version may be lost before it sends the value. Any other
- * sufficient set of answers is as good. All are dropped, because `seen` includes the lost one. */
+ * sufficient set of answers will do, so the round restarts. All answers are dropped, because `seen`
+ * includes the lost replica's. */
 static void restart_if_source_is_lost(struct read_round *round, const struct holders *holders)
 {
     bool is_lost = false;

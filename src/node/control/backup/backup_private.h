@@ -1,5 +1,5 @@
-/* What the two files of cuts share: backup_snapshot.c (which there are) and backup_stream.c (what
- * is in them). */
+/* The interface between backup_snapshot.c, which manages backup snapshots, and backup_stream.c,
+ * which reads their contents. */
 #ifndef Q_NODE_CONTROL_BACKUP_BACKUP_PRIVATE_H
 #define Q_NODE_CONTROL_BACKUP_BACKUP_PRIVATE_H
 
@@ -11,19 +11,20 @@
 #include "node/control/backup/collection_reader.h"
 #include "node/control/backup/crdt_export.h"
 
-/* What one slice spends on a page: bytes read or copied, and keys looked at. */
+/* Limits of one slice (one step of the background job): bytes read or copied, and keys visited. */
 #define BACKUP_SLICE_BYTES ((size_t)256 * 1024)
 #define BACKUP_SLICE_KEYS  4000
 
-/* Which stored keys belong to a cut during a reshard. All zero: every one. */
+/* Which stored keys belong to a backup snapshot during a reshard. All zero = all keys. */
 struct backup_share {
-    /* Owned: the shard's, with `received` as the cut counts it. Without tables the shard has not
-     * heard of the reshard, so no key has left or arrived. */
+    /* Owned copy of the shard's slot ownership, with `received` as of the source shards' snapshots.
+     * If it has no tables, the shard has not heard of the reshard, so no key has left or
+     * arrived. */
     struct slot_ownership ownership;
     bool is_of_target;
 };
 
-/* A run of pages. */
+/* The read position in one sequence of pages from a backup snapshot. */
 struct backup_stream {
     struct engine *engine; /* Borrowed; its rows do not change. */
     group_id group;
@@ -35,30 +36,31 @@ struct backup_stream {
     uint64_t spool_read_size; /* Out: grows with each slice. */
     enum backup_content content;
     unsigned format;
-    uint64_t alive_ms;                /* As times are stored, ... */
-    uint64_t lead_ms;                 /* ... which is so far ahead of what records say. */
-    struct engine_iterator *keys;     /* Owned; NULL before the first slice. */
-    struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
+    uint64_t alive_ms;            /* Keys that expire by this time are skipped. In stored time. */
+    uint64_t lead_ms;             /* How far stored times are ahead of the times in records. */
+    struct engine_iterator *keys; /* Owned; NULL before the first slice. */
+    struct engine_iterator *elements; /* Owned: over the current list, hash or set; else NULL. */
     uint64_t elements_left;
-    const struct type *holds;       /* What that is. */
-    struct reader members;          /* Of the row of fields it is in, borrowed from `elements`. */
-    struct collection_reader *tree; /* Owned: of the collection it is in; else NULL. */
-    struct dump dump;               /* Of that. */
-    struct buf scratch;             /* Owned: for its dump_entry. */
-    bool is_in_parts;               /* Of a value that merges: ... */
-    struct crdt_export merged;      /* ... this one, borrowed from `keys`. */
-    struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
-    bool is_over;      /* The END is written. */
-    /* Of the key it is in. */
+    const struct type *holds; /* The type of that collection. */
+    struct reader members;    /* The rest of the current row of fields, borrowed from `elements`. */
+    /* Owned: reads the current collection if it is a tree; else NULL. */
+    struct collection_reader *tree;
+    struct dump dump;          /* Position in that tree. */
+    struct buf scratch;        /* Owned: buffer for the tree's entries and for chunked strings. */
+    bool is_in_parts;          /* The current value is a CRDT, read through `merged`. */
+    struct crdt_export merged; /* Borrows from `keys`. */
+    struct bytes rest;         /* The part of a value that is still to be copied; borrowed. */
+    bool is_over;              /* The END record is written. */
+    /* Totals of the current key. */
     uint64_t key_digest;
     uint64_t key_size;
-    /* Of the slot it is in, and of all. */
+    /* Totals of the current slot, and of all slots. */
     struct record slot;
     uint64_t key_rows; /* All that were read, also of keys that have expired or are left out. */
     uint64_t total_keys;
     uint64_t total_digest;
     unsigned needed_format;
-    /* Owned. One iterator covers all ranges that adjoin, up to the one before `range_end`. */
+    /* Owned. One iterator covers the adjacent ranges [range_at, range_end). */
     struct place_range *ranges;
     size_t range_count;
     size_t range_at;

@@ -1,3 +1,6 @@
+/* Opens, pages and expires backup snapshots: consistent views of one shard (backup_snapshot.h).
+ * Variables call a snapshot `cut`. An "opening" is a request for a snapshot, and a "slice" is one
+ * bounded step of the background job that builds a page. */
 #include "node/control/backup/backup_snapshot.h"
 
 #include "base/check.h"
@@ -19,19 +22,21 @@
 #include "node/raft/snapshot/chunk_reader.h"
 #include "node/router/request/requests.h"
 
-/* Of the confirmation: sooner than a client gives up, and long enough for an election to end. */
+/* Timeout for confirming leadership: shorter than a client's timeout, and long enough for an
+ * election. */
 #define CONFIRM_MS 2000
-/* Between two looks at whether a replica has what it is to have, and two requests for it. */
+/* While a leaderless replica catches up: the interval between checks, and between requests to its
+ * peers. */
 #define WAIT_MS 5
 #define ASK_MS  50
-/* Ids are numbers in JSON, which keeps 53 bits. */
+/* Ids are JSON numbers, which are exact only up to 53 bits. */
 #define ID_BITS 53
 /* For sorting the pages of a collection (collection_reader.h). */
 #define SORT_MEMORY_MAX ((uint64_t)48 * 1024 * 1024)
 #define SORT_SIZE_MIN   ((uint64_t)2 * 1024 * 1024)
 
 struct backup_snapshot {
-    struct list link; /* In cuts->held, the one that was asked for longest ago first. */
+    struct list link; /* In the `held` list, least recently used first. */
     struct node_backup about;
     bool is_leaderless;
     struct backup_share share;
@@ -39,28 +44,29 @@ struct backup_snapshot {
     struct control *control;
     struct bulk_scan *scan; /* Owned. */
     struct engine *view;
-    uint64_t until_ms; /* Dropped then, unless a page is being made. */
+    uint64_t until_ms; /* Expiry time, unless a page is being built. */
     bool has_stream;
-    uint64_t next_number;     /* Of the page that comes next in the stream. */
-    struct backup_page *page; /* Being made; NULL = none. */
+    uint64_t next_number;     /* Number of the stream's next page. */
+    struct backup_page *page; /* The page being built; NULL = none. */
     uint64_t page_until_ms;
-    uint64_t sort_size; /* The memory granted to its sort; 0 = there is none, or it is suspended. */
+    uint64_t sort_size;     /* Memory granted to its sort; 0 = no sort, or suspended. */
     struct key_tally tally; /* It has read the keys below `tallied_to`. */
     uint64_t tallied_to;
-    /* A running slice uses the rest. */
-    int (*work)(struct backup_snapshot *cut); /* What the slice does, as begin_slice has chosen. */
+    /* A running slice of the background job uses the fields below. */
+    int (*work)(struct backup_snapshot *cut); /* The slice's work, chosen by begin_slice. */
     struct backup_stream stream;
     struct chunk_reader rows;
-    struct buf bytes; /* Owned: of that page. */
+    struct buf bytes; /* Owned: the bytes of the page being built. */
 };
 
 struct backup_snapshots {
     struct list held;
     size_t count;
-    struct list waiting;  /* Openings of leaderless shards. */
-    uint64_t last_number; /* Of the cuts of this process. */
+    struct list waiting;  /* Openings that wait for a leaderless replica to catch up. */
+    uint64_t last_number; /* Counts the snapshots of this process. */
     uint64_t last_backup_ms;
-    struct backup_snapshot *sorter; /* The only one whose stream may sort pages; NULL = none. */
+    /* The only snapshot that may sort a collection's pages; NULL = none. */
+    struct backup_snapshot *sorter;
 };
 
 static struct backup_snapshots *snapshots_of(struct control *control)
@@ -88,7 +94,7 @@ static struct backup_snapshot *find_snapshot(const struct control *control, uint
     return NULL;
 }
 
-/* ---- the end of a page, and of a cut ---- */
+/* ---- ending pages and snapshots ---- */
 
 static void stop_stream(struct backup_snapshot *cut)
 {
@@ -105,7 +111,7 @@ static void stop_stream(struct backup_snapshot *cut)
     }
 }
 
-/* Somebody is there: the cut is held on, and is the last one to be dropped. */
+/* Extends the snapshot's lease, and moves it to the end of the expiry order. */
 static void renew_snapshot(struct control *control, struct backup_snapshot *cut)
 {
     cut->until_ms = control->ctx->now_ms + BACKUP_LEASE_MS;
@@ -120,7 +126,6 @@ static void refuse_page(struct backup_page *page, int result)
     page->done(page);
 }
 
-/* Takes the page from its cut. */
 static struct backup_page *detach_page(struct backup_snapshot *cut)
 {
     struct backup_page *page = cut->page;
@@ -132,7 +137,7 @@ static struct backup_page *detach_page(struct backup_snapshot *cut)
 static void answer_page(struct control *control, struct backup_snapshot *cut)
 {
     struct backup_page *page = detach_page(cut);
-    struct buf bytes = cut->bytes; /* Whoever is answered may close the cut, or ask for more. */
+    struct buf bytes = cut->bytes; /* The callback may close the snapshot or ask for more. */
     cut->bytes = (struct buf){0};
     cut->next_number++;
     if (cut->stream.needed_format > cut->about.record_format) {
@@ -143,7 +148,7 @@ static void answer_page(struct control *control, struct backup_snapshot *cut)
         chunk_reader_pause(&cut->rows);
     }
     if (cut->stream.is_over) {
-        stop_stream(cut); /* Its iterators keep files of the engine. */
+        stop_stream(cut); /* The stream's iterators pin the engine's files. */
     }
     renew_snapshot(control, cut);
     page->result = Q_OK;
@@ -191,7 +196,7 @@ static int read_records(struct backup_snapshot *cut)
     return backup_stream_slice(&cut->stream, &cut->bytes);
 }
 
-/* It writes to the disk, so it takes a slice too. */
+/* Suspending writes to the disk, so it runs as a slice too. */
 static int suspend_sort(struct backup_snapshot *cut)
 {
     backup_stream_suspend_sort(&cut->stream);
@@ -200,20 +205,20 @@ static int suspend_sort(struct backup_snapshot *cut)
 
 static int read_slice(void *owner, struct engine *view)
 {
-    (void)view; /* The stream and the chunk reader have it. */
+    (void)view; /* The stream and the chunk reader already have the view. */
     struct backup_snapshot *cut = owner;
     return cut->work(cut);
 }
 
-/* A spool may take half of the disk's room above the reserve. */
+/* The temporary file of a sort may take half of the free disk space above the reserve. */
 static uint64_t spool_size_max(const struct control *control)
 {
     const struct disk_status disk = node_disk_status(control->groups);
     return disk.is_measured ? minus_u64(disk.room, disk.usage.reserve) / 2 : 0;
 }
 
-/* Unless a command wants memory, a sort goes on while the ledger leaves it half of its own, so a
- * small change of the limit costs no reads. */
+/* Unless a command urgently needs memory, a sort continues as long as the memory ledger allows half
+ * of its size, so that a small change of the limit costs no extra reads. */
 static bool may_sort_with(const struct memory_ledger *ledger, uint64_t size)
 {
     return ledger_limit(ledger, LEDGER_BULK, size) >= (ledger->terms.is_urgent ? size : size / 2);
@@ -298,7 +303,7 @@ static void on_slice_read(void *owner, int err)
         drop_snapshot(control, cut, err);
     } else if (replica != NULL && replica->fence.is_up) {
         drop_snapshot(control, cut,
-                      Q_ENOTFOUND); /* The replica has diverged, so its cut may be wrong. */
+                      Q_ENOTFOUND); /* The replica has diverged, so its data may be wrong. */
     } else if (cut->page == NULL) {
         Q_CHECK(cut->work == suspend_sort);
     } else if (cut->stream.is_over && tally_run(cut) && key_tally_differs(&cut->tally)) {
@@ -313,7 +318,8 @@ static void on_slice_read(void *owner, int err)
 
 /* ---- opening ---- */
 
-/* Everything that was acknowledged before it was asked for is in the state. */
+/* Takes the engine snapshot. The state must already include every write that was acknowledged
+ * before the request. */
 static struct backup_snapshot *take_snapshot(struct control *control,
                                              const struct node_backup *about,
                                              struct backup_opening *opening)
@@ -349,8 +355,8 @@ static void refuse_opening(struct backup_opening *opening, int result, node_id l
     opening->reason = bytes_of(NULL, 0);
 }
 
-/* Keys are on their way from one shard to another: cuts of both could hold one twice, or not at
- * all. A node that has not heard of a reshard is told by the shard's own state. */
+/* Whether keys are moving between shards, so that snapshots of both could hold a key twice or not
+ * at all. The shard's own state reveals a reshard that this node's map does not show yet. */
 static bool is_resharded(const struct replica *replica)
 {
     const struct view *view = &replica->ctx->view;
@@ -388,7 +394,7 @@ static void take_of_leader(const struct replica *replica, struct backup_opening 
     }
 }
 
-/* `is_confirmed`: a majority has said so since the cut was asked for. */
+/* `is_confirmed` means that a majority has confirmed this node's leadership since the request. */
 static void decide_opening(struct backup_opening *opening, bool is_confirmed)
 {
     struct control *control = opening->control;
@@ -416,7 +422,7 @@ static void on_confirmed(struct node_request *question, struct bytes reply)
     struct backup_opening *opening = question->owner;
     struct reader r = reader_of(reply);
     struct reply_item item;
-    /* What another node was asked says nothing of this one. */
+    /* A forwarded read confirms another node's leadership, not this one's. */
     const bool is_confirmed =
         reply_read(&r, &item) && item.kind == REPLY_STATUS && question->forwarded_to == NODE_NONE;
     Q_MARK_IF(CUT_NOT_CONFIRMED, !is_confirmed);
@@ -434,7 +440,8 @@ static void end_opening(struct backup_opening *opening)
     opening->done(opening);
 }
 
-/* Whoever has more sends it, even when nothing happens otherwise. */
+/* Asks the peers to relay the writes that this replica lacks, even if the shard is otherwise
+ * idle. */
 static void ask_for_more(struct leaderless_replica *replica, struct backup_opening *opening)
 {
     const struct node_context *ctx = replica->ctx;
@@ -447,7 +454,8 @@ static void ask_for_more(struct leaderless_replica *replica, struct backup_openi
     }
 }
 
-/* True when it is over: the replica here has everything, or does not get it in time. */
+/* Returns true when the opening has ended: the local replica has caught up, or has not done so in
+ * time. */
 static bool poll_leaderless_opening(struct control *control, struct backup_opening *opening)
 {
     struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
@@ -490,11 +498,12 @@ static void on_seen(struct node_request *question, struct bytes reply)
     }
 }
 
-/* There is no leader who has everything. But a read hears what the replicas have: all of them, or
- * a majority when one cannot be reached. Once that is here, a cut of the replica here has it. */
+/* A leaderless shard has no replica that is sure to have all writes. So a read first collects the
+ * version vectors of all replicas, or of a majority if one is down. The snapshot is taken once the
+ * local replica has reached them. */
 static void open_leaderless(struct control *control, struct backup_opening *opening)
 {
-    static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any, and of any type. */
+    static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any key will do. */
     const struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
     if (replica == NULL || !leaderless_replica_may_serve(replica)) {
         refuse_opening(opening, Q_ENOTLEADER,
@@ -530,7 +539,7 @@ static void poll_openings(struct control *control)
     }
 }
 
-/* ---- opening: who may ---- */
+/* ---- opening: entry points ---- */
 
 void node_backup_open(struct control *control, struct backup_opening *opening)
 {
@@ -644,7 +653,7 @@ void node_backup_read_cancel(struct backup_page *page)
 {
     struct backup_snapshot *cut = page->of;
     if (cut != NULL) {
-        /* What was made of it is lost: the run begins anew. */
+        /* The partial page is lost, so the client must start again at page 0. */
         (void)detach_page(cut);
         stop_stream(cut);
         buf_clear(&cut->bytes);
@@ -690,7 +699,7 @@ uint64_t node_last_backup_ms(const struct control *control)
 
 /* ---- the turn ---- */
 
-/* The first one is the one whose time is up first: pages put their cuts to the end. */
+/* The list is in order of expiry, because each use moves a snapshot to its end. */
 static void expire_snapshots(struct control *control)
 {
     struct list *link = list_first(&control->cuts->held);
@@ -739,7 +748,8 @@ bool backup_snapshots_follow_ledger(struct control *control)
         bulk_scan_request(sorter->scan, 0);
         return true;
     }
-    /* In these two states, the tick that lowers the limit could also grant the claim. */
+    /* In these two states of the ledger, the tick that lowers the sort's limit could also grant the
+     * competing claim for memory. */
     const struct memory_ledger *ledger = control->ctx->ledger;
     return ledger->draining_for == 0 || ledger->accounts[LEDGER_COMPACTION].is_draining;
 }

@@ -26,96 +26,110 @@
 #include "db/machine/key_tally.h"
 #include "node/router/router.h"
 
-/* As many as a cluster has shards: a copy of all of them begins with a cut of each. */
+/* One for each shard that a cluster can have, because a full backup first opens a snapshot of
+ * each. */
 #define BACKUP_SNAPSHOTS_MAX 4096
-/* Without being asked for anything. */
+/* A snapshot that is not used for this long is dropped. */
 #define BACKUP_LEASE_MS 60000
-/* A page has hardly more bytes, ... */
+/* A page ends at about this size. */
 #define BACKUP_PAGE_SIZE ((size_t)1024 * 1024)
-/* ... and is answered after so long, however little it has: whoever waits knows that it goes on. */
+/* A page is sent after this time, however small it is, so that the client sees progress. */
 #define BACKUP_PAGE_MS 1000
-/* Hash slots, whatever the keyspace's placement. */
+/* The number of hash slots. Backups are ordered by slot, whatever the keyspace's placement. */
 #define BACKUP_SLOT_END 16384
 
 struct node_backup {
-    uint64_t id; /* Never 0, below 2^53; another process of this node has others. */
+    uint64_t id; /* Never 0, below 2^53, and different in each process of this node. */
     group_id group;
-    raft_index index; /* It holds the effects of all entries up to here, ... */
-    raft_term term;   /* ... of this term, ... */
-    uint64_t time_ms; /* ... and no key whose time has come by then (since 1970). */
-    /* Stored times are so far ahead of the times of day that the cut gives (time_lead.h). */
+    raft_index index; /* The snapshot holds the effects of all entries up to this one. */
+    raft_term term;   /* The term of that entry. */
+    uint64_t time_ms; /* Keys that have expired by this time (ms since 1970) are left out. */
+    /* How far stored times are ahead of the wall-clock times in the snapshot's records
+     * (time_lead.h). */
     uint64_t lead_ms;
     /* The newest reshard that a Raft shard knows of, or 0, and its progress (slot_ownership.h). */
     uint64_t reshard;
     uint16_t passed;
     uint16_t frozen;
-    uint64_t size;          /* An estimate of the shard's bytes on disk; 0 = unknown. */
-    unsigned record_format; /* The newest that a key has needed, in the pages so far. */
+    uint64_t size; /* An estimate of the shard's bytes on disk; 0 = unknown. */
+    /* The newest record format that any key in the pages so far has needed. */
+    unsigned record_format;
 };
 
-/* Asking for a cut. The caller owns it and keeps it until `done` or node_backup_open_cancel. */
+/* A request for a snapshot. The caller owns it, and keeps it until `done` or
+ * node_backup_open_cancel. */
 struct backup_opening {
     group_id group;                               /* In. */
     void (*done)(struct backup_opening *opening); /* In: called once, maybe at once. */
     void *owner;                                  /* In: for the caller. */
-    /* In: the reshard that the caller knows to be under way; 0 = none, and one refuses the cut. */
+    /* In: the reshard that the caller knows to be running. With 0, a running reshard makes the
+     * request fail. */
     uint64_t reshard;
-    /* In, borrowed: NULL for a source. For a target, `passed` of each source's cut, by index. */
+    /* In, borrowed: NULL for a source shard. For a target shard, `passed` of each source's
+     * snapshot, by shard index. */
     const uint16_t *passed;
     size_t passed_count;
-    /* In: for BACKUP_ROWS only. Any Raft group has such a cut, also group 0, and during a reshard.
-     */
+    /* In: the snapshot is only for BACKUP_ROWS. That works for any Raft group, including group 0,
+     * and during a reshard. */
     bool is_of_rows;
-    /* Out. Q_OK; Q_ENOTFOUND: there is no such shard; Q_ENOTLEADER: `leader` may lead it, NODE_NONE
-     * = nobody is known to; Q_EUNAVAILABLE: no majority has confirmed that this node leads;
-     * Q_EBUSY: too many cuts are held; Q_EINVAL: `passed_count` is not the number of sources. */
+    /* Out. Q_OK, or:
+     * - Q_ENOTFOUND: there is no such shard;
+     * - Q_ENOTLEADER: `leader` is the likely leader, or NODE_NONE if none is known;
+     * - Q_EUNAVAILABLE: no majority has confirmed that this node leads;
+     * - Q_EBUSY: too many snapshots are open;
+     * - Q_EINVAL: `passed_count` is not the number of sources. */
     int result;
     node_id leader;
-    /* With Q_EUNAVAILABLE, why a leaderless shard gave no cut; else empty. Borrowed during `done`.
-     */
+    /* With Q_EUNAVAILABLE, why a leaderless shard gave no snapshot; else empty. Borrowed during
+     * `done`. */
     struct bytes reason;
     struct node_backup cut;
     /* Private. */
-    struct control *control; /* NULL = it is over. */
+    struct control *control; /* NULL = the request has ended. */
     struct node_request question;
-    struct list link;   /* Of a leaderless shard: waits until its replica here has ... */
-    struct vector seen; /* ... what its replicas have said they had. */
+    struct list link;   /* Leaderless: in the list of requests that wait for `seen`. */
+    struct vector seen; /* Leaderless: the vector that the local replica must reach. */
     uint64_t until_ms;
     uint64_t ask_at_ms;
 };
 
 void node_backup_open(struct control *control, struct backup_opening *opening);
-/* `done` will not be called, and no cut is held. */
+/* Cancels the request: `done` will not be called, and no snapshot is kept. */
 void node_backup_open_cancel(struct backup_opening *opening);
 
 enum backup_content {
-    BACKUP_RECORDS, /* All keys, and an END. */
+    BACKUP_RECORDS, /* All keys, then an END record. */
     BACKUP_ROWS,    /* The stored rows (db/archive/row_page.h), whatever the slots and times. */
-    BACKUP_DIGESTS, /* The short digest of each range, and an END. */
-    BACKUP_SLOTS    /* A SLOT for each hash slot that has keys, and an END. */
+    BACKUP_DIGESTS, /* The short digest of each range, then an END record. */
+    BACKUP_SLOTS    /* A SLOT record for each hash slot that has keys, then an END record. */
 };
 
-/* Asking for a page. As above. */
+/* A request for a page. The caller owns it, and keeps it until `done` or
+ * node_backup_read_cancel. */
 struct backup_page {
-    uint64_t cut; /* In: its id. */
+    uint64_t cut; /* In: the snapshot's id. */
     enum backup_content content;
-    /* In, the same for all pages of a run: slots [slot_from, slot_to), at most BACKUP_SLOT_END, and
-     * no keys that expire up to `alive_ms`. */
+    /* In, the same for all pages of a sequence: read the slots [slot_from, slot_to), at most
+     * BACKUP_SLOT_END, and skip keys that expire by `alive_ms`. */
     uint32_t slot_from;
     uint32_t slot_to;
     uint64_t alive_ms;
-    unsigned format; /* In, likewise: of the records (base/backup/record.h); 0 is taken for 1. */
-    /* In, for page 0, borrowed during the call: if there are any, they replace the slots. */
+    /* In, the same for all pages: record format (base/backup/record.h); 0 means 1. */
+    unsigned format;
+    /* In, for page 0, borrowed during the call: if given, these ranges are read instead of the
+     * slots. */
     const struct place_range *ranges;
     size_t range_count;
-    uint64_t number; /* In: 0 begins a run; else the one behind the last page read. */
+    uint64_t number; /* In: 0 starts a sequence; otherwise the previous page's number plus 1. */
     void (*done)(struct backup_page *page);
     void *owner;
-    /* Out. Q_OK; Q_ENOTFOUND: the cut is gone; Q_ESTALE: the run is not there yet, or is beyond it;
-     * Q_EBUSY: another page of the cut is being made; Q_EINVAL: it lacks that content; or the
-     * engine's error. */
+    /* Out. Q_OK, the engine's error, or:
+     * - Q_ENOTFOUND: the snapshot is gone;
+     * - Q_ESTALE: `number` is not the next page of the current sequence;
+     * - Q_EBUSY: another page of the snapshot is being built;
+     * - Q_EINVAL: the snapshot was not opened for that content. */
     int result;
-    struct bytes bytes; /* Out: borrowed during `done`. The last page of a run ends with its END. */
+    struct bytes bytes; /* Out: borrowed during `done`. The last page ends with the END record. */
     struct key_tally tally; /* Out: if it differs, that is the reason of Q_ECORRUPT. */
     /* Private. */
     struct backup_snapshot *of;
@@ -124,11 +138,11 @@ struct backup_page {
 void node_backup_read(struct control *control, struct backup_page *page);
 void node_backup_read_cancel(struct backup_page *page);
 
-/* The cut goes on being held. False: it is not there. */
+/* Extends the snapshot's lease. Returns false if it does not exist. */
 bool node_backup_renew(struct control *control, uint64_t id, struct node_backup *out_cut);
-/* False: it is not there. */
+/* Drops the snapshot. Returns false if it does not exist. */
 bool node_backup_close(struct control *control, uint64_t id);
-/* Held now. */
+/* The number of open snapshots. */
 size_t node_backup_count(const struct control *control);
 
 /* A client reports that it has completed a backup of the whole cluster. The time, since 1970, is
@@ -136,15 +150,16 @@ size_t node_backup_count(const struct control *control);
 void node_note_backup(struct control *control);
 uint64_t node_last_backup_ms(const struct control *control);
 
-/* ---- the node's own ---- */
+/* ---- called by the node's loop ---- */
 
-/* Ends openings that have waited, and drops cuts that nobody wants any more. */
+/* Completes or times out waiting requests, and drops snapshots whose lease has expired. */
 void backup_snapshots_turn(struct control *control);
 uint64_t backup_snapshots_deadline(const struct control *control);
-/* Call before each tick of the memory ledger. It suspends a sort whose memory is wanted, even if
- * nobody reads its cut. True: a claim that does not fit should wait for that. */
+/* Call before each tick of the memory ledger. Suspends a sort whose memory is needed elsewhere,
+ * even if no client is reading its snapshot. Returns true if a claim for memory that does not fit
+ * should wait for that. */
 bool backup_snapshots_follow_ledger(struct control *control);
-/* Answers whoever waits for a page. */
+/* Fails all pending requests, and drops all snapshots. */
 void backup_snapshots_stop(struct control *control);
 
 #endif

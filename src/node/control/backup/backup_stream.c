@@ -1,8 +1,9 @@
-/* The records of a cut, in the order of hash slots.
+/* Produces the records of a backup snapshot, in the order of hash slots.
  *
- * Keys are stored by slot and hash, elements of lists in a space of their own: one iterator goes
- * over the keys, and each list has one for its elements. A value is copied in pieces while the
- * iterator stands on it.
+ * Keys are stored by slot and hash, and the elements of collections in a separate key space. One
+ * iterator goes over the keys, and a second over the current key's elements. A large value is
+ * copied in pieces while the iterator stays on it. The work is done in slices with a budget of
+ * bytes and keys.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -14,7 +15,7 @@
 #include "node/control/backup/backup_private.h"
 #include "node/leaderless/time/time_lead.h"
 
-/* What a new iterator costs a slice: it reads a block of each level. */
+/* What a new iterator is charged in a slice's budget: it reads a block of each level. */
 #define SEEK_BYTES ((size_t)4096)
 
 /* What is left of the present slice. */
@@ -164,7 +165,7 @@ static void end_iterator(struct backup_stream *stream, struct buf *out, struct b
 
 /* ---- keys and values ---- */
 
-/* A value of the present key; its bytes follow by copy_rest. */
+/* Starts a value of the current key. copy_rest copies its bytes. */
 static void begin_value(struct backup_stream *stream,
                         struct bytes value,
                         struct buf *out,
@@ -206,7 +207,8 @@ static void begin_key(struct backup_stream *stream, const struct record *record,
     }
 }
 
-/* A collection; its elements follow by next_element. Q_OK or Q_ECORRUPT. */
+/* Starts a collection whose elements are rows; next_element reads them. Returns Q_OK or
+ * Q_ECORRUPT. */
 static int begin_elements(struct backup_stream *stream,
                           uint8_t tag,
                           struct record *record,
@@ -232,7 +234,7 @@ static int begin_elements(struct backup_stream *stream,
     return Q_OK;
 }
 
-/* A collection that is a tree; its values follow by next_entry. Q_OK or Q_ECORRUPT. */
+/* Starts a collection that is a tree; next_entry reads its values. Returns Q_OK or Q_ECORRUPT. */
 static int begin_tree(struct backup_stream *stream,
                       uint8_t tag,
                       struct record *record,
@@ -294,7 +296,7 @@ static int begin_chunked(struct backup_stream *stream,
     return err;
 }
 
-/* A value that merges; its contents follow by next_part. Q_OK or Q_ECORRUPT. */
+/* Starts a CRDT; next_part reads its contents. Returns Q_OK or Q_ECORRUPT. */
 static int begin_merged(struct backup_stream *stream,
                         struct record *record,
                         struct reader *contents,
@@ -324,7 +326,8 @@ static void next_part(struct backup_stream *stream, struct buf *out, struct budg
     stream->is_in_parts = false;
 }
 
-/* A merged value is judged by its cells: in a row of 0.1.0 a sibling may outlive the header. */
+/* Whether the key has expired. A CRDT expires by its entries instead: in a row written by 0.1.0, a
+ * sibling may outlive the header's expiry. */
 static bool is_gone(const struct backup_stream *stream, const struct value_header *header)
 {
     return !value_is_merged(header->type) && header->expires_ms != 0 &&
@@ -411,11 +414,11 @@ static int next_element(struct backup_stream *stream, struct buf *out, struct bu
         stream->elements = NULL;
         return Q_OK;
     }
-    /* A row of fields may have several. */
+    /* One row may hold several elements. */
     if (reader_left(&stream->members) == 0) {
         if (!ops->iterator_next(stream->elements)) {
             const int err = ops->iterator_error(stream->elements);
-            return err == Q_OK ? Q_ECORRUPT : err; /* One is missing. */
+            return err == Q_OK ? Q_ECORRUPT : err; /* An element is missing. */
         }
         stream->members = reader_of(ops->iterator_value(stream->elements));
     }
@@ -455,7 +458,8 @@ int backup_stream_slice(struct backup_stream *stream, struct buf *out)
 
 void backup_stream_suspend_sort(struct backup_stream *stream)
 {
-    /* The unsent part of a value is borrowed from the reader's pages, or from `scratch`. */
+    /* The unsent part of a value points into the reader's pages or into `scratch`, so copy it
+     * first. */
     struct buf rest = {0};
     buf_append(&rest, stream->rest);
     buf_deinit(&stream->scratch);

@@ -1,3 +1,6 @@
+/* Reads a whole collection (a tree of pages) in entry order. If its pages are scattered on disk,
+ * they are first sorted into buckets in a temporary file, the spool (collection_reader.h). A rank
+ * is an entry's position. */
 #include "node/control/backup/collection_reader.h"
 
 #include "base/err.h"
@@ -9,16 +12,17 @@
 #include "db/types/type.h"
 #include "node/control/backup/page_spool.h"
 
-/* What the engine reads for one row. */
+/* Bytes that the engine reads to fetch one row. */
 #define BLOCK_SIZE ((size_t)4096)
 /* Pages whose numbers differ by at most this much probably share a block. */
 #define NEAR_PAGES 4
-/* After so many pages, the reader decides again whether to sort. */
+/* The reader decides again whether to sort after each sample of this many pages. */
 #define SAMPLE_PAGES 32
-/* Sorting reads the data 2.3 times, so it pays only if the blocks exceed this factor. */
+/* Sorting reads the data 2.3 times, so it pays only if direct reads fetch more than this multiple
+ * of the data. */
 #define SCATTER_FACTOR_MIN 3
-/* Inner pages stay loaded until their collection is closed, so it is reopened after so many reads.
- */
+/* Inner pages stay loaded until their collection is closed, so the collection is reopened after
+ * this many reads. */
 #define REOPEN_PAGES     1024
 #define BUCKET_PAGES_MAX 4096
 #define CHUNK_SIZE_MAX   ((size_t)256 * 1024)
@@ -34,7 +38,7 @@ enum phase {
     PHASE_DIRECT
 };
 
-/* The reads since `rank`. */
+/* Statistics of the page reads since `rank`. */
 struct sample {
     uint64_t rank;
     uint64_t page_count;
@@ -44,13 +48,13 @@ struct sample {
 
 /* How far the leaves of one tree have been assigned to buckets. */
 struct listing {
-    struct tree *tree; /* NULL = it has ended. */
+    struct tree *tree; /* NULL = all its leaves are assigned. */
     uint64_t rank;
     struct buf key; /* Owned: the last_key of the last list. */
 };
 
 struct collection_reader {
-    struct engine engine; /* First, so that a struct engine is a struct collection_reader. */
+    struct engine engine; /* Must be first: get_page casts the engine to the reader. */
     struct engine_ops ops;
     struct engine *source;
     group_id group;
@@ -59,18 +63,18 @@ struct collection_reader {
     const struct sort_limits *limits;
     struct sort_memory memory;
     struct collection collection; /* Reads through `engine`. */
-    uint64_t opened_pages;        /* Read since it was opened. */
+    uint64_t opened_pages;        /* Pages read since the collection was opened. */
     enum phase phase;
     struct sample sample;
-    uint64_t recent[2]; /* The last pages that were read; two trees may take turns. */
+    uint64_t recent[2]; /* The last two pages read; two trees may alternate. */
     struct listing entries;
-    struct listing times;     /* The expiry times of a hash's fields, which are read beside them. */
+    struct listing times;     /* The tree of a hash's field expiry times, read alongside. */
     uint16_t *buckets;        /* Owned: by page number, its bucket plus 1, or 0. */
-    uint64_t *end_ranks;      /* Owned: by bucket, the rank behind its entries. */
-    size_t bucket_count;      /* Of those that are complete. */
-    size_t bucket_pages;      /* In the one that is being listed. */
-    uint64_t next_number;     /* To be spooled. */
-    size_t next_bucket;       /* To be loaded. */
+    uint64_t *end_ranks;      /* Owned: by bucket, the rank after its last entry. */
+    size_t bucket_count;      /* Completed buckets. */
+    size_t bucket_pages;      /* Pages in the bucket being listed. */
+    uint64_t next_number;     /* Next page to spool. */
+    size_t next_bucket;       /* Next bucket to load. */
     struct page_spool *spool; /* Owned. */
 };
 
@@ -104,7 +108,7 @@ static int get_page(struct engine *engine, struct bytes key, struct engine_value
 static void reopen_collection(struct collection_reader *reader)
 {
     if (reader->collection.err == Q_OK) {
-        (void)collection_close(&reader->collection); /* It has no error. */
+        (void)collection_close(&reader->collection); /* The collection has no error. */
         collection_open_stored(&reader->collection, &reader->engine, NULL, reader->group,
                                reader->contents);
         reader->opened_pages = 0;
@@ -193,7 +197,8 @@ static void begin_spooling(struct collection_reader *reader)
     }
 }
 
-/* Assigns the leaves of one parent, in the tree that is behind the other by its keys. */
+/* Assigns the leaves of one parent page to the current bucket. Of the two trees, it takes the one
+ * whose last listed key is lower. */
 static void list_leaves(struct collection_reader *reader)
 {
     const bool is_times_turn =
@@ -259,7 +264,7 @@ static size_t spool_page(struct collection_reader *reader)
 /* Returns the bytes that it has read. */
 static size_t load_bucket(struct collection_reader *reader, uint64_t rank)
 {
-    reopen_collection(reader); /* Its pages borrow from the last bucket. */
+    reopen_collection(reader); /* Its pages point into the previous bucket. */
     while (reader->next_bucket < reader->bucket_count &&
            reader->end_ranks[reader->next_bucket] <= rank) {
         reader->next_bucket++;
@@ -279,7 +284,7 @@ struct collection_reader *collection_reader_new(struct engine *engine,
 {
     struct collection_reader *reader = heap_alloc(sizeof *reader);
     reader->engine.ops = &reader->ops;
-    /* A spooled page has no pin, which every engine accepts. */
+    /* A spooled page has no pin, which every engine's value_release accepts. */
     reader->ops = (struct engine_ops){.get = get_page, .value_release = engine->ops->value_release};
     reader->source = engine;
     reader->group = group;
@@ -317,7 +322,7 @@ struct sort_memory collection_reader_memory(const struct collection_reader *read
 void collection_reader_suspend(struct collection_reader *reader)
 {
     if (reader->spool != NULL) {
-        reopen_collection(reader); /* Its pages borrow from the loaded bucket. */
+        reopen_collection(reader); /* Its pages point into the loaded bucket. */
         page_spool_shrink(reader->spool);
         reader->next_bucket = 0;
     }

@@ -18,10 +18,10 @@
 #include "db/collection/collection.h"
 #include "store/file.h"
 
-/* Zeroed: nothing is sorted. The owner may change the numbers between two calls. */
+/* Limits on sorting; zeroed = never sort. The owner may change the numbers between calls. */
 struct sort_limits {
     struct files *files; /* Borrowed: where the spool goes. */
-    uint64_t size_min;   /* Of a collection that is worth sorting. */
+    uint64_t size_min;   /* Smallest collection that is worth sorting. */
     uint64_t memory_max; /* The most that a new sort asks for. */
     uint64_t disk_max;
     uint64_t reserved; /* The memory that the owner has granted. */
@@ -29,26 +29,27 @@ struct sort_limits {
 
 struct collection_reader;
 
-/* `contents` are those of the key's row, and are borrowed like `engine` and `limits`. `tag` is
- * its type. The caller owns the result. */
+/* `contents` is the value in the key's row, and `tag` its type. `contents`, `engine` and `limits`
+ * are borrowed. The caller owns the result. */
 struct collection_reader *collection_reader_new(struct engine *engine,
                                                 group_id group,
                                                 uint8_t tag,
                                                 struct bytes contents,
                                                 const struct sort_limits *limits);
 void collection_reader_free(struct collection_reader *reader);
-/* It has the first error, also of collection_reader_prepare. */
+/* Returns the collection. Its `err` holds the first error, including those of
+ * collection_reader_prepare. */
 struct collection *collection_reader_collection(struct collection_reader *reader);
 
 struct sort_memory {
-    uint64_t wanted; /* The sort goes on only if so much is reserved; 0 = there is no sort. */
+    uint64_t wanted; /* The sort continues only while this much is reserved; 0 = no sort. */
     uint64_t held;
 };
 
 /* `reader` may be NULL. */
 struct sort_memory collection_reader_memory(const struct collection_reader *reader);
-/* Suspends the sort without reading an entry. It writes to the spool, and invalidates entries that
- * were lent. */
+/* Suspends the sort without reading an entry. Writes to the spool, and invalidates pointers to
+ * entries read earlier. */
 void collection_reader_suspend(struct collection_reader *reader);
 
 /* What a call of collection_reader_prepare has read, in bytes. */
@@ -58,8 +59,9 @@ struct sort_step {
     bool wants_memory; /* A sort is about to begin: reserve its memory before the next call. */
 };
 
-/* Call it before each entry, with ranks that never fall. It invalidates entries that were lent.
- * False: it has done one step of sorting, and must be called again. */
+/* Call before reading each entry, with its rank (position), which must never decrease. Invalidates
+ * pointers to entries read earlier. Returns false if it has done one step of sorting, and must be
+ * called again. */
 bool collection_reader_prepare(struct collection_reader *reader,
                                uint64_t rank,
                                struct sort_step *out_step);

@@ -1,7 +1,8 @@
-/* The record of one merged leaderless value (core/leaderless/crdt/crdt.h), element by element.
+/* Converts one leaderless CRDT value (core/leaderless/crdt/crdt.h) to a backup record, element by
+ * element.
  *
- * A record holds what clients can read, now or later, and no history: counts are added to the
- * string that they belong to, and deletions are left out.
+ * A record holds what clients can read, now or later, and no history: increments are added to the
+ * string that they belong to, and tombstones are left out.
  */
 #ifndef Q_NODE_CONTROL_BACKUP_CRDT_EXPORT_H
 #define Q_NODE_CONTROL_BACKUP_CRDT_EXPORT_H
@@ -14,10 +15,10 @@ struct crdt_export {
     struct crdt crdt;
     struct crdt_view view;
     hlc_time now;
-    uint64_t lead_ms; /* Taken off expiry times (leaderless/time/time_lead.h). */
+    uint64_t lead_ms; /* Subtracted from expiry times (leaderless/time/time_lead.h). */
     struct record_shape shape;
     enum record_kind kind;
-    /* The walk over parts: one pass over the cells for each kind. */
+    /* Position in the value: there is one pass over the CRDT entries for each kind. */
     size_t pass;
     struct reader rest;
     size_t strings_seen;
@@ -29,7 +30,8 @@ struct crdt_export {
     char number[24];
 };
 
-/* Sets kind, count and expiry time of `head`. False when nothing of the value is left at `now`. */
+/* Sets the kind, count and expiry time of `head`. Returns false if nothing of the value is live at
+ * `now`. */
 bool crdt_export_begin(struct crdt_export *merged,
                        const struct crdt *crdt,
                        hlc_time now,

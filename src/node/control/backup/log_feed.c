@@ -9,13 +9,13 @@
 #include "node/links/cluster_clock.h"
 #include "node/raft/log/log_sender.h"
 
-/* A read begins no further scan after so long. */
+/* A read starts no further disk scan after this long. */
 #define SCANNING_MS 500
-/* A page takes at most this part of a memory budget. */
+/* A page takes at most 1/BUDGET_PART of the node's memory limit. */
 #define BUDGET_PART 128
 
 struct job {
-    struct log_read *read; /* Borrowed; NULL = it is over, and only its cursors are kept. */
+    struct log_read *read; /* Borrowed; NULL = the read has ended, and only its cursors are kept. */
     struct feed_page page;
     uint64_t began_at_ms;
     bool wants_scan;
@@ -26,7 +26,7 @@ struct log_feed {
     struct job jobs[LOG_READS_MAX];
     uint64_t last_id;
     struct wal_scan scan; /* Running if it has cursors, which are owned. */
-    struct job *scanning; /* Whose scan that is; NULL = it was cancelled. */
+    struct job *scanning; /* The job that the scan is for; NULL = it was cancelled. */
 };
 
 static void free_page(struct feed_page *page)
@@ -41,8 +41,8 @@ static void free_page(struct feed_page *page)
 
 /* ---- the disk ---- */
 
-/* The index knows only where a group's entries begin in a segment. Without the places at which
- * earlier reads ended, each page would scan the segment from there. */
+/* Reuses the cursors of an earlier read. The log's index knows only where a group's entries begin
+ * in a segment, so each page would otherwise scan the segment from there. */
 static void inherit_cursors(struct feed_page *page, const struct feed_page *earlier)
 {
     size_t place = 0;
@@ -151,7 +151,7 @@ static size_t page_size_of(const struct node_context *ctx)
     return (size_t)min_nonzero(ctx->shared.memory.limit / BUDGET_PART, usual);
 }
 
-/* The free job that began first, or with `is_free` false, the first that wants a scan. */
+/* Returns the oldest free job or, if `is_free` is false, the oldest job that wants a scan. */
 static struct job *oldest_job(struct log_feed *feed, bool is_free)
 {
     struct job *found = NULL;

@@ -19,12 +19,12 @@ struct log_read {
     void *owner;
 };
 
-/* `request` is copied (db/archive/log_page.h). Needs cluster version 4. Q_OK; or, without a call of
- * `done`, Q_EPROTO, or Q_EBUSY if too many reads are under way. */
+/* Starts a read. `request` is copied (db/archive/log_page.h). Needs cluster version 4. Returns
+ * Q_OK, or without calling `done` Q_EPROTO, or Q_EBUSY if too many reads are running. */
 int node_log_read(struct control *control, struct log_read *read, struct bytes request);
 void node_log_read_cancel(struct control *control, const struct log_read *read);
 
-/* PEER_TERMS. */
+/* Handles a PEER_TERMS message. */
 void log_feed_receive(struct control *control, node_id from, struct reader *r);
 void log_feed_turn(struct control *control);
 uint64_t log_feed_deadline(const struct control *control);

@@ -8,21 +8,22 @@
 #include "node/links/upgrade.h"
 #include "node/raft/log/log_tails.h"
 
-/* A page with more from disk gets nothing from memory: an entry can have 36 MiB, and archivers
- * refuse an answer above 64 MiB. */
+/* A page with more bytes than this from disk gets nothing from memory, because an entry can have 36
+ * MiB and archivers refuse an answer above 64 MiB. */
 #define SHARED_SIZE_MAX ((size_t)20 * 1024 * 1024)
 
-/* What this node has of a group. */
+/* What this node has of a group's log: a replica, or the tail left by a deleted replica. */
 struct holding {
     const struct replica *replica;
     const struct log_tail *tail;
     bool is_removed;
-    raft_index last;      /* The last entry that may be served, ... */
-    raft_index disk_last; /* ... and the last of those that is not in memory. */
+    raft_index last;      /* The last entry that may be served. */
+    raft_index disk_last; /* The last servable entry that is not in memory. */
     bool is_diverged;
 };
 
-/* A replica that was added again may have promised more than its own log holds. */
+/* Whether the log holds the tail's last acknowledged entry. A replica that was deleted and added
+ * again may have acknowledged more than its own log holds. */
 static bool has_last_entry(struct wal *wal, const struct log_tail *tail)
 {
     return wal_history_term(wal, tail->group, tail->state.promised_index) ==
@@ -73,9 +74,9 @@ bool feed_item_aim(const struct control *control, struct feed_item *item)
            seek_cursor(control, item, holding.disk_last);
 }
 
-/* The group that is served first. Large entries fill a page before the last groups have their turn,
- * so the golden ratio spreads the start evenly over the reads, even if several archivers alternate.
- */
+/* Returns the index of the group that is served first. Large entries can fill a page before the
+ * last groups are reached, so multiplying by the golden ratio spreads the start evenly over the
+ * reads, even if several archivers alternate. */
 static size_t first_place(const struct feed_page *page)
 {
     const uint64_t fraction = (page->check.id * UINT64_C(0x9e3779b97f4a7c15)) >> 32;
@@ -198,8 +199,8 @@ static void write_section(const struct control *control,
     log_section_write(out, &section);
 }
 
-/* Only a result that a majority shares is passed on: the leader's own state may be the wrong one.
- */
+/* Appends the group's last state checksum, but only if a majority shares it: the leader's own state
+ * may be the wrong one. */
 static void write_checksum(const struct control *control, group_id group, struct buf *out)
 {
     const struct replica *replica = groups_replica(control->groups, group);
@@ -221,7 +222,8 @@ void feed_page_write(const struct control *control, struct feed_page *page, stru
     for (size_t i = 0; i < page->count; i++) {
         page->items[i].memory_end = page->items[i].disk_end;
     }
-    /* The last entry from disk may have gone beyond the disk's part, but takes none of the rest. */
+    /* The last entry from disk may overrun the disk's part of the page. It does not reduce the part
+     * for entries from memory. */
     if (page->size > feed_page_disk_size(page) && page->size <= SHARED_SIZE_MAX) {
         page->size = feed_page_disk_size(page);
     }

@@ -1,5 +1,6 @@
-/* The file is a sequence of chunks, each with pages of one bucket: a link to the bucket's previous
- * chunk, and for each page its number u32, its size u32 and its bytes. */
+/* A temporary file that sorts a collection's pages into buckets (page_spool.h). The file is a
+ * sequence of chunks, each with pages of one bucket: a link to the bucket's previous chunk, and for
+ * each page its number u32, its size u32 and its bytes. */
 #include "node/control/backup/page_spool.h"
 
 #include "base/check.h"
@@ -15,14 +16,14 @@
 
 struct chunk_link {
     uint64_t offset;
-    uint64_t size; /* With the chunk's own link; 0 = there is no chunk. */
+    uint64_t size; /* Including the chunk's own link; 0 = there is no chunk. */
     uint64_t checksum;
 };
 
 struct bucket {
     struct chunk_link last;
-    size_t size;        /* Of all its pages, with their heads. */
-    size_t buffer_size; /* Of those of them that are not written yet. */
+    size_t size;        /* Bytes of all its pages, with their headers. */
+    size_t buffer_size; /* The part of `size` that is not written yet. */
     size_t page_count;
 };
 
@@ -40,7 +41,7 @@ struct page_spool {
     size_t chunk_size;
     uint8_t *buffers;          /* Owned: the next chunk of each bucket; NULL = all are empty. */
     uint8_t *loaded;           /* Owned. */
-    struct loaded_page *pages; /* Owned: those in `loaded`, by number. */
+    struct loaded_page *pages; /* Owned: the pages in `loaded`, sorted by number. */
     size_t page_count;
     size_t bucket_count;
     struct bucket buckets[];

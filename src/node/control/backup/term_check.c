@@ -18,7 +18,7 @@ struct term_claim {
     node_id agreed[REPLICAS_MAX];
 };
 
-/* The group's Raft state, if it takes part in that term. */
+/* Returns the group's Raft state if the local replica is active and in `term`, else NULL. */
 static const struct raft *raft_in_term(const struct control *control,
                                        group_id group,
                                        raft_term term)

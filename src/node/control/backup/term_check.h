@@ -1,4 +1,4 @@
-/* Confirms this node's leadership of many groups at once, without waking those that are quiet.
+/* Confirms this node's leadership of many groups at once, without waking quiesced groups.
  *
  * As in ReadIndex, a leader whose quorum is still in its term after the check began had not been
  * replaced by then. Each peer gets one PEER_TERMS (docs/formats/log-feed.md), and answers from its
@@ -17,19 +17,21 @@ struct term_check {
     size_t open_count; /* Groups that this node leads, and that are not confirmed yet. */
 };
 
-/* Asks about those groups of `positions` that this node leads. `id` is new in this process. */
+/* Asks the peers about the groups in `positions` that this node leads. `id` must be unique in this
+ * process. */
 void term_check_begin(struct term_check *check,
                       struct control *control,
                       uint64_t id,
                       const struct log_positions *positions);
 void term_check_deinit(struct term_check *check);
-/* Whether the commit index of the group at that place of the positions covers every write that was
- * acknowledged before the check began. */
+/* Whether the commit index of the group at index `place` of the positions covers every write that
+ * was acknowledged before the check began. */
 bool term_check_confirms(const struct term_check *check,
                          const struct control *control,
                          size_t place);
 
-/* Answers a question, and returns 0. Of an answer it returns the id, for term_check_count. */
+/* Handles a PEER_TERMS. For a question, sends the answer and returns 0. For an answer, returns the
+ * id of the check to pass to term_check_count. */
 uint64_t term_check_receive(struct control *control, node_id from, struct reader *r);
 void term_check_count(struct term_check *check,
                       const struct control *control,

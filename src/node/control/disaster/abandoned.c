@@ -32,7 +32,7 @@ int abandoned_check(struct files *files, char *error, size_t error_size)
     uint16_t version = 0;
     int err = whole_file_load(&kind, files, &reason, &version);
     if (err == Q_OK || err == Q_ECORRUPT) {
-        /* A damaged mark still counts. */
+        /* A damaged marker still counts. */
         const struct bytes text = err == Q_OK
                                       ? buf_bytes(&reason)
                                       : bytes_of_text("this node was given up: its data directory "

@@ -1,3 +1,5 @@
+/* Remembers the nodes that a disaster recovery has left out, and tells them to stop if they come
+ * back (excluded_nodes.h). */
 #include "node/control/disaster/excluded_nodes.h"
 
 #include "base/check.h"
@@ -16,15 +18,15 @@
 
 #include <stdio.h>
 
-/* The newest ones are remembered. */
+/* Only the most recently excluded nodes are remembered. */
 #define LOST_MAX CLUSTER_NODES_MAX
 /* cluster id u64, id u32, nonce u64, address u16 size and text */
 #define LOST_SIZE_MAX (22 + CLUSTER_ADDRESS_SIZE_MAX)
 #define TELL_AGAIN_MS 1000
 
-/* A node that was left behind. */
+/* A node that a disaster recovery has left out. */
 struct excluded_node {
-    uint64_t cluster_id; /* That it belongs to, and belongs to still. */
+    uint64_t cluster_id; /* The former cluster, to which the node still belongs. */
     node_id id;
     uint64_t nonce;
     struct cluster_address address;
@@ -112,9 +114,10 @@ int excluded_nodes_store(struct files *files, const struct recover_plan *plan)
     struct excluded_nodes *rescued = heap_alloc(sizeof *rescued);
     int err = load_file(files, rescued);
     if (err == Q_ECORRUPT) {
-        *rescued = (struct excluded_nodes){0}; /* Nothing that matters now. */
+        *rescued = (struct excluded_nodes){0}; /* A corrupt list is replaced. */
     }
-    /* The cluster that removed this node lives on, and its members must not be told to stop. */
+    /* If this node was removed from its cluster, that cluster lives on, and its members must not be
+     * told to stop. */
     struct removal removal;
     const bool was_removed = removal_is_pending(files, &removal);
     for (size_t i = 0; i < plan->old_map->node_count && !was_removed; i++) {
@@ -139,9 +142,9 @@ int excluded_nodes_store(struct files *files, const struct recover_plan *plan)
     return err == Q_OK ? abandoned_clear(files) : err;
 }
 
-/* ---- a start ---- */
+/* ---- startup ---- */
 
-/* Q_OK when no recovery is under way here. */
+/* Returns Q_OK if no disaster recovery is in progress on this directory. */
 static int expect_no_order(struct files *files, char *error, size_t error_size)
 {
     struct file *file = NULL;
@@ -164,7 +167,7 @@ static int expect_no_order(struct files *files, char *error, size_t error_size)
 int excluded_nodes_load(struct control *control, char *error, size_t error_size)
 {
     if (control->ctx->options.is_in_jar) {
-        return Q_OK; /* It is a recovery that has started it. */
+        return Q_OK; /* An offline node, as in disaster recovery, skips these checks. */
     }
     int refused = expect_no_order(control->ctx->files, error, error_size);
     if (refused == Q_OK) {
@@ -176,7 +179,8 @@ int excluded_nodes_load(struct control *control, char *error, size_t error_size)
     struct excluded_nodes *rescued = heap_alloc(sizeof *rescued);
     const int err = load_file(control->ctx->files, rescued);
     if (err != Q_OK) {
-        heap_free(rescued); /* It is for others: this node can do without. */
+        /* The list is only for stopping others; this node can start without it. */
+        heap_free(rescued);
         if (err != Q_ENOTFOUND) {
             log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"",
                       EXCLUDED_NODES_PATH, err_text(err));
@@ -193,7 +197,7 @@ void excluded_nodes_free(struct control *control)
     control->rescued = NULL;
 }
 
-/* ---- those who come back ---- */
+/* ---- excluded nodes that come back ---- */
 
 static void send_notice(struct control *control, const struct excluded_node *lost)
 {
@@ -234,7 +238,7 @@ void excluded_nodes_dismiss(struct control *control,
 {
     for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
         if (control->rescued->lost[i].nonce == nonce) {
-            return; /* excluded_nodes_on_message tells it. */
+            return; /* excluded_nodes_on_message notifies this node. */
         }
     }
     const struct excluded_node lost = {
@@ -259,7 +263,8 @@ void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id
 {
     struct join_answer answer;
     join_answer_read(r, &answer);
-    /* Its own cluster refuses wishes in the same words; they are no reason to stop. */
+    /* The node's own cluster uses the same message to refuse join requests, which is no reason to
+     * stop. */
     if (!r->failed && answer.nonce == ctx->identity.nonce && cluster_id != 0 &&
         cluster_id != node_cluster_id(ctx)) {
         if (!ctx->has_split_brain) {

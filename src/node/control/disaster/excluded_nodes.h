@@ -1,4 +1,4 @@
-/* Fences the nodes that a disaster recovery (recover.h) has left out.
+/* Stops the nodes that a disaster recovery (recover.h) has left out.
  *
  * Those nodes may come back with intact disks. Ignoring them is not enough: a majority of them
  * would go on serving as the old cluster. So a recovered node remembers its former cluster, and
@@ -16,27 +16,29 @@
 #define EXCLUDED_NODES_PATH     "recovered"
 #define EXCLUDED_NODES_PATH_NEW "recovered.new"
 
-struct excluded_nodes; /* Owned by the node; NULL = its directory has never been recovered. */
+struct excluded_nodes; /* Owned by the node; NULL = no disaster recovery has run here. */
 
-/* Adds the nodes that the plan leaves behind to those that the directory knows. Durable when it
+/* Adds the nodes that the plan leaves out to the directory's list. The list is durable when this
  * returns Q_OK. */
 int excluded_nodes_store(struct files *files, const struct recover_plan *plan);
-/* At a start: Q_EINVAL with a text when a recovery has begun here and not ended; Q_EGONE likewise
- * when the directory was abandoned (node/control/disaster/abandoned.h). */
+/* Loads the list at startup. Returns Q_EINVAL if a disaster recovery has begun here and not
+ * finished, and Q_EGONE if the directory was abandoned (node/control/disaster/abandoned.h), each
+ * with a message in `error`. */
 int excluded_nodes_load(struct control *control, char *error, size_t error_size);
 void excluded_nodes_free(struct control *control);
 
-/* A message came from a node of another cluster. */
+/* Call when a message arrives from a node of another cluster. */
 void excluded_nodes_on_message(struct control *control, node_id from, uint64_t cluster_id);
-/* Tells the directory with that nonce, a member of a cluster that this one was recovered from, that
- * it was abandoned. For nodes that this directory has no record of. */
+/* Tells the node with that nonce, a member of the cluster that this one was recovered from, that it
+ * was given up. For nodes that are not in this directory's list. */
 void excluded_nodes_dismiss(struct control *control,
                             node_id from,
                             uint64_t nonce,
                             const struct known_cluster *former);
-/* The cluster of each node that was left behind, by place from 0; then 0. */
+/* Returns the former cluster of the excluded node at index `place`, or 0 past the last one. */
 uint64_t excluded_nodes_cluster_at(const struct control *control, size_t place);
-/* The other side: a node of another cluster says something to this one, which is a member. */
+/* On the excluded node: handles a notice from another cluster, and stops if it names this node's
+ * directory. */
 void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id, struct reader *r);
 
 #endif

@@ -2,20 +2,20 @@
  *
  * Raft cannot change its membership without a majority, and forcing a change on running nodes could
  * leave two clusters with one identity. So recovery is offline, and gives the cluster a new id
- * (docs/internals/recover.md, decision 0021):
- *
+ * (docs/internals/recover.md, decision 0021). It has three steps:
  *   survey   reports what one directory holds of each group. It uses the ordinary startup code,
  *            without a clock, peers or writes.
  *   plan     a pure function of all surveys: whether each group can still elect a leader, or else
  *            which log is the most up to date; and a map without the nodes that were not surveyed.
  *   apply    makes one directory a member of the new cluster.
  *
- * A group without a majority goes on from one replica: its log gets one more entry, a configuration
- * in which that replica votes alone, in a later term than any survivor knows. What was in the log
- * stays, whether it was committed or not. By Raft's order of logs the best survivor holds all that
- * any of them knows to be committed, so the others can keep what they have and follow as learners.
+ * A group without a majority continues from one replica. That replica's log gets one more entry: a
+ * configuration in which it is the only voter, in a later term than any survivor knows. Earlier
+ * entries stay, committed or not. The most up-to-date surviving log holds every entry that any
+ * survivor knows to be committed, so the other survivors can keep their logs and follow as
+ * learners.
  *
- * Group 0 begins anew with the plan's map, as it does when a cluster is founded.
+ * Group 0 starts afresh with the plan's map, as when a cluster is founded.
  */
 #ifndef Q_NODE_CONTROL_DISASTER_RECOVER_H
 #define Q_NODE_CONTROL_DISASTER_RECOVER_H
@@ -28,53 +28,55 @@
 #include "store/engine.h"
 #include "store/file.h"
 
-/* While it is there a plan is being applied, and no node starts on the directory. */
+/* While this file exists, a plan is being applied, and no node starts on the directory. */
 #define RECOVER_ORDER_PATH     "recovering"
 #define RECOVER_ORDER_PATH_NEW "recovering.new"
-/* The identity and the map of before are kept below it; the old cluster's id is the rest of it. */
+/* Name under which the previous identity and map are kept, formatted with the old cluster's id. */
 #define RECOVER_KEPT_FORMAT "before-%016llx"
 
 /* A data directory that no node runs on. Borrowed. */
 struct recover_disk {
     struct files *files;
     struct engine *engine;
-    uint64_t wal_segment_size; /* Of what is appended; 0 = the default. */
+    uint64_t wal_segment_size; /* For segments written by the recovery; 0 = the default. */
 };
 
 /* What a directory holds of a group. */
 struct recover_row {
     group_id group;
     raft_term term;
-    raft_term last_term; /* Of the last entry ... */
+    raft_term last_term; /* Term of the last entry. */
     raft_index last_index;
-    uint64_t last_ms; /* ... and its time, in ms since 1970. */
+    uint64_t last_ms; /* Time of the last entry, in ms since 1970. */
     /* Committed for certain, as far as this log and state can tell. */
     raft_index committed_index;
     uint64_t committed_ms;
     bool is_fenced; /* Its state is wrong: it is quarantined, or fails the count of its keys. */
-    bool is_behind; /* An earlier replica here had promised more than this one has. */
-    struct raft_configuration members; /* In force by this log. */
+    bool is_behind; /* An earlier replica on this node acknowledged more than this one has. */
+    struct raft_configuration members; /* The configuration in force by this log. */
     /* The count of its keys. These two are not part of a survey's bytes. */
     struct key_tally tally;
     int scan_error;
 };
 
-/* What it holds of a leaderless shard. */
+/* What a directory holds of a leaderless shard. */
 struct recover_leaderless {
     group_id group;
-    bool is_whole;         /* It has had all there was once, ... */
-    uint64_t filled;       /* ... or before that seal: cluster_keyspace.filled. */
-    raft_index last_index; /* Of its own log, which is nobody else's. */
-    uint64_t last_ms;      /* The newest write in it, in ms since 1970; 0 = none. */
+    bool is_whole;         /* The replica has been filled with the complete state. */
+    uint64_t filled;       /* In a reshard: filled up to this seal (cluster_keyspace.filled). */
+    raft_index last_index; /* In the replica's own log; not comparable with other replicas. */
+    uint64_t last_ms;      /* Time of its newest write, in ms since 1970; 0 = none. */
 };
 
 struct recover_survey {
     node_id self;
-    bool is_removed; /* It holds data set aside (map/removal.h), and is recovered alone. */
+    bool is_removed; /* A removed node's set-aside data (map/removal.h); recovered alone. */
     uint64_t nonce;
     uint64_t cluster_id;
-    struct cluster_map *map; /* Owned. The newest that the node has acted on: it was committed. */
-    /* Owned. What all of its log of group 0 leads to, committed or not; NULL = it has none. */
+    /* Owned. The newest map that the node has acted on, which was committed. */
+    struct cluster_map *map;
+    /* Owned. The map after its whole log of group 0, committed or not; NULL = it has no such
+     * log. */
     struct cluster_map *root_map;
     struct recover_row *rows; /* Owned. Sorted by group. */
     size_t row_count;
@@ -82,9 +84,9 @@ struct recover_survey {
     size_t leaderless_count;
 };
 
-/* Looks at a directory and writes nothing into its files. The engine must be one that nobody else
- * needs, such as a branch, or one that was opened for reading. Q_OK; Q_ENOTFOUND: it belongs to no
- * cluster; or why no node would start on it, with its text. */
+/* Surveys a directory without writing to its files. The engine must not be shared: use a branch, or
+ * one opened read-only. Returns Q_OK, Q_ENOTFOUND if the directory belongs to no cluster, or the
+ * error and message with which a node would refuse to start on it. */
 int recover_survey_take(const struct recover_disk *disk,
                         struct recover_survey *out_survey,
                         char *error,
@@ -92,63 +94,64 @@ int recover_survey_take(const struct recover_disk *disk,
 void recover_survey_deinit(struct recover_survey *survey);
 /* NULL when the directory has no replica of the group. */
 const struct recover_row *recover_survey_row(const struct recover_survey *survey, group_id group);
-/* NULL when it has no replica of the leaderless shard. */
+/* NULL when the directory has no replica of the leaderless shard. */
 const struct recover_leaderless *recover_survey_leaderless(const struct recover_survey *survey,
                                                            group_id group);
 
 /* docs/formats/recover.md has the bytes. */
 void recover_survey_write(const struct recover_survey *survey, struct buf *out);
-/* Q_OK; Q_ECORRUPT, and nothing is owned. */
+/* Returns Q_OK, or Q_ECORRUPT with nothing to free. */
 int recover_survey_read(struct bytes in, struct recover_survey *out_survey);
 
 enum recover_fate {
-    /* The survivors can elect a leader: all that was acknowledged is there. Of a leaderless shard:
-     * they are a quorum, and have all that was acknowledged by one. */
+    /* The survivors can elect a leader, so no acknowledged write is lost. For a leaderless shard:
+     * they are a quorum, and have every write that a quorum acknowledged. */
     RECOVER_WHOLE,
-    RECOVER_FORCED, /* They cannot: it goes on from `source`. */
-    RECOVER_EMPTY   /* No survivor has it: all of it is lost, and it begins empty at `source`. */
+    RECOVER_FORCED, /* The survivors have no quorum; the group continues from `source`. */
+    RECOVER_EMPTY   /* No survivor has the group, so it restarts empty at `source`. */
 };
 
 struct recover_group {
     group_id group;
     enum recover_fate fate;
     node_id source;
-    raft_term term; /* FORCED: of the entry that makes the source its only voter. */
-    /* Committed for certain, by what all survivors know; later entries are there as far as the
-     * source holds them. */
+    raft_term term; /* FORCED: term of the entry that makes the source the only voter. */
+    /* The index that is certainly committed, by what the survivors know. Later entries survive if
+     * the source has them. */
     raft_index certain_index;
     uint64_t certain_ms;
     bool is_leaderless;
-    struct cluster_members leaderless; /* LEADERLESS: who goes on, each with what it has. */
+    /* If is_leaderless: the replicas that continue with their data. */
+    struct cluster_members leaderless;
 };
 
 struct recover_plan {
     const struct recover_survey *surveys; /* Borrowed; sorted by node. */
     size_t survey_count;
-    uint64_t former_id;           /* The old cluster's. */
-    struct cluster_map *old_map;  /* Owned. As of the end of the old cluster. */
-    struct cluster_map *map;      /* Owned. The new cluster's. */
+    uint64_t former_id;           /* The old cluster's id. */
+    struct cluster_map *old_map;  /* Owned. The old cluster's last map. */
+    struct cluster_map *map;      /* Owned. The new cluster's map. */
     struct recover_group *groups; /* Owned. Group 0 first, then as in the map. */
     size_t group_count;
-    uint64_t hash; /* Of all that is decided: equal plans have equal ones. */
+    uint64_t hash; /* Hash of all decisions; equal plans have equal hashes. */
 };
 
-/* Sorts the surveys, which must outlive the plan. Q_OK; Q_EINVAL with a text when they do not
- * belong together. */
+/* Makes the plan. Sorts the surveys, which must outlive it. Returns Q_EINVAL, with a message, if
+ * they do not belong together. */
 int recover_plan_make(struct recover_survey *surveys,
                       size_t count,
                       struct recover_plan *out_plan,
                       char *error,
                       size_t error_size);
 void recover_plan_deinit(struct recover_plan *plan);
-/* <0, 0, >0 by Raft's order: who is behind gets no vote of who is ahead. */
+/* Compares two logs by how up to date they are in a Raft election. Returns <0, 0 or >0. */
 int recover_compare_logs(const struct recover_row *a, const struct recover_row *b);
 
-/* Makes the directory a member of the plan's cluster. Whatever it ends with, and wherever it is
- * interrupted, the directory is as before, or no node starts on it until the same plan is applied
- * to its end. Q_OK, also when that was done already; Q_EINVAL: the plan does not know this
- * directory; Q_ESTALE: the directory has changed since it was surveyed, or another plan has begun;
- * or the error of the disk. */
+/* Makes the directory a member of the plan's cluster. After a failure or an interruption, either
+ * the directory is unchanged, or no node starts on it until the same plan has been applied
+ * completely. Returns Q_OK, also if that was already done; Q_EINVAL if the plan does not know this
+ * directory; Q_ESTALE if the directory has changed since its survey, or another plan has begun; or
+ * a disk error. */
 int recover_apply(const struct recover_disk *disk,
                   const struct recover_plan *plan,
                   char *error,

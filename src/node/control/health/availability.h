@@ -9,15 +9,15 @@
 #include "core/cluster/map.h"
 #include "node/parts.h"
 
-/* Replicas that a request at the default level of the shard's keyspace needs: a majority in a Raft
- * group, the cluster map's included. */
+/* The number of replicas that a request at the keyspace's default level needs. For a Raft group,
+ * including group 0, that is a majority. */
 size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster_shard *shard);
 size_t shard_replicas_running(const struct control *control, const struct cluster_shard *shard);
 /* Counts the running replicas, except leaderless ones that report that they cannot serve yet. */
 size_t shard_replicas_serving(const struct control *control, const struct cluster_shard *shard);
-/* As many run as shard_replicas_needed says. */
+/* Whether at least shard_replicas_needed replicas are running. */
 bool shard_is_available(const struct control *control, const struct cluster_shard *shard);
-/* Shards of the keyspace that are not available. */
+/* Counts the keyspace's shards that are not available. */
 size_t keyspace_unavailable_count(const struct control *control, keyspace_id keyspace);
 
 #endif

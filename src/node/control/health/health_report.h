@@ -10,7 +10,7 @@
 #include "base/cursor.h"
 #include "base/ids.h"
 
-/* Of two reports about a replica, the higher state is shown. */
+/* If two reports about a replica differ, the higher state is shown. */
 enum replica_state {
     REPLICA_CURRENT = 0,
     REPLICA_WAITING = 1, /* It is starting, has no leader or source, or is no voter. */
@@ -20,7 +20,7 @@ enum replica_state {
     REPLICA_TRANSFER = 5, /* It fetches a leaderless shard's state. Progress is in hash slots. */
     REPLICA_SNAPSHOT = 6, /* Progress is in bytes. */
     REPLICA_INSTALLING = 7,
-    /* These two are never sent. */
+    /* UNREPORTED and DOWN are never sent. */
     REPLICA_UNREPORTED,
     REPLICA_DOWN
 };
@@ -33,8 +33,8 @@ struct replica_health {
     node_id node;
     enum replica_state state;
     uint8_t failure;   /* enum snapshot_failure, while a failed snapshot waits for a new attempt. */
-    uint32_t attempts; /* Of a snapshot. */
-    uint32_t seconds;  /* For how long it has been running without being current. */
+    uint32_t attempts; /* Attempts to send a snapshot. */
+    uint32_t seconds;  /* How long the replica has been running without being current. */
     uint32_t seconds_left;
     uint64_t done;
     uint64_t total; /* 0 = unknown; otherwise at least `done`. */
@@ -43,7 +43,8 @@ struct replica_health {
 /* Orders two struct replica_health by group and node, for qsort and bsearch. */
 int replica_health_compare(const void *left, const void *right);
 void health_row_write(struct writer *w, const struct replica_health *row);
-/* `out_rows` has room for in.size / HEALTH_ROW_SIZE rows. False when they are malformed. */
+/* `out_rows` must have room for in.size / HEALTH_ROW_SIZE rows. Returns false on malformed
+ * input. */
 bool health_rows_read(struct bytes in, struct replica_health *out_rows);
 
 #endif

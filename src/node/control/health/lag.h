@@ -8,9 +8,10 @@
 /* A replica is behind if a write takes longer than this to reach it. */
 #define LAG_MS_MAX 1000
 
-/* All zero at first. */
+/* Whether a replica keeps up. Starts zeroed. */
 struct lag {
-    uint64_t target; /* The head at target_at_ms; 0 = none. */
+    /* The sequence's end at target_at_ms, which the replica must reach; 0 = none. */
+    uint64_t target;
     uint64_t target_at_ms;
     bool is_behind; /* Stays set until a target is reached in time. */
 };
@@ -20,14 +21,14 @@ struct backlog_sample {
     uint64_t at_ms;
 };
 
-/* All zero at first. */
+/* Estimates when a backlog will be gone. Starts zeroed. */
 struct backlog {
     uint64_t peak;
     struct backlog_sample older; /* The rate is measured from here. */
     struct backlog_sample newer; /* The next `older`. */
 };
 
-/* `position` is what the replica holds of a sequence that ends at `head`. */
+/* Records a sample: the replica has reached `position` in a sequence that ends at `head`. */
 void lag_sample(struct lag *lag, uint64_t now_ms, uint64_t position, uint64_t head);
 /* Returns the seconds until `left` is 0 at its recent net rate, which allows for new writes.
  * UINT32_MAX = it is not shrinking, or it is too early to tell. */

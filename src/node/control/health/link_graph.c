@@ -6,8 +6,9 @@ bool link_graph_is_broken(const struct link_graph *graph, size_t from, size_t to
            (graph->faults[to][from] & LINK_SILENT) != 0;
 }
 
-/* Broken links decide. Then failed connections to it, and last its silence: a member that others
- * cannot connect to finds them silent, but they are not at fault. */
+/* Scores a member for exclusion: first by broken links, then by failed connections to it, and last
+ * by its silence. Silence counts least, because a member that others cannot connect to reports them
+ * as silent although they are not at fault. */
 static uint32_t blame_score(const struct link_graph *graph, const bool *is_excluded, size_t member)
 {
     uint32_t links = 0;

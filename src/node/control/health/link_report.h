@@ -9,9 +9,10 @@
 #include "base/ids.h"
 #include "base/limits.h"
 
-#define LINK_NO_CONNECTION 1U /* The sender cannot connect to it. */
-#define LINK_SILENT        2U /* The sender's questions to it go unanswered. */
-/* Since cluster version 3. It has reported the sender as silent, but others may not hear that. */
+#define LINK_NO_CONNECTION 1U /* The sender cannot connect to the member. */
+#define LINK_SILENT        2U /* The member does not answer the sender's pings. */
+/* Since cluster version 3. The member has reported the sender as silent. The sender repeats that,
+ * because others may not hear the member. */
 #define LINK_UNHEARD 4U
 
 #define LINK_REPORT_SIZE_MAX (1 + (size_t)5 * CLUSTER_NODES_MAX)
@@ -25,9 +26,9 @@ struct link_report {
 };
 
 void link_report_write(struct writer *w, const struct link_report *report);
-/* Reads to the end of the input. Sets r->failed on anything else than the above. */
+/* Reads to the end of the input. Sets r->failed on malformed input. */
 void link_report_read(struct reader *r, struct link_report *out_report);
-/* What it says of that node; 0 = nothing. */
+/* Returns the LINK_* flags that the report has for node `id`; 0 = none. */
 uint8_t link_report_faults(const struct link_report *report, node_id id);
 
 #endif

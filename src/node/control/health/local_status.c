@@ -14,7 +14,7 @@
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 
-/* How many entries without a time are passed over to find one that has it. */
+/* Most entries without a timestamp that are skipped to find one that has it. */
 #define LAG_ENTRIES_MAX 64
 
 bool node_is_alive(const struct control *control, node_id id)
@@ -108,8 +108,8 @@ bool node_group_lag(const struct control *control, size_t place, node_id member,
     return true;
 }
 
-/* Only commands are stamped with the clock. Raft's own entries repeat the stamp before them, which
- * can be of any age, or 0. NULL: there is none soon after `index`. */
+/* Returns the first command at or shortly after `index`, or NULL. Only commands are stamped with
+ * the clock. Raft's own entries repeat the stamp before them, which can be of any age, or 0. */
 static const struct raft_entry *first_command(const struct raft_log *log, raft_index index)
 {
     const raft_index first = index > log->start_index ? index : log->start_index + 1;

@@ -12,45 +12,47 @@
 #include "node/control/health/reachability.h"
 #include "node/router/router.h"
 
-/* Whoever was not heard for so long is asked when somebody looks. */
+/* When a status is requested, peers that have been silent for this long are pinged. */
 #define PEER_PING_AFTER_MS 1000
 
-/* It is heard, and this node does not fail to connect to it. What is shown to operators is
- * node_is_up, which knows the other nodes' links too. */
+/* Whether the node has been heard recently, and this node can connect to it. Operators see
+ * node_is_up instead, which also uses the other nodes' links. */
 bool node_is_alive(const struct control *control, node_id id);
-/* It is alive, or there is a connection to it all the same: two nodes that have nothing in common
- * may not have spoken for long. */
+/* Whether the node is alive or at least connected. Two nodes that share no group may be silent for
+ * long. */
 bool node_may_answer(const struct control *control, node_id id);
-/* A majority of group 0's voters may answer. Without one a leader that lost its followers would
- * take a change of the map, and nobody could say what becomes of it. */
+/* Whether node_may_answer is true of a majority of group 0's voters. Without that, a leader that
+ * has lost its followers would accept a map change whose outcome stays unknown. */
 bool node_sees_majority(const struct control *control);
-/* The cluster that this node went on from, 0 = none. What its clients have seen there counts. */
+/* Returns the cluster from which this node was forced to continue alone, or 0. What its clients
+ * have seen in that cluster still counts. */
 uint64_t node_former_cluster(const struct control *control);
-/* Leaderless shards do so some time after a start only. */
+/* Whether the node can accept writes. Leaderless shards can do so only some time after startup. */
 bool node_takes_writes(struct control *control);
-/* Somebody is about to look, or will look again: asks members of which nothing was heard for
- * PEER_PING_AFTER_MS for a sign of life. */
+/* Pings the members that have been silent for PEER_PING_AFTER_MS. Call it when a status is
+ * requested. */
 void node_ask_silent(struct control *control);
-/* The same without anybody who looks, where it is wanted (node_options.watch_ms). */
+/* Pings silent members periodically, if node_options.watch_ms is set. */
 void peer_ping_tick(struct control *control);
 uint64_t peer_ping_deadline(const struct control *control);
-/* Who leads a group, group 0 included; NODE_NONE = nobody, or not known here. */
+/* Returns the leader of a group, which may be group 0, or NODE_NONE if none is known here. */
 node_id node_group_leader(const struct control *control, group_id group);
-/* Entries that a member is behind the log of the leader of a group, which is this node, at a place
- * of node_group_at. False when this node does not lead it, or the other is no member of it.
- * Unapplied entries count as in follower_position. */
+/* Gives the number of entries by which `member` trails this node's log, for the group at index
+ * `place` of node_group_at. Unapplied entries count as in follower_position. Returns false if this
+ * node does not lead the group, or `member` is not in it. */
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag);
-/* The age of the oldest of these entries, or of the oldest that is in the log here still: then it
- * is more. A member that has not answered this leader lacks its term's entries, as far as is known.
- * The member lacks some (node_group_lag). */
+/* Returns the age of the oldest entry that the member lacks; node_group_lag must be above 0. If
+ * that entry has left the log, the result is a lower bound. A member that has not answered this
+ * leader is assumed to lack the entries of its term. */
 uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id member);
-/* Requests for keys of a shard that came to this node since its start, by place among all shards of
- * the cluster, the group of the map (0) included. False past the last one. */
+/* Gives the number of requests that this node has received since startup for the shard at index
+ * `place` among all groups, including group 0. Returns false past the last one. */
 bool node_shard_requests(const struct control *control,
                          size_t place,
                          group_id *out_shard,
                          uint64_t *out_count);
-/* The peer was out of reach, as far as this node can tell: it has not been asleep itself. */
+/* Whether the peer has been unreachable, and not merely unheard because this node itself was
+ * paused. */
 bool peer_was_away(const struct control *control, const struct peer *peer);
 /* Allocate and free control->health. */
 void health_init(struct control *control);

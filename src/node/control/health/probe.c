@@ -8,7 +8,7 @@
 #include "node/control/state.h"
 #include "node/router/request/requests.h"
 
-/* A probe uses at most one in so many of the requests that may be in flight. */
+/* A probe uses at most 1/WINDOW_SHARE of the requests that may be in flight. */
 #define WINDOW_SHARE 4
 
 struct shard_read {
@@ -19,9 +19,9 @@ struct shard_read {
 struct probe_run {
     struct control *control;
     struct node_probe *probe;
-    struct shard_read *reads; /* Owned; with room for that of the cluster map. */
+    struct shard_read *reads; /* Owned; has room for one more read, of the cluster map. */
     size_t read_count;
-    size_t next; /* The first that is not submitted yet. */
+    size_t next; /* The first read that is not submitted yet. */
     size_t open_count;
     uint64_t deadline_ms;
     bool is_submitting;
@@ -44,7 +44,7 @@ static void run_free(struct probe_run *run)
 
 /* ---- judging ---- */
 
-/* Replicas that the empty read needs. */
+/* The number of replicas that the empty read needs. */
 static size_t replicas_needed(const struct probe_run *run, const struct cluster_shard *shard)
 {
     const struct cluster_map *map = run->control->ctx->view.map;
@@ -54,7 +54,8 @@ static size_t replicas_needed(const struct probe_run *run, const struct cluster_
     return needs_one ? 1 : shard_replicas_needed(map, shard);
 }
 
-/* A replica that only other nodes reach, if the shard has enough with it; else NODE_NONE. */
+/* Returns a replica that only other nodes reach, if the shard has enough replicas counting it; else
+ * NODE_NONE. */
 static node_id find_unreached(const struct probe_run *run, const struct cluster_shard *shard)
 {
     node_id unreached = NODE_NONE;
@@ -75,7 +76,7 @@ static void classify_error(struct probe_run *run,
 {
     const struct cluster_shard *shard = cluster_map_shard(run->control->ctx->view.map, read->group);
     if (shard == NULL || buf_size(&run->failure) > 0) {
-        return; /* It has been dropped or resharded meanwhile, or the verdict stands. */
+        return; /* The shard has been dropped or resharded, or the probe has already failed. */
     }
     const struct bytes error = reply_error_text(reply);
     const bool is_own =

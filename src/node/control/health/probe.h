@@ -7,16 +7,17 @@
  * is skipped or does not answer, the probe still passes unless:
  *
  *   - this node refused the read itself: it is overloaded, or its replica cannot be read;
- *   - other nodes reach a replica of that shard that this one cannot, and enough of them; or
+ *   - other nodes reach a replica of that shard that this one cannot, and with it the shard has
+ * enough replicas; or
  *   - it cannot read the cluster map from a majority in the other half of the time. Then it cannot
- *     tell whether the others are down, or serve without it.
+ * tell whether the other nodes are down or are serving without it.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_PROBE_H
 #define Q_NODE_CONTROL_HEALTH_PROBE_H
 
 #include "node/router/router.h"
 
-/* Shorter than orchestrators wait. */
+/* Shorter than the timeouts of orchestrators. */
 #define PROBE_TIMEOUT_MS 1000
 
 /* The caller owns it, and keeps it until `done` or node_probe_cancel. */
@@ -30,9 +31,9 @@ struct node_probe {
     struct probe_run *run; /* Private. */
 };
 
-/* On a node that knows its cluster. */
+/* The node must already belong to a cluster. */
 void node_probe_start(struct control *control, struct node_probe *probe);
-/* Of a probe under way; `done` will not be called. */
+/* Cancels a running probe; `done` will not be called. */
 void node_probe_cancel(struct control *control, struct node_probe *probe);
 
 #endif

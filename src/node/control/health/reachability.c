@@ -1,3 +1,5 @@
+/* Watches this node's links in both directions, exchanges reports of link faults with the other
+ * members, and decides which members count as cut off (reachability.h). */
 #include "node/control/health/reachability.h"
 
 #include "base/check.h"
@@ -16,33 +18,35 @@
 #include "node/raft/liveness.h"
 
 #define TICK_MS 250
-/* Of questions to a silent peer, and of reports. */
+/* Interval between pings to a silent peer, and between reports. */
 #define REPEAT_MS 1000
-/* Faults are counted in ticks and questions, so that a pause of this node does not make any. */
+/* Faults are counted in ticks and pings, not in time, so that a pause of this node causes none. */
 #define CONNECT_TICKS  (REACHABILITY_CONNECT_MS / TICK_MS)
 #define UNANSWERED_MAX (REACHABILITY_SILENT_MS / REPEAT_MS)
-/* A peer that is heard after so long was away: even one that hears nobody asks more often. */
+/* A peer that is heard again after this long was away, because even a peer that hears nobody pings
+ * more often. */
 #define AWAY_MS 3000
-/* After so long without a report of a fault, another member's link is taken to work. */
+/* After this many ticks without a reported fault, another member's link is assumed to work. */
 #define WITNESS_TICKS ((REACHABILITY_SILENT_MS + 2 * REPEAT_MS) / TICK_MS)
-/* The pause between two new connections to a silent peer doubles so often: a paused process accepts
- * none, and they pile up in its backlog. */
+/* The pause between reconnections to a silent peer doubles up to this many times. A paused process
+ * accepts no connections, and they pile up in its backlog. */
 #define REDIAL_DOUBLINGS_MAX 3
 
 struct member {
     node_id id;
-    uint64_t incarnation; /* These two as of the last tick. */
+    uint64_t incarnation; /* This and heard_at_ms are as of the last tick. */
     uint64_t heard_at_ms;
     uint64_t asked_at_ms;
     uint32_t unanswered;
     uint32_t unconnected_ticks;
-    uint32_t witnessed_ticks; /* Its link with this node is broken, and that with another is not. */
-    /* It has just started or come back: until then connections to and from it are being made. */
+    uint32_t witnessed_ticks; /* Ticks in which only other nodes could reach the member. */
+    /* The member has just started or returned. Its link faults are ignored until then, while
+     * connections are being made. */
     uint64_t settles_at_ms;
-    uint64_t redial_at_ms; /* Not before, while it stays silent. */
-    uint32_t redials;      /* Since it was last in contact. */
+    uint64_t redial_at_ms; /* Earliest next reconnection while the member stays silent. */
+    uint32_t redials;      /* Reconnections since the last contact. */
     uint64_t report_until_ms;
-    struct link_report report; /* Its last one; of this node, what it sends. */
+    struct link_report report; /* The member's last report; for this node, the one it sends. */
     bool is_cut_off;
 };
 
@@ -51,7 +55,7 @@ struct reachability {
     reset_link_fn reset_link;
     uint64_t tick_at_ms;
     uint64_t report_at_ms;
-    uint64_t peers_version; /* That `members` follows. */
+    uint64_t peers_version; /* The links_peers_version that `members` reflects. */
     struct member *members; /* Owned. The peers and this node, in order of id. */
     size_t member_count;
     struct broken_link broken[BROKEN_LINKS_MAX];
@@ -96,20 +100,21 @@ static void follow_peers(struct control *control)
     watch->peers_version = links_peers_version(control->links);
 }
 
-/* All that its current report says of that node. */
+/* Returns the flags for node `id` in the member's report, or 0 if that has expired. */
 static uint8_t reported_of(const struct node_context *ctx, const struct member *member, node_id id)
 {
     return ctx->now_ms < member->report_until_ms ? link_report_faults(&member->report, id) : 0;
 }
 
-/* The faults among them that it has found itself. */
+/* Like reported_of, but only the faults that the member has found itself. */
 static uint8_t said_of(const struct node_context *ctx, const struct member *member, node_id id)
 {
     return reported_of(ctx, member, id) & (LINK_NO_CONNECTION | LINK_SILENT);
 }
 
-/* One that cannot reach this node is not heard, and shows that it runs by a report that says
- * so, or that answers this node's. Other reports do not count: they outlast their sender. */
+/* A member that cannot reach this node is not heard. It still counts as running if its report names
+ * a fault with this node, or answers this node's report. Other reports do not count, because they
+ * stay valid after their sender has stopped. */
 static bool is_running(const struct control *control, const struct member *member)
 {
     const bool has_answered =
@@ -162,7 +167,8 @@ static uint8_t check_link(struct control *control, struct member *member, struct
     } else if (member->unconnected_ticks < CONNECT_TICKS) {
         member->unconnected_ticks++;
     }
-    /* Before it takes part nobody may hear of this node's start (docs/decisions/0013). */
+    /* Peers must not learn of this node's start before it has passed the rollback check
+     * (docs/decisions/0013). */
     if (links_silent_ms(control->links, peer->id) >= REPEAT_MS &&
         control->ctx->now_ms >= member->asked_at_ms + REPEAT_MS &&
         node_is_active(control->groups)) {
@@ -179,7 +185,7 @@ static uint8_t check_link(struct control *control, struct member *member, struct
                      (member->unanswered == UNANSWERED_MAX ? LINK_SILENT : 0));
 }
 
-/* Makes this node's report anew. True: it has changed. */
+/* Rebuilds this node's report, and returns whether it has changed. */
 static bool check_links(struct control *control, struct member *self)
 {
     struct reachability *watch = control->health->reachability;
@@ -209,7 +215,7 @@ static void send_report(struct control *control, const struct member *to, struct
         buf_append(out, report);
         links_send_end(control->links, to->id);
     }
-    /* A connection may also lead to somebody else, or nowhere. */
+    /* Also use the peer's own connection, since ours may lead to another node or nowhere. */
     if (!links_peer(control->links, to->id)->connected ||
         (said_of(control->ctx, to, control->ctx->self) & LINK_SILENT) != 0) {
         struct buf body = {0};
@@ -221,7 +227,8 @@ static void send_report(struct control *control, const struct member *to, struct
     }
 }
 
-/* A node without faults is silent, except to those that find fault with it. */
+/* A node without faults sends no periodic reports, except to members that report a fault with
+ * it. */
 static void send_reports(struct control *control, const struct member *self, bool has_changed)
 {
     struct reachability *watch = control->health->reachability;
@@ -306,7 +313,8 @@ static bool has_witness(const struct control *control,
     return false;
 }
 
-/* Before cluster version 2 nobody reports, so the lack of a report shows nothing. */
+/* Counts the ticks in which each member is reached only by other nodes. Before cluster version 2 no
+ * node reports, so the lack of a report proves nothing. */
 static void count_witnesses(struct control *control, const struct member *self)
 {
     struct reachability *watch = control->health->reachability;
@@ -322,7 +330,7 @@ static void count_witnesses(struct control *control, const struct member *self)
     }
 }
 
-/* ---- what others call ---- */
+/* ---- interface ---- */
 
 void node_watch_links(struct control *control, send_back_fn send_back, reset_link_fn reset_link)
 {
@@ -404,7 +412,7 @@ void reachability_tick(struct control *control)
 uint64_t reachability_deadline(const struct control *control)
 {
     const struct reachability *watch = control->health->reachability;
-    /* Without peers there is nothing to do, once the last one is forgotten. */
+    /* Without peers, ticks are needed only until the last former peer has left `members`. */
     const bool is_needed =
         watch != NULL && (links_peer_count(control->links) > 0 || watch->member_count > 1);
     return is_needed ? watch->tick_at_ms : UINT64_MAX;

@@ -13,13 +13,13 @@
 
 #include <stdio.h>
 
-/* Group 0 first; `place` up to map->shard_count. */
+/* Returns group 0 for `place` 0, and then the shards up to `place` map->shard_count. */
 static const struct cluster_shard *group_at(const struct cluster_map *map, size_t place)
 {
     return place == 0 ? &map->root : &map->shards[place - 1];
 }
 
-/* Too few of its replicas run for it to elect a leader, or to fill another replica. */
+/* Whether too few of the shard's replicas run to elect a leader, or to fill another replica. */
 static bool is_stalled(const struct control *control, const struct cluster_shard *shard)
 {
     return cluster_shard_is_leaderless(control->ctx->view.map, shard)
@@ -29,7 +29,8 @@ static bool is_stalled(const struct control *control, const struct cluster_shard
 
 /* ---- replacement ---- */
 
-/* One of the replicas is `old`, or a cell that leaves with it. */
+/* Whether one of the shard's replicas is on `old`, or on another node of its process that leaves
+ * with it. */
 static bool relies_on(const struct cluster_map *map, const struct cluster_shard *shard, node_id old)
 {
     for (size_t i = 0; i < shard->replicas.count; i++) {
@@ -51,7 +52,8 @@ static bool has_taken_over(const struct control *control,
         (void)snprintf(out_reason, READINESS_TEXT_SIZE, "node %u is still joining", cell->id);
         return false;
     }
-    /* Its predecessor may have died before it had taken over from its own. Ids only grow. */
+    /* Follow the chain of replacements: the predecessor may have died before it had taken over
+     * itself. Ids decrease along the chain, so the loop ends. */
     size_t left = 0;
     node_id old = cell->replaces;
     while (old != NODE_NONE) {
@@ -94,8 +96,8 @@ static bool all_normal_nodes_answer(const struct control *control)
     return true;
 }
 
-/* These groups are sized by the number of normal nodes, so they shrink while a replacement joins.
- */
+/* Whether the group has too few replicas. Group 0 and keyspaces on all nodes are sized by the
+ * number of normal nodes, so they shrink while a replacement joins. */
 static bool is_short(const struct cluster_map *map,
                      const struct cluster_shard *shard,
                      size_t normal)

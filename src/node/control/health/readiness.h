@@ -1,15 +1,15 @@
 /* Whether the operator may stop the next node: the part of /readyz that a probe request cannot
  * show.
  *
- * A node that holds nothing can serve every request by forwarding. It is ready only when it adds to
- * the cluster's fault tolerance what its predecessor, or its previous process, did:
+ * A node that holds nothing can serve every request by forwarding. It is ready only when it has
+ * restored the fault tolerance that its predecessor, or its previous process, provided:
  *
  *   - it has joined, and no group counts the node that it replaces among its replicas;
  *   - groups that shrank meanwhile (the map's, and keyspaces on all nodes) have grown back;
  *   - each of its replicas has caught up with its leader since the start.
  *
- * The last two are latched: later moves and failures of other nodes do not make it unready. None
- * waits for what only a node that is down could do.
+ * The last two are latched: later moves and failures of other nodes do not make it unready. No
+ * condition waits for progress that needs a node that is down.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_READINESS_H
 #define Q_NODE_CONTROL_HEALTH_READINESS_H
@@ -21,8 +21,8 @@
 
 #define READINESS_TEXT_SIZE 256
 
-/* Of a booted node. With `is_local` it need not have caught up: that takes a leader. When false,
- * `out_reason` says what it waits for. */
+/* The node must have booted. With `is_local` it need not have caught up, because that needs a
+ * leader. If the result is false, `out_reason` says what the node waits for. */
 bool node_is_ready(struct control *control, bool is_local, char out_reason[READINESS_TEXT_SIZE]);
 /* True when a leaderless shard is placed at this node's address, and the node cannot yet stand in
  * for its other replicas. */

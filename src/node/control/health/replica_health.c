@@ -91,7 +91,7 @@ static void survey_and_report(struct control *control)
 
 /* ---- all reports together ---- */
 
-/* NULL when the node's present process has no recent one. */
+/* Returns NULL if the node's current process has sent no recent report. */
 static const struct health_report *report_of(const struct control *control, node_id id)
 {
     if (id == control->ctx->self) {

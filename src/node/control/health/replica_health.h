@@ -19,7 +19,7 @@
 
 struct peer_header;
 
-/* A report counts for so long. It bounds the time for which a change can go unnoticed. */
+/* A report is valid for this long, which bounds how long a change can go unnoticed. */
 #define HEALTH_REPORT_VALID_MS 2500
 
 /* `id` is one of the shard's replicas or targets. */
@@ -28,15 +28,15 @@ struct replica_health node_replica_health(const struct control *control,
                                           node_id id);
 /* A replica_is_behind_fn (node/leaderless/rounds/replica_choice.h), with a struct control. */
 bool replica_health_is_behind(const void *context, group_id group, node_id id);
-/* A leaderless replica has no state yet, is fetching one, or has not said. False where nodes do not
- * report. */
+/* Whether a leaderless replica has no state yet, is fetching one, or has not reported. False where
+ * nodes send no reports. */
 bool replica_health_may_be_filling(const struct control *control,
                                    const struct cluster_shard *shard,
                                    node_id id);
-/* Before cluster version 5 a Raft follower does not send its applied index. This stands in for it:
- * the follower reports that its state is old, or has not reported. */
+/* Whether the follower reports that its state is old, or has not reported. This stands in for its
+ * applied index, which a Raft follower does not send before cluster version 5. */
 bool replica_health_may_be_applying(const struct control *control, group_id group, node_id id);
-/* The node runs a release that sends no reports. */
+/* Whether the node runs a release that sends no health reports. */
 bool node_predates_health_reports(const struct control *control, node_id id);
 /* A static phrase for health->failure; NULL = there is none. */
 const char *replica_health_failure_text(const struct replica_health *health);

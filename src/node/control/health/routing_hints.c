@@ -1,4 +1,5 @@
-/* Views of the shards: the cluster map's runs of slots, with what is known of their leaders. */
+/* Routing hints for cluster-aware clients: the cluster map's slot ranges, with their leaders as far
+ * as this node knows them. */
 #include "node/control/health/routing_hints.h"
 
 #include "base/check.h"
@@ -21,7 +22,7 @@ static const struct placement *placement_of(const struct node_context *ctx, keys
     return ctx->booted ? view_placement(&ctx->view, keyspace) : NULL;
 }
 
-/* Only hash slots are what cluster-aware clients compute. */
+/* Cluster-aware clients can route only by hash slots. */
 static bool has_slots(const struct placement *placement)
 {
     return placement->kind == CLUSTER_PLACEMENT_SLOTS;
@@ -36,7 +37,8 @@ size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspac
     return has_slots(placement) ? placement->count : 1;
 }
 
-/* The leader is to be the first of the replicas, and mostly is; the others of them know better. */
+/* Guesses the leader: the first other live replica. That is usually the leader, and otherwise knows
+ * who is. */
 static node_id preferred_leader(const struct control *control, const struct node_shard_view *view)
 {
     for (size_t i = 0; i < view->replica_count; i++) {

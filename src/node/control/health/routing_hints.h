@@ -15,33 +15,34 @@
 #include "node/parts.h"
 #include "node/router/keyspaces.h"
 
-/* Replicas of a shard, learners included. */
+/* Most replicas of a shard, learners included. */
 #define SHARD_VIEW_REPLICAS_MAX 16
 
-/* A run of neighbouring slots that one shard owns. A shard may own several. */
+/* A range of consecutive slots that one shard owns. A shard may own several ranges. */
 struct node_shard_view {
     group_id group;
     uint16_t first_slot; /* Both ends included. */
     uint16_t last_slot;
-    /* As far as this node knows; NODE_NONE = nobody, or not known. Of a shard that it has no
-     * replica of and has not asked anything yet, a live replica that is likely to lead it. */
+    /* The leader as far as this node knows; NODE_NONE = none known. If this node has no replica of
+     * the shard and has not contacted it yet, a live replica that is likely to lead it. */
     node_id leader;
-    uint64_t term;                             /* Of that leader; 0 = not known. */
+    uint64_t term;                             /* The leader's term; 0 = unknown. */
     node_id replicas[SHARD_VIEW_REPLICAS_MAX]; /* The leader included. */
     size_t replica_count;
 };
 
-/* Runs of a keyspace (KEYSPACE_NONE as in node/router/keyspaces), in order of slot; together they
- * are all slots. None before the cluster is known, or when there is no such keyspace. One that is
- * not placed by hash slots is one run that this node leads and nobody follows: to whoever computes
- * slots, the node that is asked takes all keys, and sends them on. */
+/* Returns the number of slot ranges of a keyspace (KEYSPACE_NONE as in node/router/keyspaces). In
+ * slot order, they cover all slots. Returns 0 before the cluster is known, or if there is no such
+ * keyspace. A keyspace that is not placed by hash slots appears as one range that this node leads,
+ * without followers: clients send all keys to this node, which forwards them. */
 size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspace);
-/* The run at a place below node_shard_view_count. */
+/* Gives the range at index `place`, which must be below node_shard_view_count. */
 void node_shard_view_at(const struct control *control,
                         keyspace_id keyspace,
                         size_t place,
                         struct node_shard_view *out_view);
-/* The run that a slot is in. False, and nothing written, when there are none. */
+/* Gives the range that contains `slot`. Returns false, and writes nothing, if there are no
+ * ranges. */
 bool node_shard_view_of(const struct control *control,
                         keyspace_id keyspace,
                         uint16_t slot,
@@ -57,7 +58,7 @@ bool node_takes_clients(const struct control *control, node_id id);
 
 #define LISTENER_NAME_SIZE 32  /* With its terminator. */
 #define CLIENT_HOST_SIZE   256 /* A DNS name or a numeric address, and its terminator. */
-/* Listeners of one node: eight for Redis clients, and HTTP's two. */
+/* Most listeners of one node: eight for Redis clients and two for HTTP. */
 #define LISTENERS_MAX 10
 /* The listener of --listen: every node has it, so it stands in for one that a node lacks. */
 #define LISTENER_DEFAULT "client"
@@ -66,17 +67,17 @@ enum client_protocol { CLIENT_RESP = 1, CLIENT_HTTP = 2 };
 
 /* Where clients reach a listener: never empty, never a wildcard, never port 0. */
 struct client_address {
-    char name[LISTENER_NAME_SIZE]; /* Of the listener: the same one means the same on all nodes. */
+    char name[LISTENER_NAME_SIZE]; /* The listener's name, which means the same on all nodes. */
     enum client_protocol protocol;
     char host[CLIENT_HOST_SIZE];
     uint16_t port;
 };
 
-/* What the others, and clients, are told of this node from now on; at most LISTENERS_MAX. Copied.
- */
+/* Sets this node's addresses as advertised to peers and clients; at most LISTENERS_MAX. They are
+ * copied. */
 void node_advertise(struct control *control, const struct client_address *addresses, size_t count);
-/* What a node said of itself: at most LISTENERS_MAX are written, and their number returned. 0 while
- * nothing is known of it. `id` is 1 to the number of nodes. */
+/* Writes the addresses that node `id` has advertised, at most LISTENERS_MAX, and returns their
+ * number; 0 if none are known yet. `id` is 1 to the number of nodes. */
 size_t node_client_addresses(const struct control *control, node_id id, struct client_address *out);
 
 #endif

@@ -28,7 +28,7 @@ struct observation {
     enum replica_state lagging_state;
     uint64_t position;
     uint64_t head;
-    uint64_t left;   /* Entries or writes between the two. */
+    uint64_t left;   /* Entries or writes between `position` and `head`. */
     bool is_unready; /* A Raft follower that has been behind stays so until it is ready to lead. */
 };
 
@@ -126,8 +126,8 @@ static enum replica_state own_state(const struct update *update, const struct re
         !raft_configuration_keeps_voter(&raft->configuration, replica->ctx->self)) {
         return REPLICA_WAITING;
     }
-    /* A follower measures its age once for each round of catching up, so it reaches twice its lag.
-     */
+    /* A follower measures its age once per round of catching up, so the age can reach twice its
+     * lag. */
     const bool is_fresh = (raft->quiet && raft->applied_index == raft->commit_index) ||
                           raft->role == RAFT_LEADER ||
                           replica_age_ms(replica) <= 2 * (uint64_t)LAG_MS_MAX;

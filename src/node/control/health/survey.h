@@ -1,5 +1,5 @@
-/* What this node knows first-hand of replicas that cannot acknowledge writes: its own, the
- * followers of the groups that it leads, and the leaderless replicas that lack its writes. */
+/* Collects what this node knows first-hand about replicas that cannot acknowledge writes: its own,
+ * the followers of the groups that it leads, and the leaderless replicas that lack its writes. */
 #ifndef Q_NODE_CONTROL_HEALTH_SURVEY_H
 #define Q_NODE_CONTROL_HEALTH_SURVEY_H
 
@@ -8,13 +8,15 @@
 #include "node/parts.h"
 
 struct survey_row {
-    struct replica_health health; /* First, so that replica_health_compare orders these too. */
+    /* Must be first, so that replica_health_compare can sort these rows. */
+    struct replica_health health;
     struct lag lag;
     struct backlog backlog;
     uint64_t since_ms; /* The start of health.seconds. */
 };
 
-/* All zero at first. It also lists current replicas that lack the latest writes, to time them. */
+/* Starts zeroed. Also lists current replicas that lack the latest writes, to measure how long they
+ * take. */
 struct survey {
     struct survey_row *rows; /* Owned, sorted. */
     size_t count;

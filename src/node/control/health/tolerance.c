@@ -13,7 +13,8 @@ static size_t count_needed(const struct cluster_map *map, const struct cluster_s
     return by_level > majority ? by_level : majority;
 }
 
-/* The planner cannot complete a target while no node is free. */
+/* Uses the replication factor if there is one, because the target may be too small while the
+ * planner has no free node. */
 static size_t count_wanted(const struct cluster_map *map, const struct cluster_shard *shard)
 {
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
@@ -74,7 +75,7 @@ bool shard_needs_node(const struct control *control,
                       struct shard_margin *out_margin)
 {
     const struct cluster_map *map = node_map(control->ctx);
-    /* A target may be a voter already, before the map says so. */
+    /* A node in the target may already be a voter before the map says so. */
     if (!shard_is_in_use(map, shard) || (!cluster_members_have_process(map, &shard->replicas, id) &&
                                          !cluster_members_have_process(map, &shard->target, id))) {
         return false;

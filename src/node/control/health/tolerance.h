@@ -1,5 +1,5 @@
-/* How many nodes may fail, and whether one may stop. Only current replicas (replica_health.h)
- * count.
+/* Computes how many nodes may fail, and whether a given node may stop. Only current replicas
+ * (replica_health.h) count.
  *
  * A shard needs a majority of its replicas, or all of them if that is its keyspace's level. Lower
  * levels do not lower it, because any client may ask for a quorum.
@@ -9,19 +9,19 @@
 
 #include "node/control/health/replica_health.h"
 
-/* A replica that falls behind, or fails silently, may still be counted for so long. */
+/* A replica that falls behind, or fails silently, may still be counted for this long. */
 #define TOLERANCE_STALE_MS HEALTH_REPORT_VALID_MS
 
 struct fault_tolerance {
-    int may_fail;    /* Any so many processes; never negative. */
+    int may_fail;    /* Any this many processes may fail; never negative. */
     size_t behind;   /* Replicas that run, but are known not to be current. */
     size_t degraded; /* Groups with fewer current replicas than they should have. */
 };
 
-/* One shard if a process stopped. */
+/* The replica counts of one shard if a given process stopped. */
 struct shard_margin {
     size_t needed;
-    size_t current; /* On the other processes. */
+    size_t current; /* Current replicas on the other processes. */
 };
 
 /* False for the shards that a leaderless reshard is still filling. */
@@ -29,9 +29,9 @@ bool shard_is_in_use(const struct cluster_map *map, const struct cluster_shard *
 bool node_replica_is_current(const struct control *control,
                              const struct cluster_shard *shard,
                              node_id id);
-/* Of a node that knows its cluster. O(shards). */
+/* The node must belong to a cluster. O(shards). */
 struct fault_tolerance node_fault_tolerance(const struct control *control);
-/* They are one node, or cells of one process. */
+/* Whether `a` and `b` are the same node, or run in the same process. */
 bool nodes_stop_together(const struct control *control, node_id a, node_id b);
 /* True when the process of node `id` has a replica of the shard, and too few current ones would be
  * left without it. */

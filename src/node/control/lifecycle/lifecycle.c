@@ -52,12 +52,13 @@ void groups_start_leaderless(struct control *control)
     }
 }
 
-/* The map that the genesis will make is known but for the cluster's id and the nonces, which have
- * no influence on where a key belongs: requests may come, and wait, before it is there. */
+/* Guesses the genesis map (the cluster's first map) before the cluster has formed. Only the cluster
+ * id and the nonces are unknown, and they do not affect where a key belongs. So requests can
+ * already be routed, and wait. */
 static struct cluster_genesis guess_genesis(const struct node_context *ctx)
 {
     struct cluster_genesis genesis = {.version = 1, .cluster_id = 1, .list = ctx->list};
-    if (ctx->self == NODE_NONE) { /* It is to join one, and knows nothing of it. */
+    if (ctx->self == NODE_NONE) { /* A joining node knows nothing of its cluster. */
         genesis.list.count = 1;
         genesis.list.addresses[0] = ctx->identity.address;
     }
@@ -67,8 +68,8 @@ static struct cluster_genesis guess_genesis(const struct node_context *ctx)
     return genesis;
 }
 
-/* The stored map, if there is one, is newer than the genesis; one that has joined has no genesis,
- * and must have one. */
+/* Loads the stored map, which supersedes the genesis map. A node that has joined has no genesis
+ * map, so it must have a stored one. */
 static int load_map(struct node_context *ctx, char *error, size_t error_size)
 {
     int err = view_load(&ctx->view, ctx->files);
@@ -84,7 +85,8 @@ static int load_map(struct node_context *ctx, char *error, size_t error_size)
     }
     err = identity_check_map(ctx, error, error_size);
     if (err == Q_EGONE) {
-        /* Earlier releases stored the map that removed the node. On failure it stays stopped. */
+        /* Earlier releases stored the map that removed the node. If noting the removal fails, the
+         * node stays stopped. */
         (void)removal_note_expelled(ctx);
     }
     return err;
@@ -110,7 +112,8 @@ int groups_open(struct control *control, char *error, size_t error_size)
     return Q_OK;
 }
 
-/* Groups that have left the map: what is here of them goes, and who waits for them is told. */
+/* For each group that has left the map, deletes its local data and fails the requests that wait for
+ * it. */
 static void drop_routes(struct control *control)
 {
     for (size_t i = groups_route_count(control->groups); i > 0; i--) {
@@ -124,7 +127,7 @@ static void drop_routes(struct control *control)
             route->is_gone = true;
         }
         if (!requests_group_gone(control->router, route->group)) {
-            continue; /* Their answers are on the way; the next map will do. */
+            continue; /* Replies are still in flight; retry with the next map. */
         }
         groups_free_route(control->groups, i - 1);
     }
@@ -205,7 +208,7 @@ void groups_remove(struct control *control, struct replica *replica)
     replica_free(replica);
 }
 
-/* As before the stop, which came before the log said so. */
+/* Retires a replica again whose retirement was not logged before the last stop. */
 static void redo_retirement(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
@@ -221,7 +224,7 @@ int groups_start(struct control *control, struct startup *recovery, char *error,
 {
     int err = Q_OK;
     if (control->ctx->view.map->cluster_id != control->ctx->identity.cluster_id) {
-        /* The cluster has just formed: it is no guess any more. */
+        /* The cluster has just formed: replace the guessed map. */
         err = groups_open(control, error, error_size);
     }
     if (err == Q_OK) {
@@ -230,7 +233,7 @@ int groups_start(struct control *control, struct startup *recovery, char *error,
             (void)snprintf(error, error_size, UPGRADE_WRITE_FAILED ": %s", err_text(err));
         }
     }
-    control->ctx->has_real_map = err == Q_OK; /* Starting replicas ask the version gate. */
+    control->ctx->has_real_map = err == Q_OK; /* Starting replicas check the cluster version. */
     for (size_t i = 0; i < groups_route_count(control->groups) && err == Q_OK; i++) {
         const group_id group = groups_route_at(control->groups, i)->group;
         const bool is_wanted = groups_wants_replica(control->ctx, group);

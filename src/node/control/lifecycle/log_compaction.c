@@ -1,18 +1,19 @@
-/* How far the logs of the groups are cut off, and when the engine is asked to flush for it.
+/* Decides how far the groups' Raft logs are compacted, and when the engine must flush for that.
  *
- * What is bounded is the sum over all groups: log_keep_bytes in memory, and on disk what that comes
- * to in segments of the log. Past the first, all groups give what they have above a common level;
- * past the second, those that hold the oldest segments, however small their own logs are: one idle
- * group must not keep the disk from being given back.
+ * The limits apply to the sum over all groups: log_keep_bytes in memory, and a corresponding number
+ * of log segments on disk. Over the memory limit, all logs are cut to a common level. Over the disk
+ * limit, the groups that hold the oldest segments are cut, however small their own logs are: one
+ * idle group must not keep disk space from being freed.
  *
- * Both give way to a slow flush. log_memory_max does not: past it, applying pauses until the flush
- * has ended. What lagging replicas still need is retained on disk (node/raft/log/retention.h).
+ * Both limits may be exceeded while a flush is slow. log_memory_max may not: beyond it, applying
+ * pauses until the flush has ended. What lagging replicas still need is retained on disk
+ * (node/raft/log/retention.h).
  *
  * A flush writes each key once, however often the log has it. So a busy node with much data lets
- * unflushed entries exceed log_keep_bytes before it asks for one: see may_defer_flush.
+ * unflushed entries exceed log_keep_bytes before it asks for a flush: see may_defer_flush.
  *
- * When the disk is short of space, or the log is large beside the data of an idle node, all of it
- * goes that is flushed and that no live follower lacks.
+ * When the disk is short of space, or the log of an idle node is large compared with its data, all
+ * entries are dropped that are flushed and that no live follower lacks.
  */
 #include "base/mark.h"
 #include "base/min_max.h"
@@ -35,18 +36,19 @@
 #define DEFER_DATA_FACTOR 4
 /* Small entries take several times their size. Without a budget, this bounds their memory. */
 #define DEFER_MEMORY_FACTOR 5
-/* Meanwhile, the logs are cut again when they have grown by this part of log_keep_bytes. */
+/* While a flush is deferred, the logs are cut again whenever they grow by log_keep_bytes /
+ * DEFER_STEP_PART. */
 #define DEFER_STEP_PART 8
-/* Segments that may be on disk besides twice what is kept: the one being written, one that is only
+/* Segments allowed on disk beyond twice log_keep_bytes: the one being written, one that is only
  * partly needed, and one that has just become free. */
 #define SEGMENTS_SPARE 3
-/* The level is found in so many rounds, nearly always in two or three. */
+/* Most iterations of find_level, which nearly always needs two or three. */
 #define LEVEL_ROUNDS 16
-/* Groups cut off in one look for the sake of the disk. */
+/* Most groups that are compacted in one pass to free disk segments. */
 #define HOLDERS_MAX 64
 
-/* How far the log goes: `level` bytes of it stay, or what follows `wanted` when that is further,
- * and nothing goes that a crash could still need. */
+/* Returns the index up to which to compact: far enough to leave `level` bytes and to reach
+ * `wanted`, but not beyond `end`, after which a restart still needs the entries. */
 static raft_index compaction_target(const struct replica *replica,
                                     uint64_t level,
                                     raft_index wanted,
@@ -91,8 +93,8 @@ static bool may_defer_flush(const struct control *control)
            ctx->log_memory < memory_max;
 }
 
-/* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
- * and one after the other would wear the engine out. A flush is for all groups. */
+/* Starts a flush, which covers all groups, if unflushed state keeps this log from being compacted.
+ * Other flushes would free nothing, and only wear the engine. */
 static void flush_for_compaction(struct control *control,
                                  struct replica *replica,
                                  raft_index bound,
@@ -107,7 +109,7 @@ static void flush_for_compaction(struct control *control,
     }
 }
 
-/* Does the leader give up entries that a follower has not got? */
+/* Marks, for the simulator, that a leader compacts entries that a follower lacks. */
 static void mark_lagging(const struct raft *raft, raft_index target)
 {
     for (size_t i = 0; i < raft->progress_count; i++) {
@@ -116,7 +118,8 @@ static void mark_lagging(const struct raft *raft, raft_index target)
     }
 }
 
-/* Finds the last entry whose effects are flushed. False if there is no state to ask. */
+/* Finds the last entry whose effects are flushed. Returns false during a snapshot install or after
+ * a failure. */
 static bool read_persisted(struct replica *replica, uint64_t *out_index)
 {
     if (snapshot_is_installing(replica) || replica->ctx->failure != Q_OK) {
@@ -159,8 +162,8 @@ static void compact_log(struct control *control,
     }
 }
 
-/* The level to which logs are cut so that all of them come to `keep` bytes: what is below it is
- * kept whole. */
+/* Returns the size to which each log is cut so that all logs add up to `keep` bytes. Smaller logs
+ * are kept whole. */
 static uint64_t find_level(const struct groups *groups, uint64_t keep)
 {
     uint64_t level = keep / groups_replica_count(groups);
@@ -190,7 +193,7 @@ static bool memory_is_over(const struct control *control)
     return bytes > keep && (has_changed || !may_defer_flush(control));
 }
 
-/* Segments on disk beyond what there should be; spares are there whatever is kept. */
+/* Returns the number of log segments on disk above the limit. Spare segments do not count. */
 static size_t excess_segments(const struct node_context *ctx)
 {
     const struct wal_stats stats = wal_stats(ctx->wal);
@@ -200,7 +203,7 @@ static size_t excess_segments(const struct node_context *ctx)
     return stats.disk_bytes > most ? (stats.disk_bytes - most) / segment_size + 1 : 0;
 }
 
-/* Cuts the logs of the replicas to `keep` bytes in sum. */
+/* Cuts the replicas' logs to a total of `keep` bytes. */
 static void compact_all(struct control *control, uint64_t keep)
 {
     if (groups_replica_count(control->groups) == 0) {
@@ -216,8 +219,9 @@ static void compact_all(struct control *control, uint64_t keep)
     }
 }
 
-/* Of Raft and leaderless replicas alike. True when that was enough, or the node has failed. Small
- * entries take several times their size in memory, so after a flush less than usual may be kept. */
+/* Cuts the logs of Raft and leaderless replicas. Returns true if that freed enough memory, or the
+ * node has failed. Small entries take several times their size in memory, so after a flush the logs
+ * may be cut shorter than usual. */
 static bool free_log_memory(struct control *control, bool is_flushed)
 {
     const uint64_t max = control->ctx->options.log_memory_max;
@@ -233,7 +237,7 @@ static bool free_log_memory(struct control *control, bool is_flushed)
     return is_done;
 }
 
-/* Starts a flush if one would let a log be cut. Returns whether that is so. */
+/* Starts a flush if that would allow a log to be cut, and returns whether it would. */
 static bool flush_for_memory(struct control *control)
 {
     bool is_needed = false;
@@ -269,12 +273,13 @@ static void enforce_memory_max(struct control *control)
     if (ctx->log_awaits_flush) {
         lifecycle->flush_poll_at_ms = ctx->now_ms + FLUSH_POLL_MS;
     } else if (!is_freed && !free_log_memory(control, true)) {
-        /* What is left is not applied yet; another flush in every turn would not help. */
+        /* The remaining entries are not applied yet, so flushing in every turn would not help. */
         lifecycle->log_memory_retry = ctx->log_memory + ctx->options.log_memory_max / 8;
     }
 }
 
-/* The applied index, but not past what a follower lacks that is only a little behind. */
+/* Returns the applied index, lowered so that entries stay that a live, slightly lagging follower
+ * lacks. */
 static raft_index shrinking_bound(const struct control *control, const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -305,7 +310,7 @@ static void rewrite_uncommitted(struct control *control, uint64_t excess)
     const struct disk_usage usage = node_disk_status(control->groups).usage;
     const uint64_t room = usage.reserve > 0 && usage.free < excess ? usage.free : excess;
     if (groups_log_bytes(control->groups) > room / 2) {
-        return; /* They could fill the disk, or the segments that they free. */
+        return; /* The copies could fill the disk, or as many segments as they free. */
     }
     struct wal_holder holders[HOLDERS_MAX];
     const size_t count = (excess - 1) / wal_segment_size(control->ctx->wal) + 1;
@@ -331,7 +336,7 @@ static uint64_t rewritten_size(const struct control *control)
     return size;
 }
 
-/* Makes those let go that hold the `count` oldest segments. */
+/* Makes the log streams that hold the `count` oldest segments release them. */
 static void free_segments(struct control *control, size_t count, bool is_shrinking)
 {
     struct wal_holder holders[HOLDERS_MAX];
@@ -362,7 +367,7 @@ static void shrink_log(struct control *control, uint64_t target)
                    UINT64_MAX); /* Neither a flush nor a new segment would fit. */
         return;
     }
-    /* What is written again in each new segment is no reason for another one. */
+    /* Data that is rewritten into each new segment must not trigger yet another segment. */
     wal_shrink(control->ctx->wal, target / 2 + 2 * rewritten_size(control));
     const struct wal_stats stats = wal_stats(control->ctx->wal);
     free_segments(control, stats.segments, true);
@@ -388,7 +393,8 @@ void log_compaction_follow_ledger(struct control *control)
                         min_u64(persisted, shrinking_bound(control, replica)));
         }
     }
-    /* A leaderless replica that lacks more than its peers keep needs a whole transfer. */
+    /* Keep half: a leaderless replica that lacks more than its peers keep needs a state
+     * transfer. */
     leaderless_shards_trim(control->leaderless, log_memory_keep(ctx) / 2);
     lifecycle->log_memory_low = min_u64(lifecycle->log_memory_low, ctx->log_memory);
     if (ctx->log_memory > lifecycle->log_memory_low + limit && flush_for_memory(control)) {

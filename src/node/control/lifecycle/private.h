@@ -1,4 +1,5 @@
-/* The state of control/lifecycle, and what only its files call. */
+/* The state of control/lifecycle, which starts, compacts and retires replicas, and the functions
+ * private to that folder. */
 #ifndef Q_NODE_CONTROL_LIFECYCLE_PRIVATE_H
 #define Q_NODE_CONTROL_LIFECYCLE_PRIVATE_H
 
@@ -15,44 +16,46 @@
 struct lifecycle {
     struct retention_limit retention;
     struct replica_drop drop;
-    uint64_t compact_at_ms;    /* Next look at them. */
-    uint64_t log_bytes_left;   /* In the logs, after they were last cut for their size. */
-    uint64_t log_memory_retry; /* Below this size of the logs, freeing some is not tried again. */
-    uint64_t log_memory_low;   /* The lowest since a flush was last started for the ledger. */
+    uint64_t compact_at_ms;    /* Next check for log compaction. */
+    uint64_t log_bytes_left;   /* Size of the logs after they were last cut for their size. */
+    uint64_t log_memory_retry; /* No new attempt to free log memory is made below this size. */
+    uint64_t log_memory_low;   /* Least log memory since the last flush for the memory ledger. */
     uint64_t flush_poll_at_ms; /* The next check, while ctx->log_awaits_flush. */
     size_t leaving_count;      /* Replicas that are to be retired. */
-    struct retired *retired;   /* Owned array: groups that had a replica here, or rows of one. */
+    struct retired *retired;   /* Owned array: groups whose replica here was retired. */
     size_t retired_count;
-    size_t unclean_count;  /* Of those, whose rows are still there. */
-    uint64_t retire_at_ms; /* No look at them before. */
+    size_t unclean_count;  /* Retired groups whose rows are not yet durably deleted. */
+    uint64_t retire_at_ms; /* Next check of those groups. */
     group_id unseen_group; /* No map that this node has followed had this group or a later one. */
 };
 
 /* lifecycle.c */
-/* Starts the leaderless replicas that the newest map wants here. When it fails, the node has. */
+/* Starts the leaderless replicas that the newest map wants here. A failure fails the node. */
 void groups_start_leaderless(struct control *control);
-/* Stops and frees the replica; requests that wait for it find another way. */
+/* Stops and frees the replica. Requests that wait for it are routed again. */
 void groups_remove(struct control *control, struct replica *replica);
 
 /* retire.c */
-/* Deletes the replica's state and log now, and starts an empty one that keeps its promises. */
+/* Deletes the replica's state and log now, and starts an empty replica that keeps its term, its
+ * vote and the position of its log's end. */
 void retire_and_restart(struct control *control, struct replica *replica);
-/* A leaderless replica goes, and all that is left of it: it has passed on what it had. It may come
- * back when that has been deleted for good. */
+/* Deletes a leaderless replica that has handed over its writes. A new replica of the shard can
+ * start once that deletion is durable. */
 void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica);
-/* At a start: one that was retired, and may have rows still. */
+/* At startup: notes a retired leaderless replica that may still have rows. */
 void retire_remember_leaderless(struct control *control, group_id group);
-/* What an earlier replica of the group left is still being deleted. */
+/* Whether the data of an earlier replica of the group is still being deleted. */
 bool retire_is_busy(const struct control *control, group_id group);
-/* The group is gone from the cluster: so does all that is left of it here, at once. */
+/* Call when the group has left the cluster. Deletes all its local data at once. */
 void groups_forget(struct control *control, group_id group);
-/* Writes the tail's STATE, and keeps its entries for archives. */
+/* Writes the STATE record of a retired replica's log tail, and keeps its entries for archivers. */
 void retire_keep_tail(struct control *control, const struct log_tail *tail);
-/* Records for archives that this node never had an entry of a removed shard. */
+/* Records for archivers that this node never had an entry of a removed shard. */
 void retire_keep_empty_tail(struct control *control, group_id group);
-/* What recovery found of a replica that was retired. */
+/* Notes a retired Raft replica and its last state, so that its rows are deleted. */
 void retire_remember(struct control *control, group_id group, const struct group_state *state);
-/* At start: rows of groups that are gone from the cluster, with nothing in the log, are to go. */
+/* At startup: schedules the deletion of rows whose groups have left the cluster and have nothing in
+ * the log. */
 int retire_find_rows(struct control *control, char *error, size_t error_size);
 void retire_deinit(struct control *control);
 
@@ -63,23 +66,24 @@ int startup_start_replica(struct control *control,
                           struct startup *recovery,
                           char *error,
                           size_t error_size);
-/* The same for a replica of a leaderless shard. */
+/* Like startup_start_replica, for a leaderless shard. */
 int startup_start_leaderless(struct control *control,
                              group_id group,
                              struct startup *recovery,
                              char *error,
                              size_t error_size);
-/* At run time: starts a replica with an empty log, bound by what an earlier one promised (`left`, a
- * retired state; NULL = none), and adds it. */
+/* At run time: starts and adds a replica with an empty log. `left` is the retired state of an
+ * earlier replica, whose vote and acknowledgements bind the new one; NULL = none. */
 int startup_start_empty_replica(struct control *control,
                                 group_id group,
                                 const struct group_state *left,
                                 char *error,
                                 size_t error_size);
-/* The log holds a replica of the group, whether the map says so or not. */
+/* Whether the log holds a replica of the group, regardless of the map. */
 bool startup_has_replica(const struct startup *recovery, group_id group);
-/* What the log holds of groups that have no replica here: retired ones are remembered, those gone
- * from the cluster forgotten. Q_OK; Q_ECORRUPT with a text when it holds anything else. */
+/* Handles groups that are in the log but have no replica here: retired ones are remembered, and
+ * those that have left the cluster are forgotten. Returns Q_ECORRUPT with a message for any other
+ * group. */
 int startup_expect_known(struct control *control,
                          const struct startup *recovery,
                          char *error,

@@ -13,7 +13,8 @@
 #include "node/links/peers.h"
 
 #define TICK_MS 250
-/* A shard that grants no drop within so many of the longest election timeouts makes way. */
+/* If a shard's leader grants no drop within this many maximal election timeouts, another shard is
+ * tried. */
 #define ASK_TIMEOUTS 5
 /* Bounds the traffic if a wrong estimate says again and again that the live data fits. */
 #define DROP_AGAIN_MS 15000
@@ -27,7 +28,8 @@ static bool is_droppable(const struct route *route)
            replica_is_running(replica) && !replica->is_leaving;
 }
 
-/* The shard that has waited longest for its turn, and of those the one that frees the most. */
+/* Returns the droppable shard that has waited longest. Ties go to the shard that frees the most
+ * space. */
 static struct route *choose_shard(const struct control *control)
 {
     struct route *best = NULL;
@@ -58,7 +60,8 @@ static void request_demotion(struct control *control, const struct replica *repl
     demotion_send(control->links, replica->raft.leader, &request);
 }
 
-/* A snapshot that comes before the old rows are compacted would be refused. */
+/* Asks for snapshots to refill dropped replicas, but not while the disk is exhausted: a snapshot
+ * that arrives before the old rows are compacted would be refused. */
 static void ask_for_snapshots(const struct control *control)
 {
     for (size_t i = 0; i < groups_route_count(control->groups); i++) {
@@ -114,7 +117,8 @@ uint64_t replica_drop_deadline(const struct control *control)
     return drop->has_work ? drop->tick_at_ms : UINT64_MAX;
 }
 
-/* The entry is of the grant's term, so an older tail of the same length does not count. */
+/* Whether the replica has ever held the entry that the grant names. That entry has the grant's
+ * term, so an older log of the same length does not count. */
 static bool has_held_entry(const struct raft *raft, const struct drop_message *grant)
 {
     return (raft_log_last_term(&raft->log) >= grant->term &&

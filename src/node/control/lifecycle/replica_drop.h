@@ -1,4 +1,5 @@
-/* Drops a stale Raft replica whose disk has no room to catch up beside it (decision 0162).
+/* Drops a stale Raft replica if its disk has no room for both the old data and the new (decision
+ * 0162).
  *
  * A stuck node (node/groups/disk_admission.h) asks the leader of one blocked shard at a time. The
  * leader makes the replica a learner, and then grants the drop (control/rebalance/demotion.h). The
@@ -6,8 +7,9 @@
  * empty.
  *
  * A blocked replica cannot log the change that demotes it, and a grant can arrive late. So the
- * grant names a committed entry after that change. A replica that has never held that entry has
- * counted in no commit since. It is also still a learner, for as long as the grant is valid.
+ * grant names a committed entry after that change. A replica that has never held that entry has not
+ * counted towards any commit since the change. It also remains a learner for as long as the grant
+ * is valid.
  */
 #ifndef Q_NODE_CONTROL_LIFECYCLE_REPLICA_DROP_H
 #define Q_NODE_CONTROL_LIFECYCLE_REPLICA_DROP_H
@@ -18,7 +20,7 @@
 
 /* Starts zeroed. */
 struct replica_drop {
-    group_id group; /* The shard that is asked for, until `until_ms`. */
+    group_id group; /* The shard whose drop is requested, until `until_ms`. */
     uint64_t until_ms;
     uint64_t tick_at_ms;
     bool has_work; /* As of the last tick. */
@@ -26,7 +28,7 @@ struct replica_drop {
 
 void replica_drop_tick(struct control *control);
 uint64_t replica_drop_deadline(const struct control *control);
-/* Takes a PEER_DROP: a request or a grant. */
+/* Handles a PEER_DROP: a request or a grant. */
 void replica_drop_receive(struct control *control, node_id from, struct reader *r);
 
 #endif

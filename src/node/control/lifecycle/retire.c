@@ -1,20 +1,19 @@
-/* Replicas that are stopped for good, and replicas that are started at run time.
+/* Retires (deletes) replicas, and starts new ones at run time.
  *
- * A replica that goes leaves a STATE record behind, for the node may get the group again: its term,
- * its vote, and how far its log went. It must neither vote twice in a term nor grant a vote to
- * somebody who lacks what it acknowledged (raft_recover_promise). The order is:
- *
+ * A retired replica leaves a STATE record with its term, its vote and the end of its log, because
+ * the node may get the group again. It must then neither vote twice in a term, nor vote for a
+ * candidate that lacks what it acknowledged (its "promise"; raft_recover_promise). The order is:
  *   STATE (retired) and RESET in the log -> durable -> the group's rows are deleted from the engine
  *
- * A crash before the first is durable leaves the replica as it was. After one behind it rows may be
- * there, or come back because their deletion was not persistent: a start finds the STATE and
- * deletes them again. Should the group have come back meanwhile, its new replica may find itself
- * with the rows of the old one. They are a state that was committed, as a snapshot is one, and what
- * was wrong about them is said by the fence, which stays in STATE.
+ * A crash before the records are durable leaves the replica as it was. After a later crash the rows
+ * may still exist, or reappear because their deletion was not flushed; startup then finds the STATE
+ * and deletes them again. If the group has returned meanwhile, its new replica may start with the
+ * old one's rows. That is safe, because they are a committed state, like a snapshot. If they were
+ * quarantined, the STATE still says so.
  *
- * Of a group that is gone from the cluster nothing is kept.
+ * Nothing is kept of a group that has left the cluster.
  *
- * If an archive lacks the replica's entries, the RESET or FORGET comes later
+ * If an archiver still lacks the replica's entries, the RESET or FORGET record is written later
  * (raft/log/log_tails.h).
  */
 #include "base/check.h"
@@ -31,28 +30,28 @@
 
 #include <stdio.h>
 
-/* No leader has spoken for so many of the longest election timeouts: none counts on this replica.
- */
+/* After this many maximal election timeouts without contact, no leader relies on the replica. */
 #define SILENCES 2
-/* Between two looks at whether deleted rows are gone for good. */
+/* Interval between checks whether the deletion of rows is persistent. */
 #define DELETE_POLL_MS 20
-/* A flush that was asked for when one was under way may have begun before the deletion. */
+/* Interval between flush requests. A flush that was already running may not include the
+ * deletion. */
 #define FLUSH_AGAIN_MS 500
 
 struct retired {
     group_id group;
     struct group_state state;
-    wal_lsn ticket;       /* Once it is durable the rows may go. */
-    bool is_deleted;      /* They are, as long as nothing crashes ... */
-    bool is_clean;        /* ... and for good. */
-    uint64_t flush_at_ms; /* The engine is asked to make it so, again if need be. */
-    bool is_gone;         /* And so is the group. */
-    bool is_wanted;       /* It is to be started again when they are gone. */
-    bool is_leaderless;   /* Of a leaderless shard: STATE says so until it is clean. */
-    uint8_t mark[16];     /* LEADERLESS: written behind the deletion. */
+    wal_lsn ticket;       /* The rows may be deleted once the log is durable up to here. */
+    bool is_deleted;      /* The rows are deleted, but a crash could bring them back. */
+    bool is_clean;        /* The deletion is persistent. */
+    uint64_t flush_at_ms; /* When to ask the engine for a flush next. */
+    bool is_gone;         /* The group has left the cluster. */
+    bool is_wanted;       /* Start a new replica once is_clean. */
+    bool is_leaderless;   /* A leaderless shard; its STATE stays until is_clean. */
+    uint8_t mark[16];     /* Leaderless: a unique value, written after the deletion. */
 };
 
-/* ---- the table ---- */
+/* ---- the list of retired groups ---- */
 
 static struct retired *find_retired(const struct control *control, group_id group)
 {
@@ -70,7 +69,7 @@ static void drop_retired(struct control *control, struct retired *retired)
     *retired = control->lifecycle->retired[--control->lifecycle->retired_count];
 }
 
-/* Its rows, if there are any, go when the log is durable up to here. */
+/* Adds an entry. The group's rows are deleted once the log is durable up to its current end. */
 static struct retired *add_retired(struct control *control, group_id group)
 {
     struct retired *known = find_retired(control, group);
@@ -98,7 +97,7 @@ void retire_deinit(struct control *control)
     control->lifecycle->retired_count = 0;
 }
 
-/* ---- going ---- */
+/* ---- retiring ---- */
 
 static void cancel_leaving(struct control *control, struct replica *replica)
 {
@@ -117,10 +116,10 @@ void groups_retire(struct control *control, struct replica *replica)
     }
 }
 
-/* What a later replica of the group here is bound by. Term and index are looked at one by one: the
- * last entry of this log may be an older one than that of the log before, but a later one in
- * order. Whoever may be elected since this replica was removed is ahead of both, because the entry
- * that removed it was committed behind all it held. */
+/* Returns the state that binds a later replica of the group on this node. It takes the maximum term
+ * and the maximum index separately, because this log may end at a lower index but in a later term
+ * than an earlier replica's. Any leader elected since this replica's removal is ahead in both,
+ * because the removal was committed after all entries that the replica held. */
 static struct group_state retire_state_left(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -178,7 +177,8 @@ static void leave_group(struct control *control, struct replica *replica, struct
         groups_remove(control, replica);
     } else {
         groups_remove(control, replica);
-        /* In this order: a log that is cut off between the two is one of a retired replica. */
+        /* STATE comes first, so that a log cut off between the two records shows a retired
+         * replica. */
         save_state(control, group, &state);
         (void)wal_append_reset(control->ctx->wal, group);
     }
@@ -232,7 +232,7 @@ bool retire_is_busy(const struct control *control, group_id group)
     return find_retired(control, group) != NULL;
 }
 
-/* Half of the room for tails is left to those with entries. */
+/* Half of the room for log tails is reserved for tails with entries. */
 void retire_keep_empty_tail(struct control *control, group_id group)
 {
     if (log_tails_want(control->groups, group) && log_tails_find(control->groups, group) == NULL &&
@@ -277,17 +277,17 @@ static uint64_t leave_at_ms(const struct replica *replica)
            (uint64_t)SILENCES * replica->ctx->options.election_max_ms;
 }
 
-/* A leader is heard by itself; and a snapshot that is being installed comes to its end, so that no
- * start finds it without its replica. */
+/* A leader is not retired. A snapshot install must finish first, so that no restart finds the
+ * snapshot without its replica. */
 static bool may_leave(const struct replica *replica)
 {
-    /* One that has stepped down in this turn has its last words still to say. */
+    /* A leader that has stepped down in this turn still has messages to send. */
     const bool leads = replica->raft.role == RAFT_LEADER || replica->role == RAFT_LEADER;
     return replica->is_leaving && !leads && !snapshot_is_installing(replica) &&
            replica->ctx->now_ms >= leave_at_ms(replica);
 }
 
-/* ---- coming ---- */
+/* ---- starting ---- */
 
 static int restart_replica(struct control *control, group_id group, struct retired *retired)
 {
@@ -320,10 +320,10 @@ int groups_start_replica_now(struct control *control, group_id group)
     return restart_replica(control, group, retired);
 }
 
-/* ---- a turn ---- */
+/* ---- deleting rows ---- */
 
-/* What is persistent of the group says nothing of this life any more: a replica that is started
- * again would take the old applied index for its own, and cut its log off there (seed 871604). */
+/* Whether the group's metadata row is absent from the engine's persistent state. Otherwise a new
+ * replica would take the old applied index for its own, and cut its log off there. */
 static bool is_persistent(struct node_context *ctx, group_id group)
 {
     struct storage_key key;
@@ -338,9 +338,8 @@ static bool is_persistent(struct node_context *ctx, group_id group)
     return err == Q_ENOTFOUND;
 }
 
-/* A leaderless replica that is started again could not use any row of the old one: so one is
- * written behind their deletion, other than at any time before. When that is persistent, so is the
- * deletion. */
+/* A new leaderless replica must not find any row of the old one. So a unique marker row is written
+ * after the deletion. Once the marker is persistent, so is the deletion. */
 static int mark_deleted(struct node_context *ctx, const struct retired *retired)
 {
     struct storage_key key;
@@ -376,8 +375,9 @@ static bool is_deletion_persistent(struct node_context *ctx, const struct retire
                                   : retired->is_gone || is_persistent(ctx, retired->group);
 }
 
-/* is_persistent waits for the persistent applied index to go. One that has yet to become persistent
- * would seem gone at once, and come with the next flush: so the deletion waits for it. */
+/* is_persistent detects the deletion by the absence of the persistent metadata row. A row that is
+ * not flushed yet would look deleted at once, and then appear with the next flush. So the deletion
+ * waits until that row is persistent. */
 static bool may_delete(struct node_context *ctx, const struct retired *retired)
 {
     if (retired->is_leaderless || retired->is_gone || !is_persistent(ctx, retired->group)) {
@@ -394,7 +394,7 @@ static bool may_delete(struct node_context *ctx, const struct retired *retired)
     return err == Q_ENOTFOUND;
 }
 
-/* True when the rows are gone for good; else it is looked at again soon. */
+/* Advances the deletion. Returns true once it is persistent; otherwise it is retried soon. */
 static bool delete_rows(struct control *control, struct retired *retired)
 {
     if (snapshot_is_ingesting(control->groups, retired->group) ||
@@ -404,7 +404,7 @@ static bool delete_rows(struct control *control, struct retired *retired)
     int err = Q_OK;
     if (!retired->is_deleted && may_delete(control->ctx, retired)) {
         retired->flush_at_ms = 0;
-        /* A staged snapshot whose removal is not durable would bring the rows back at a start. */
+        /* A staged snapshot whose removal is not durable would bring the rows back at startup. */
         err = snapshot_sync_names(control->ctx);
         err = err == Q_OK ? groups_delete_rows(control->ctx, retired->group) : err;
         err = err == Q_OK && retired->is_leaderless ? mark_deleted(control->ctx, retired) : err;
@@ -424,7 +424,8 @@ static bool delete_rows(struct control *control, struct retired *retired)
     return false;
 }
 
-/* The log says that the replica is gone: now its rows may go. */
+/* Call once the retirement is durable in the log. Deletes the rows, and then starts a new replica
+ * if one is wanted. */
 static void clean_retired(struct control *control, struct retired *retired)
 {
     if (!delete_rows(control, retired)) {
@@ -478,15 +479,16 @@ uint64_t retire_deadline(const struct control *control)
             at_ms = leave_at_ms(replica);
         }
     }
-    /* One that is late waits for something that makes a turn by itself, or for its leadership. */
+    /* An overdue replica waits for an event that causes a turn anyway, or for its leadership to
+     * end, so a slow poll is enough. */
     const uint64_t soon_ms = control->ctx->now_ms + control->ctx->options.heartbeat_ms;
     return at_ms < soon_ms ? soon_ms : at_ms;
 }
 
-/* ---- a start ---- */
+/* ---- startup ---- */
 
-/* The first group from `from` on that has rows; false when there is none, or, with *out_err, when
- * they cannot be read. */
+/* Finds the first group from `from` on that has rows. Returns false if there is none, or on a read
+ * error, which is in *out_err. */
 static bool next_group(struct node_context *ctx, group_id from, group_id *out_group, int *out_err)
 {
     const struct engine_ops *ops = ctx->engine->ops;

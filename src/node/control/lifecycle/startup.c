@@ -1,10 +1,10 @@
-/* What the log and the engine hold at start, and how they fit together.
+/* Starts replicas from the contents of the log and the engine, and checks that these fit together.
  *
- * For each group the log gives entries and a STATE (term, vote, start of the log), as
+ * For each group the log gives entries and a STATE record (term, vote, start of the log), as
  * startup_log.h describes; the engine gives the applied index. Normally start <= applied <= last.
- * Applied beyond the log, or an entry there with another term, means that the state came from an
- * installed snapshot whose reset of the log was not durable yet: the log is discarded and begins
- * anew after applied.
+ * If applied is beyond the log, or its entry there has another term, the state came from an
+ * installed snapshot whose reset of the log was not durable yet. The log is then discarded, and
+ * restarts after applied.
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -166,10 +166,10 @@ static void fill_log(struct replica *replica, struct startup_stream *stream)
         }
         hlc_observe(&replica->clock, entry->hlc);
     }
-    stream->count = 0; /* The payloads are the replica's now. */
+    stream->count = 0; /* The replica owns the payloads now. */
 }
 
-/* Q_OK, or Q_ECORRUPT with a text when what is left of db/ and wal/ cannot belong together. */
+/* Returns Q_ECORRUPT with a message if db/ and wal/ cannot belong together. */
 static int check_log_against_state(const struct startup_stream *stream,
                                    const struct shard_meta *meta,
                                    char *error,
@@ -216,9 +216,9 @@ static void discard_log(struct replica *replica, const struct startup_stream *st
     (void)replica_save_state(replica, stream->state.hard);
 }
 
-/* The members that the group began with. All replicas begin with them, whenever they are started,
- * for members are part of the state. One that comes later campaigns by them in vain: a majority of
- * them has promised more than its log holds. */
+/* Returns the group's first members. Every replica starts with them, however late, because the
+ * membership is part of the replicated state. A late replica cannot win an election with them,
+ * because a majority of them has acknowledged more than its log holds. */
 static struct raft_configuration first_members(const struct node_context *ctx, group_id group)
 {
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
@@ -236,9 +236,10 @@ static struct raft_configuration first_members(const struct node_context *ctx, g
     return members;
 }
 
-/* Those as of the start of the log: it knows them itself, and the state those as of its last
- * entry, which is where a log begins that does not fit. A state without any is that of no entry, or
- * older than members in states; then nothing has changed since the group began. */
+/* Returns the configuration as of the log's start. A log that fits has it in its STATE. A log that
+ * does not fit restarts at the applied index, so the engine's configuration applies. If the engine
+ * has none, its state is empty or predates stored configurations, and the membership has not
+ * changed since the group began. */
 static struct raft_configuration members_at_start(struct replica *replica,
                                                   const struct startup_stream *stream,
                                                   bool fits)
@@ -262,7 +263,7 @@ static void fill_replica(struct replica *replica, struct startup_stream *stream)
     const bool fits = log_fits(stream, meta);
     const struct raft_configuration members = members_at_start(replica, stream, fits);
     replica->state_durable = stream->has_state;
-    /* What happened to the state while nobody ran it is to be looked at. */
+    /* Schedules a checksum, because the state may have been damaged while the node was down. */
     checksum_written(replica, meta->applied_index);
     raft_init(&replica->raft, &config, &members, replica->slots, replica->capacity,
               stream->state.hard);
@@ -318,7 +319,8 @@ static int start(struct control *control,
         stream->state.committed = 0;
     }
     fill_replica(replica, stream);
-    /* Else its entries would be taken for those of its last life, or released ones be missed. */
+    /* Save the STATE now, or a restart would discard the new entries as retired, or miss the
+     * compacted ones. */
     if (stream->state.is_retired || stream->is_compacted) {
         (void)replica_save_state(replica, replica->raft.hard);
     }
@@ -352,7 +354,8 @@ int startup_start_leaderless(struct control *control,
     struct startup_stream *stream = startup_find(recovery, group);
     struct leaderless_log_found found = {.state = NULL};
     if (stream != NULL && stream->has_leaderless && stream->leaderless.is_retired) {
-        retire_remember_leaderless(control, group); /* It is started anew when its rows are gone. */
+        /* A new replica starts once its rows are gone. */
+        retire_remember_leaderless(control, group);
         return Q_OK;
     }
     if (stream != NULL) {
@@ -361,7 +364,7 @@ int startup_start_leaderless(struct control *control,
                                               .entries = stream->entries,
                                               .count = stream->count,
                                               .first = stream->first};
-        stream->count = 0; /* The payloads are the replica's now. */
+        stream->count = 0; /* The replica owns the payloads now. */
     }
     return leaderless_replica_start(control->leaderless, group, &found, error, error_size);
 }

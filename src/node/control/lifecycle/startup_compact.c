@@ -1,4 +1,5 @@
-/* Compacts the old part of a log while recovery reads it: see startup_log.h. */
+/* Applies and drops old log entries while startup reads the log, to bound memory; see
+ * startup_log.h. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/machine/memory/long_entry.h"
@@ -7,7 +8,7 @@
 #include "node/groups/groups.h"
 #include "node/raft/apply/memory_limits.h"
 
-/* ---- batches: one machine at a time has one ---- */
+/* ---- write batches: only one state machine has one at a time ---- */
 
 static void end_batch(struct startup *recovery)
 {
@@ -37,7 +38,7 @@ static bool begin_batch(struct startup *recovery, struct machine *machine)
 
 /* ---- Raft groups ---- */
 
-/* Anything that is wrong with the log or the state is left for the start of the replica to find. */
+/* Errors in the log or the state are not reported here; starting the replica finds them. */
 static enum startup_stream_mode begin_raft(struct node_context *ctx, struct startup_stream *stream)
 {
     const struct group_state *state = &stream->state;
@@ -65,7 +66,8 @@ static bool may_apply(const struct startup_stream *stream, raft_index index)
     return !is_fenced && index <= stream->state.committed;
 }
 
-/* False when this program cannot decode the entry: the replica will say so. */
+/* Returns false on failure. An entry that this release cannot decode is left for the replica to
+ * report. */
 static bool apply_raft(struct startup *recovery,
                        struct startup_stream *stream,
                        const struct wal_entry *entry)
@@ -87,8 +89,8 @@ static bool apply_raft(struct startup *recovery,
     return err == Q_OK;
 }
 
-/* The members of a group are known only as of the applied index, so the log cannot start earlier:
- * once one entry is dropped, all are up to there. */
+/* A group's configuration is known only as of the applied index, so the log cannot start earlier.
+ * Once one entry is dropped, all up to the applied index must be. */
 static bool compact_raft(struct startup *recovery,
                          struct startup_stream *stream,
                          const struct wal_entry *entry,

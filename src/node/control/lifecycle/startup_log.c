@@ -13,7 +13,7 @@
 
 #define ENTRIES_FIRST 16
 
-/* The place of the group, or where it would be. */
+/* Returns the index at which the group's stream is, or would be inserted. */
 static size_t stream_place(const struct startup *recovery, group_id group)
 {
     size_t low = 0;
@@ -29,7 +29,7 @@ static size_t stream_place(const struct startup *recovery, group_id group)
     return low;
 }
 
-/* Made when there is none. */
+/* Returns the group's stream, creating it if necessary. */
 static struct startup_stream *stream_of(struct startup *recovery, group_id group)
 {
     if (recovery->last != NULL && recovery->last->group == group) {
@@ -64,7 +64,7 @@ static struct raft_entry describe_record(const struct wal_entry *entry)
 
 /* ---- the first pass ---- */
 
-/* All but so many of the valid entries so far are void. */
+/* Invalidates all but the first `count` of the stream's valid entries. */
 static void keep_first(struct startup_stream *stream, size_t count)
 {
     while (stream->disk_count > count) {
@@ -101,7 +101,7 @@ static void visit_entry(void *context, const struct wal_entry *entry)
     struct startup_stream *stream = stream_of(recovery, entry->stream);
     const raft_index next = stream->disk_first + stream->disk_count;
     if (stream->disk_count == 0 || entry->index > next || entry->index < stream->disk_first) {
-        /* The first, or a log that began anew further on. */
+        /* The group's first entry, or a log that restarted at another index. */
         keep_first(stream, 0);
         stream->disk_first = entry->index;
     } else {
@@ -157,7 +157,7 @@ static void visit_forget(void *context, group_id group)
 
 /* ---- the second pass ---- */
 
-/* Counts the stream's next entry record; true when no later record has made it void. */
+/* Counts the stream's next entry record. Returns true if no later record has replaced it. */
 static bool take_record(struct startup_stream *stream)
 {
     const uint64_t record = stream->record_count++;
@@ -192,7 +192,7 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
 {
     struct startup *recovery = context;
     if (record->stream == GROUP_HINTS) {
-        return true; /* The first pass has taken them. */
+        return true; /* The first pass has replayed the hints. */
     }
     struct startup_stream *stream = stream_of(recovery, record->stream);
     const uint64_t memory_max = recovery->control->ctx->options.log_memory_max;

@@ -19,9 +19,9 @@ struct known_reshard {
 };
 
 struct events {
-    struct cluster_map *seen; /* Owned: the map before. */
+    struct cluster_map *seen; /* Owned: the previous map. */
     struct node_event ring[NODE_EVENTS_MAX];
-    uint64_t count; /* Of all there were. */
+    uint64_t count; /* All events so far, including overwritten ones. */
     struct known_reshard reshards[CLUSTER_KEYSPACES_MAX];
     uint64_t moves_since_ms; /* 0 = nothing moves. */
     size_t moves_done;
@@ -44,7 +44,7 @@ static void record_event(struct control *control, const char *format, ...)
               (unsigned long long)event->version, event->text);
 }
 
-/* "1, 2, 3" */
+/* Formats the members as "1, 2, 3". */
 static const char *nodes_text(const struct cluster_members *members, char out[80])
 {
     size_t used = 0;
@@ -95,7 +95,7 @@ static void compare_keyspaces(struct control *control, const struct cluster_map 
         const struct cluster_keyspace *now = &map->keyspaces[i];
         const struct cluster_keyspace *was = cluster_map_keyspace(before, now->id);
         if (now->succeeds != KEYSPACE_NONE) {
-            continue; /* It is no keyspace for anybody. */
+            continue; /* A successor in a reshard is invisible to users. */
         }
         if (was == NULL) {
             record_event(control, "keyspace %s is new, with %u %s", now->name.text,

@@ -16,26 +16,26 @@
 struct events;
 
 struct node_event {
-    uint64_t wall_ms; /* When this node heard of it. */
-    uint64_t version; /* Of the map that it was in. */
+    uint64_t wall_ms; /* When this node learned of the event. */
+    uint64_t version; /* Version of the map that showed the event. */
     char text[NODE_EVENT_TEXT_SIZE];
 };
 
-/* Those kept, oldest first. Borrowed until the next turn. */
+/* The kept events, oldest first. A pointer is valid until the next turn. */
 size_t node_event_count(const struct control *control);
 const struct node_event *node_event_at(const struct control *control, size_t place);
 
-/* How long this node has known of a reshard of that keyspace; 0 = there is none. */
+/* How long this node has known of the keyspace's reshard; 0 = there is none. */
 uint64_t node_reshard_ms(const struct control *control, keyspace_id id);
 
-/* Replicas that go to other nodes, from when the first began until none does. */
+/* The current period of replica moves, from the first move's start until no shard is moving. */
 struct node_moves {
-    uint64_t since_ms; /* How long that has taken; 0 = nothing moves. */
-    size_t done;       /* Shards that have reached a target meanwhile. */
+    uint64_t since_ms; /* Duration so far; 0 = nothing moves. */
+    size_t done;       /* Shards that have reached a target in that time. */
 };
 struct node_moves node_moves(const struct control *control);
 
-/* The node has a newer map, or its first one. */
+/* Call when the node gets its first map or a newer one. */
 void events_follow_map(struct control *control);
 void events_free(struct events *events);
 

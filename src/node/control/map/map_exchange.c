@@ -11,7 +11,7 @@
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"
 
-/* Says what this node has; whoever has more answers. */
+/* Sends this node's map version. The peer answers if it has a newer map. */
 static bool request_map(struct control *control, node_id to)
 {
     struct buf *out = links_send_begin(control->links, to, PEER_MAP_ASK);
@@ -49,9 +49,8 @@ void map_receive_request(struct control *control, node_id from, struct reader *r
 {
     const uint64_t since = read_u64(r);
     const struct cluster_map *map = control->ctx->view.map;
-    /* Also before this node takes part: two nodes that start may each wait for what the other
-     * remembers of groups that it has never heard of, or has forgotten. A map that was committed is
-     * not wrong, whoever has it. */
+    /* Answer even before this node is active: two starting nodes may each wait for the other's
+     * rollback check of groups that it does not know. Any committed map is safe to pass on. */
     if (reader_is_done(r) && since < map->version && control->ctx->booted) {
         send_map(control, from, since);
     }
@@ -74,7 +73,7 @@ void map_announce(struct control *control)
     }
 }
 
-/* The connected peer behind the one asked last, in order of id. */
+/* Returns the next connected peer after the one polled last, in id order. */
 static node_id next_to_probe(const struct control *control)
 {
     node_id first = NODE_NONE;
@@ -88,8 +87,8 @@ static node_id next_to_probe(const struct control *control)
     return first;
 }
 
-/* A peer that was away while this node joined ignores all its messages except a map. If the members
- * that it knows are gone, it has nobody else to learn from. */
+/* A peer that was away while this node joined ignores all this node's messages except a map. If the
+ * members that the peer knows are gone, it has no other source. */
 static bool may_not_know_this_node(const struct control *control, node_id id)
 {
     const struct cluster_node *self = cluster_map_node(control->ctx->view.map, control->ctx->self);
@@ -104,7 +103,7 @@ void map_tick(struct control *control)
     if (control->ctx->now_ms < exchange->probe_at_ms) {
         return;
     }
-    /* Even when nobody is asked: a deadline that stays in the past would have no turn end. */
+    /* Set even if no peer is polled: a deadline in the past would keep the loop spinning. */
     exchange->probe_at_ms = control->ctx->now_ms + MAP_PROBE_EVERY_MS;
     if (!control->ctx->booted) {
         return;

@@ -14,26 +14,26 @@
 #include "base/ids.h"
 #include "node/parts.h"
 
-/* Of a newer version that was heard of: a lost answer costs that long. */
+/* Least interval between requests for a newer map, and so the delay that a lost answer causes. */
 #define MAP_ASK_EVERY_MS 50
-/* Of the next peer, whatever was heard. */
+/* Interval of the round-robin poll of peers. */
 #define MAP_PROBE_EVERY_MS 1000
-/* A connected peer that is silent for so long, and may not know this node, is sent the map. */
+/* A connected peer that is silent for this long, and may not know this node, is sent the map. */
 #define MAP_PUSH_AFTER_MS 3000
 
 struct map_exchange {
-    uint64_t ask_at_ms;   /* No question before. */
-    uint64_t probe_at_ms; /* Next question by turns. */
-    node_id probed;       /* Who was asked last by turns. */
+    uint64_t ask_at_ms;   /* Earliest next request for a newer map. */
+    uint64_t probe_at_ms; /* Time of the next round-robin poll. */
+    node_id probed;       /* The peer that was polled last. */
 };
 
-/* A message of `from` said that it has this version. */
+/* Call with the map version in each message from `from`. Requests the map if that is newer. */
 void map_note_peer_version(struct control *control, node_id from, uint64_t version);
-/* "What changed since this version?" */
+/* Handles a peer's request for the changes since its version. */
 void map_receive_request(struct control *control, node_id from, struct reader *r);
-/* The answer. */
+/* Merges the delta that a peer has sent. */
 void map_receive_answer(struct control *control, struct reader *r);
-/* This node has made the map newer: the others may ask for it. */
+/* Tells the peers this node's new map version, so that they request the map. */
 void map_announce(struct control *control);
 void map_tick(struct control *control);
 uint64_t map_deadline(const struct control *control);

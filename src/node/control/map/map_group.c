@@ -17,15 +17,15 @@
 #include "node/router/request/requests.h"
 
 struct map_group {
-    struct node_request found; /* Carries the first map. */
-    struct buf map;            /* Owned: encoded, its argument. */
+    struct node_request found; /* The request that proposes the first map. */
+    struct buf map;            /* Owned: the encoded map, the request's argument. */
     bool is_under_way;
 };
 
 static void on_founded(struct node_request *request, struct bytes reply)
 {
     struct map_group *root = request->owner;
-    (void)reply; /* Whatever it says: the map is there, or it is tried again. */
+    (void)reply; /* If the map is still missing, the next turn proposes it again. */
     root->is_under_way = false;
 }
 
@@ -80,7 +80,7 @@ void map_group_turn(struct control *control)
     }
     const struct raft *raft = &replica->raft;
     const struct cluster_map *map = replica->machine.map;
-    /* All that earlier leaders committed is applied, and there was no map in it. */
+    /* All entries of earlier leaders are applied, and none held a map. */
     if (map->version == 0 && raft->role == RAFT_LEADER &&
         raft->applied_index >= raft->term_start_index) {
         propose_first_map(control);

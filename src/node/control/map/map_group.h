@@ -9,9 +9,9 @@
 
 #include "node/parts.h"
 
-/* Proposes the first map when that is due, and takes over a newer one. */
+/* Proposes the first map when that is due, and adopts a newer map from group 0. */
 void map_group_turn(struct control *control);
-/* The view has become newer: it is stored, and lived by. */
+/* Call when the cached map has become newer. Stores it, and makes the node follow it. */
 void map_group_has_newer_map(struct control *control);
 /* Allocate and free control->metadata. */
 void metadata_init(struct control *control);

@@ -1,4 +1,4 @@
-/* The state of control/map, and what only its files call. */
+/* The state of control/map, which keeps this node's copy of the cluster map up to date. */
 #ifndef Q_NODE_CONTROL_MAP_PRIVATE_H
 #define Q_NODE_CONTROL_MAP_PRIVATE_H
 
@@ -6,7 +6,7 @@
 
 struct metadata {
     bool can_copy_directory; /* See removal_enable_copies. */
-    struct map_group *root;  /* Owned; NULL = there was nothing to do yet. */
+    struct map_group *root;  /* Owned; NULL until this node proposes the first map. */
     struct map_exchange exchange;
     struct events *events; /* Owned; NULL = there was no map yet. */
 };

@@ -46,7 +46,8 @@ static int store_removal(struct node_context *ctx, const struct cluster_map *map
 
 /* ---- what a new map would delete ---- */
 
-/* Whether a reshard has ended with a seal in [first, last]. Seals are map versions. */
+/* Whether a leaderless reshard has ended whose seal (the map version that stopped writes) is in
+ * [first, last]. */
 static bool has_resharded(const struct cluster_map *map, uint64_t first, uint64_t last)
 {
     for (size_t i = 0; i < map->keyspace_count && first != 0; i++) {
@@ -217,7 +218,7 @@ void removal_receive_map(struct node_context *ctx, struct bytes encoded)
 void removal_end(struct control *control)
 {
     if (control->removal != NULL) {
-        (void)whole_file_remove(control->ctx->files, REMOVAL_PATH); /* A member ignores it. */
+        (void)whole_file_remove(control->ctx->files, REMOVAL_PATH); /* A member ignores the file. */
         heap_free(control->removal);
         control->removal = NULL;
     }

@@ -1,4 +1,5 @@
-/* The files `removed` and `map.next`: docs/formats/identity.md. */
+/* Reads and writes the files `removed` and `map.next`, which record that a node or some of its
+ * replicas were removed (removal.h, docs/formats/identity.md). */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"

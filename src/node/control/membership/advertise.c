@@ -12,9 +12,10 @@
 #include "node/raft/inspect/group_status.h"
 
 struct advertise_book {
-    struct buf own; /* Owned. */
+    struct buf own; /* Owned: this node's encoded list. */
     uint64_t own_hash;
-    /* This process has taken part. Before, nobody may hear of its start (docs/decisions/0013). */
+    /* This process has become active. Peers must not learn of its start before it has passed the
+     * rollback check (docs/decisions/0013). */
     bool may_speak;
 };
 
@@ -28,7 +29,8 @@ static void write_text(struct writer *w, const char *text)
     write_bytes(w, bytes);
 }
 
-/* Printable and without blanks: it goes into lines that are split at them. */
+/* The text must be printable and without blanks or commas, because it goes into lines that are
+ * split at those. */
 static void read_text(struct reader *r, char *out, size_t out_size)
 {
     const struct bytes text = read_bytes(r, read_u8(r));
@@ -113,7 +115,7 @@ static uint64_t hash_of(struct bytes list)
     return hash != 0 ? hash : 1;
 }
 
-/* ---- the book ---- */
+/* ---- stored addresses ---- */
 
 struct advertise_book *advertise_book_new(void)
 {
@@ -164,7 +166,7 @@ size_t node_client_addresses(const struct control *control, node_id id, struct c
     return list.count;
 }
 
-/* ---- telling ---- */
+/* ---- sending ---- */
 
 static void send_about(struct control *control, const struct peer *to, bool asks)
 {
@@ -218,12 +220,12 @@ void advertise_receive(struct control *control, node_id from, struct reader *r)
     }
 }
 
-/* Is there anything that this peer still has to be told? */
+/* Whether this peer must still be sent the list. */
 static bool is_owed(const struct control *control, const struct peer *peer)
 {
     const struct advertise_book *book = control->membership->about;
-    /* Two nodes that share no group have nothing else to say to each other: without an answer this
-     * one would never learn whether the other has restarted, and forward nothing to it. */
+    /* Two nodes that share no group exchange no other messages. Without an answer, this node would
+     * never learn whether the peer has restarted, and would forward nothing to it. */
     const bool is_known = peer->control->about.confirmed == book->own_hash;
     return (!is_known || peer->may_have_restarted) && peer->connected && book->own_hash != 0 &&
            book->may_speak;

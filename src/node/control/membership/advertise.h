@@ -6,7 +6,7 @@
  * dropped, so the last list received is the current one.
  *
  *   asks u8 (1: answer me), hash u64 of the list that the sender has of the receiver (0 = none),
- *   count u8, and for each address: protocol u8, port u16, name u8 size + bytes, host likewise
+ *   count u8, and for each address: protocol u8, port u16, name and host, each u8 size + bytes
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_ADVERTISE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_ADVERTISE_H
@@ -16,7 +16,7 @@
 #include "node/control/health/routing_hints.h"
 
 #define ADVERTISE_AGAIN_MS 1000
-/* Bytes of a message behind its header, at most. */
+/* Largest size of a message after its header. */
 #define ADVERTISE_SIZE_MAX                                                                         \
     (10 + (size_t)LISTENERS_MAX * (5 + LISTENER_NAME_SIZE + CLIENT_HOST_SIZE))
 
@@ -30,18 +30,19 @@ void advertise_list_write(struct writer *w, const struct advertise_list *list);
  * with addresses that a client could use. */
 void advertise_list_read(struct reader *r, struct advertise_list *out_list);
 
-/* Owned by the node. */
+/* This node's advertised addresses. Owned by the node. */
 struct advertise_book;
 struct advertise_book *advertise_book_new(void);
 void advertise_book_free(struct advertise_book *book);
 
-/* The connection to `peer` came up, or `peer` is a new process: tell it. */
+/* advertise_send schedules sending the list when a peer's connection comes up or, with `forgot`,
+ * when the peer has restarted. */
 struct peer;
 void advertise_send(const struct node_context *ctx, struct peer *peer, bool forgot);
-/* Asks it for what it says of itself, whatever is known: whoever takes part answers. */
+/* Asks the peer for its addresses, even if they are known. Only an active node answers. */
 void advertise_ask(struct control *control, const struct peer *peer);
 void advertise_receive(struct control *control, node_id from, struct reader *r);
-/* Tells those who have not confirmed. */
+/* Sends the list to the peers that have not confirmed it. */
 void advertise_tick(struct control *control);
 /* When advertise_tick has something to do; UINT64_MAX = never. */
 uint64_t advertise_next_deadline(const struct control *control);

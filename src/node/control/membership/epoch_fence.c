@@ -41,7 +41,8 @@ static bool is_fenced(const struct control *control, node_id id)
            cluster_node_is_lost(cluster_map_node(control->ctx->view.map, id));
 }
 
-/* Of a message from this cluster. Whoever is refused may still fetch the map, which tells it. */
+/* For a message from this cluster. A refused sender may still fetch the map, from which it learns
+ * of the new epoch. */
 static bool is_refused(struct control *control,
                        node_id from,
                        const struct peer_header *header,

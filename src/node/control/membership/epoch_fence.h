@@ -11,7 +11,8 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-/* Sees every message first. True: nothing more is to be done with it. */
+/* Filters every peer message before other handlers. Returns true if the message is refused or
+ * already handled. */
 bool epoch_fence_refuses(struct control *control,
                          node_id from,
                          uint64_t cluster_id,

@@ -10,14 +10,16 @@ struct known_cluster;
 
 void membership_init(struct control *control);
 void membership_deinit(struct control *control);
-/* The node is a founder, or wants to be one. */
+/* Whether the node is a founder, or wants to be one. */
 bool membership_has_list(const struct control *control);
-/* The node may not found a cluster because it knows of one, and hears none of its members. */
+/* Whether the node may not found a cluster because it knows of one, but hears none of its
+ * members. */
 bool membership_is_blocked(const struct control *control);
-/* What the node waits for to become a member, terminated; empty when it is one. */
+/* Writes what the node is waiting for to become a member, as a terminated string; empty once it is
+ * a member. */
 void membership_text(const struct control *control, char *out, size_t size);
 
-/* Which data directory a node runs on, and how that came by its cluster. */
+/* Which data directory a node runs on, and how that directory became part of its cluster. */
 struct node_origin {
     uint64_t nonce;
     uint64_t incarnation;
@@ -32,9 +34,9 @@ int boot_driver_start(struct control *control, char *error, size_t error_size);
 void boot_driver_tick(struct control *control);
 /* Sends a HELLO body to an address, which need not be a peer's. */
 void boot_driver_send(struct control *control, const struct cluster_address *to, struct bytes body);
-/* A hello, from whomever. */
+/* Handles a HELLO from any sender. */
 void boot_driver_receive(struct control *control, struct bytes body);
-/* A member of that cluster knows this node's address by another data directory. */
+/* Call when a member of `cluster` knows this node's address by another data directory. */
 void boot_driver_claimed(struct control *control, const struct known_cluster *cluster);
 uint64_t boot_driver_deadline(const struct control *control);
 

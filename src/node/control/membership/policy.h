@@ -1,6 +1,8 @@
 /* Hooks through which the profile of an older system changes how a cluster manages its members.
  *
- * node_options.policy names the table, or is NULL. compat/common/node/policy.h has the only one. */
+ * node_options.policy points to the hooks, or is NULL. compat/common/node/policy.h has the only
+ * implementation.
+ */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_POLICY_H
 #define Q_NODE_CONTROL_MEMBERSHIP_POLICY_H
 
@@ -8,10 +10,11 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-/* How policy_waiting_text begins while members have not answered. Empty nodes are sent it too. */
+/* The start of policy_waiting_text while members have not answered. Empty nodes are sent this text
+ * too. */
 #define MAP_REBUILD_WAITS "members have restarted with empty data directories"
 
-/* Of a member whose address an empty node claims. */
+/* What happens to a member whose address an empty node claims. */
 enum displacement {
     DISPLACEMENT_NONE,    /* The ordinary rules for a replacement apply. */
     DISPLACEMENT_PENDING, /* Its address is being probed. */
@@ -26,9 +29,9 @@ struct node_policy {
     /* Once per turn, before Raft's effects are collected. */
     void (*turn)(struct control *control);
     uint64_t (*deadline)(const struct control *control);
-    /* Last in a turn in which the node has failed. */
+    /* Called last in a turn in which the node has failed. */
     void (*failed)(struct control *control);
-    /* A PEER_PROBE or PEER_PROBE_ANSWER, from any node. */
+    /* Handles a PEER_PROBE or PEER_PROBE_ANSWER from any node. */
     void (*receive_probe)(struct control *control,
                           node_id from,
                           uint64_t cluster_id,

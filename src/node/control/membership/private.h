@@ -1,4 +1,4 @@
-/* The state of control/membership. */
+/* The state of control/membership, which founds or joins a cluster and admits other nodes. */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
 
@@ -9,9 +9,10 @@
 
 struct joining {
     bool is_wanted;               /* There is no cluster yet, and this node is to join one. */
-    struct cluster_list contacts; /* Members it was told of; not sorted. */
+    struct cluster_list contacts; /* Members that this node was told of; not sorted. */
     size_t next;
-    struct cluster_address alias; /* Under which the only contact has invited it; may be empty. */
+    /* The address under which the only contact has invited it; may be empty. */
+    struct cluster_address alias;
     uint64_t ask_at_ms;
     uint64_t log_at_ms;
     bool has_lost_disk;      /* The cluster has a member at this address, with another directory. */
@@ -23,7 +24,7 @@ struct joining {
     uint64_t referred_until_ms;
 
     node_id knocked;    /* The peer that was asked last whether it knows this node. */
-    size_t next_listed; /* Likewise, among the addresses of its options. */
+    size_t next_listed; /* Index of the next address to ask among those in the options. */
     struct map_change ready;
     uint64_t report_at_ms;
     bool is_reporting;
@@ -34,10 +35,10 @@ struct split_brain {
      * CLAIM_AGE_OLDEST. */
     uint64_t founded_ms;
     struct foreign_clusters foreign;
-    bool has_lost_age;         /* The file was damaged, so only a peer can tell the age. */
-    bool is_unstored;          /* The file lacks the age or a verdict. */
-    uint64_t send_at_ms;       /* The next round of claims; UINT64_MAX = none is needed. */
-    uint64_t stops_at_ms;      /* The operator has kept another cluster; 0 = no. */
+    bool has_lost_age;    /* The file was damaged, so only a peer can tell the age. */
+    bool is_unstored;     /* The file lacks the age or a verdict. */
+    uint64_t send_at_ms;  /* The next round of claims; UINT64_MAX = none is needed. */
+    uint64_t stops_at_ms; /* When to stop, as the operator has kept another cluster; 0 = never. */
     uint64_t claimed_until_ms; /* See node_is_claimed. */
 };
 

@@ -11,7 +11,7 @@
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"
 
-#define OWN_NOTICE UINT64_MAX /* As `until_ms`. */
+#define OWN_NOTICE UINT64_MAX /* The `until_ms` of this node's own notice. */
 
 struct set_aside_entry {
     struct set_aside notice;
@@ -102,7 +102,7 @@ void node_note_set_aside(struct control *control, uint32_t count, const char *ne
 {
     struct set_aside notice = {.count = count};
     const int err = cluster_address_set(&notice.holder, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(err == Q_OK); /* node_start has checked it. */
+    Q_CHECK(err == Q_OK); /* node_start has checked the address. */
     for (size_t i = 0; i + 1 < sizeof notice.path && newest_path[i] != '\0'; i++) {
         notice.path[i] = (char)(is_control((uint8_t)newest_path[i]) ? '?' : newest_path[i]);
     }

@@ -18,7 +18,7 @@
 #define SET_ASIDE_VALID_MS    5000
 
 struct set_aside {
-    uint32_t count; /* Of directories; at least 1. */
+    uint32_t count; /* Number of directories; at least 1. */
     struct cluster_address holder;
     char path[SET_ASIDE_PATH_SIZE]; /* Terminated, and without control characters. */
 };
@@ -27,9 +27,10 @@ void set_aside_write(struct writer *w, const struct set_aside *notice);
 /* Reads to the end. False: it is malformed. */
 bool set_aside_read(struct reader *r, struct set_aside *out_notice);
 
-/* The owner of the data directory has found `count` directories, possibly 0. */
+/* Reports that the server has found `count` set-aside directories, possibly 0. */
 void node_note_set_aside(struct control *control, uint32_t count, const char *newest_path);
-/* The notices of this node and of others, from 0; NULL past the last. Borrowed for this turn. */
+/* Returns the notice at index `place`, this node's or another's, or NULL past the last. Valid for
+ * this turn. */
 const struct set_aside *node_set_aside_at(const struct control *control, size_t place);
 
 void set_aside_receive(struct control *control, uint64_t cluster_id, struct reader *r);

@@ -1,3 +1,6 @@
+/* Exchanges claims, by which two clusters that count the same node as a member detect each other
+ * (split_brain.h). A verdict is this cluster's decision about another one: the newer cluster
+ * refuses writes until the operator keeps one of them. */
 #include "node/control/membership/split_brain.h"
 
 #include "base/check.h"
@@ -31,7 +34,7 @@ static bool is_special(uint64_t ms)
     return ms == CLAIM_AGE_UNKNOWN || ms == CLAIM_AGE_OLDEST;
 }
 
-/* Turns a time of day into an age, and an age into a time of day. */
+/* Converts a wall-clock time to an age, or an age to a wall-clock time. */
 static uint64_t before_now(const struct node_context *ctx, uint64_t ms)
 {
     if (is_special(ms)) {
@@ -57,7 +60,8 @@ static bool has_founder_of_earlier_release(const struct cluster_genesis *genesis
     return false;
 }
 
-/* A node that has joined at cluster version 3 cannot tell, and waits for a peer's claim. */
+/* Determines when the cluster was founded, if that is unknown. A node that has joined at cluster
+ * version 3 or later cannot tell, and waits for a peer's claim. */
 static void determine_age(struct control *control)
 {
     struct split_brain *claims = split_brain_of(control);
@@ -129,7 +133,7 @@ static size_t write_claim(const struct control *control,
                           .age_ms = own_age_ms(control),
                           .verdicts = split_brain_of(control)->foreign};
     const int err = cluster_address_set(&claim.sender, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(err == Q_OK); /* node_start has looked at it. */
+    Q_CHECK(err == Q_OK); /* node_start has checked the address. */
     struct writer w = writer_of(body, CLAIM_SIZE_MAX);
     claim_write(&w, &claim);
     Q_CHECK(!w.failed);
@@ -159,7 +163,7 @@ static void answer_foreign(struct control *control, const struct cluster_address
     nonmembers_send(control->links, address, PEER_CLAIM, bytes_of(body, size));
 }
 
-/* To the peers that have not been heard since they connected, or to all. */
+/* Sends claims to the peers that have not been heard since they connected, or to all peers. */
 static void send_round(struct control *control, bool to_all)
 {
     struct split_brain *claims = split_brain_of(control);
@@ -190,7 +194,7 @@ static void publish_verdicts(struct control *control)
     }
 }
 
-/* True when the verdict is news. */
+/* Returns true if the verdict has changed. */
 static bool note_verdict(struct control *control, const struct foreign_cluster *cluster)
 {
     const bool is_news = foreign_clusters_note(&split_brain_of(control)->foreign, cluster);
@@ -226,7 +230,7 @@ static void hear_member(struct control *control, node_id from, const struct clai
         send_to_peer(control, from, true);
     }
     if (node_is_active(control->groups)) {
-        liveness_send(control->groups, from); /* That ends the sender's claims. */
+        liveness_send(control->groups, from); /* Any answer ends the sender's claims. */
     }
 }
 
@@ -241,7 +245,7 @@ static bool is_in_contact(const struct control *control, uint64_t cluster_id)
     return false;
 }
 
-/* `claimant_age_ms`: of that cluster if it claims this node, else CLAIM_AGE_UNKNOWN. */
+/* `claimant_age_ms` is the other cluster's age if it claims this node, else CLAIM_AGE_UNKNOWN. */
 static void on_foreign_cluster(struct control *control,
                                const struct known_cluster *other,
                                uint64_t claimant_age_ms)
@@ -295,14 +299,14 @@ static void hear_foreign(struct control *control,
 {
     const struct known_cluster other = {cluster_id, claim->sender};
     if (cluster_map_node_by_nonce(control->ctx->view.map, claim->sender_nonce) != NULL) {
-        return; /* A member to whose directory a recovery has not been applied yet. */
+        return; /* The sender is a member that a disaster recovery has not been applied to yet. */
     }
     if (is_former(control, cluster_id)) {
         excluded_nodes_dismiss(control, from, claim->sender_nonce, &other);
         return;
     }
     if (claim->member_nonce == control->ctx->identity.nonce) {
-        return; /* It is this node's cluster before or after a recovery. */
+        return; /* The sender's cluster is this node's, before or after a disaster recovery. */
     }
     take_concession(control, &other, claim);
     /* A cluster that is removing its member at this address is reported, and stops no writes. */
@@ -341,7 +345,7 @@ void split_brain_receive(struct control *control,
             /* That cluster is removing its member here. Rejoining would undo the removal. */
             boot_hold(&control->membership->boot, control->ctx->now_ms, cluster_id);
         }
-        /* With its own nonce it is that member, and has only not got the map yet. */
+        /* If the claim has this node's nonce, it is that member and only lacks the map. */
         if (claim.member_nonce != 0 && claim.member_nonce != control->ctx->identity.nonce) {
             boot_driver_claimed(control, &(struct known_cluster){cluster_id, claim.sender});
         }
@@ -450,7 +454,7 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
     return control->ctx->failure;
 }
 
-/* ---- the node's life ---- */
+/* ---- startup and ticks ---- */
 
 int split_brain_start(struct control *control, char *error, size_t error_size)
 {
@@ -480,7 +484,7 @@ int split_brain_start(struct control *control, char *error, size_t error_size)
     for (size_t i = 0; excluded_nodes_cluster_at(control, i) != 0; i++) {
         const struct foreign_cluster former = {.id = excluded_nodes_cluster_at(control, i),
                                                .verdict = FOREIGN_FORMER};
-        (void)note_verdict(control, &former); /* It is found again at every start. */
+        (void)note_verdict(control, &former); /* This verdict is derived again at every start. */
     }
     follow_verdicts(control);
     return Q_OK;

@@ -5,12 +5,13 @@
  * (docs/internals/boot.md).
  *
  * From cluster version 3 on, a member sends a claim (core/cluster/boot/claim.h) over every new
- * connection to a peer, and again each second until it hears that peer. Whoever is at the address:
- *
- *   - The member takes the cluster's age and verdicts from it.
- *   - An empty node founds no cluster, and asks to take the member's place.
- *   - A node of another cluster answers, so that both sides report it. If the claimant's cluster is
- *     older, all nodes of the newer one refuse writes until the operator keeps one of the two.
+ * connection to a peer, and again each second until it hears that peer. The effect depends on the
+ * node at that address:
+ * - The expected member takes the cluster's age and its verdicts on other clusters from the claim.
+ * - An empty node founds no cluster, and asks to take the member's place.
+ * - A node of another cluster answers, so that both sides report the conflict. If the claimant's
+ *   cluster is older, all nodes of the newer one refuse writes until the operator keeps one of the
+ *   two.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_H
 #define Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_H
@@ -20,11 +21,11 @@
 #include "node/parts.h"
 
 #define SPLIT_BRAIN_EVERY_MS 1000
-/* Another cluster counts as in contact for so long after it was last heard. */
+/* Another cluster counts as in contact for this long after it was last heard. */
 #define SPLIT_BRAIN_CONTACT_MS 5000
-/* A node that must stop spreads the operator's decision for so long first. */
+/* A node that must stop first spreads the operator's decision for this long. */
 #define SPLIT_BRAIN_FAREWELL_MS 1500
-/* An empty node counts as expected back for so long after a member last claimed or probed it. */
+/* An empty node counts as expected back for this long after a member last claimed or probed it. */
 #define SPLIT_BRAIN_EXPECTED_MS 3000
 
 struct foreign_status {
@@ -41,28 +42,30 @@ struct foreign_status {
 size_t node_foreign_clusters(const struct control *control,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX]);
 bool node_refuses_writes(const struct node_context *ctx);
-/* Of a node without a cluster: one has lately counted it as a member, so it is on its way back. */
+/* For a node without a cluster: whether some cluster has recently counted it as a member, so that
+ * it is about to rejoin. */
 bool node_is_claimed(const struct control *control);
-/* The operator's decision, which binds only this node's cluster. With that cluster's own id it
- * takes writes again. With the id of a foreign cluster all its nodes stop for good, and keep their
- * data. Q_OK; Q_EINVAL or the error of the disk, with a text. The node must be booted. */
+/* Applies the operator's decision which cluster to keep; it binds only this node's cluster. With
+ * that cluster's own id, it accepts writes again. With the id of a foreign cluster, all its nodes
+ * stop for good, and keep their data. Returns Q_OK, or Q_EINVAL or a disk error with a message. The
+ * node must be booted. */
 int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size);
 
 /* Loads the age and the verdicts. Q_OK, or Q_EIO with a text. */
 int split_brain_start(struct control *control, char *error, size_t error_size);
-/* Of a booted node. */
+/* The node must be booted. */
 void split_brain_tick(struct control *control);
 uint64_t split_brain_deadline(const struct control *control);
 void split_brain_connected(struct control *control, node_id id);
 /* A member has claimed or probed this node, which has no cluster. */
 void split_brain_note_claimed(struct control *control);
-/* PEER_CLAIM, from whomever. */
+/* Handles a PEER_CLAIM from any sender. */
 void split_brain_receive(struct control *control,
                          node_id from,
                          uint64_t cluster_id,
                          struct reader *r);
-/* A message for a member of another cluster has arrived. Below cluster version 3 that cluster sends
- * no claims, so the message stands for one. */
+/* Call when a message arrives that is meant for a member of another cluster. Below cluster version
+ * 3 that cluster sends no claims, so the message counts as one. */
 void split_brain_infer(struct control *control,
                        uint64_t cluster_id,
                        const struct peer_header *header);

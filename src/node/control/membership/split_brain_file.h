@@ -9,13 +9,13 @@
 #define SPLIT_BRAIN_PATH     "clusters"
 #define SPLIT_BRAIN_PATH_NEW "clusters.new"
 
-/* Q_OK; Q_ENOTFOUND, also when the file is of another cluster, as after a recovery; Q_ECORRUPT;
- * Q_EIO. */
+/* Returns Q_OK, Q_ECORRUPT, Q_EIO or Q_ENOTFOUND. A file of another cluster, as after a disaster
+ * recovery, counts as not found. */
 int split_brain_file_load(struct files *files,
                           uint64_t cluster_id,
                           uint64_t *out_founded_ms,
                           struct foreign_clusters *out_foreign);
-/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
+/* Durable when it returns Q_OK. With Q_EIO or Q_ENOSPC, the old content stays. */
 int split_brain_file_store(struct files *files,
                            uint64_t cluster_id,
                            uint64_t founded_ms,

@@ -39,7 +39,7 @@ static void on_cleaned(struct node_request *request, struct bytes reply)
     resharding_wake_at(cleaners->control, now_ms);
 }
 
-/* Entries that are sent together are applied in one turn, so a halved step has only one. */
+/* Entries that are sent together are applied in one turn, so a reduced step submits only one. */
 bool cleaners_submit(struct cleaners *cleaners,
                      const struct replica *replica,
                      keyspace_id keyspace,

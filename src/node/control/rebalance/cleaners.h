@@ -1,4 +1,5 @@
-/* Keeps the CLEAN entries in flight that delete the keys which a shard has handed over. */
+/* Keeps several CLEAN entries in flight, which delete the keys that a shard has migrated in a
+ * reshard. */
 #ifndef Q_NODE_CONTROL_REBALANCE_CLEANERS_H
 #define Q_NODE_CONTROL_REBALANCE_CLEANERS_H
 
@@ -15,13 +16,13 @@ struct cleaner {
 struct cleaners {
     struct control *control;
     struct cleaner all[RESHARDING_CLEANERS_MAX];
-    size_t extra_count;   /* That may be in flight beside the first. */
-    uint64_t fastest_ms;  /* Of their answers, + 1; 0 = there was none. */
+    size_t extra_count;   /* Entries that may be in flight in addition to the first. */
+    uint64_t fastest_ms;  /* Shortest response time so far, plus 1; 0 = none yet. */
     uint64_t retry_at_ms; /* After a failure. */
 };
 
-/* Submits the entries for which there is room, each for a step with so many halvings (pacer.h).
- * False: there was no room. */
+/* Submits as many entries as there is room for. Each entry's work is halved `halvings` times
+ * (pacer.h). Returns false if there was no room. */
 bool cleaners_submit(struct cleaners *cleaners,
                      const struct replica *replica,
                      keyspace_id keyspace,

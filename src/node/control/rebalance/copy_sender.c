@@ -1,3 +1,6 @@
+/* Copies a range of slots to the target shards of a reshard while clients still write to it
+ * (copy_sender.h). Rows that change after they were copied are "dirty", and are sent again. The
+ * range is frozen (closed to writes) only for the last changes. */
 #include "node/control/rebalance/copy_sender.h"
 
 #include "base/err.h"
@@ -33,14 +36,15 @@
 #define HEARD_MS 1000
 /* A copy without progress is given up, because it remembers ever more dirty rows. */
 #define GIVE_UP_MS 60000
-/* A held write waits for the first time. That grows after each period in which the writes have
- * still kept up with the copy, up to a part of the request timeout. */
+/* A delayed write first waits DELAY_MS_MIN. The delay grows after each period in which the writes
+ * still kept up with the copy, up to 1/DELAY_TIMEOUT_PART of the request timeout. */
 #define DELAY_MS_MIN       100
 #define DELAY_PERIOD_MS    1000
 #define DELAY_TIMEOUT_PART 4
 /* Writes are admitted again if the sender makes no step for this long. */
 #define HOLD_MS 250
-/* The range is frozen regardless once its dirty rows have taken this many times the scan. */
+/* The range is frozen regardless once the resent dirty rows amount to this many times the scanned
+ * data. */
 #define RESENT_FACTOR_MAX 8
 
 struct part {
@@ -50,28 +54,28 @@ struct part {
     struct buf records;
     uint64_t sent_ms;
     uint32_t number;
-    uint32_t applied_before; /* The stream's `applied_count` when it was sent. */
+    uint32_t applied_before; /* The stream's `applied_count` when the part was sent. */
     bool is_last;
     bool is_pending;
 };
 
 /* The parts for one target. */
 struct copy_stream {
-    struct list parts;   /* Owned: those that it is not known to have applied, in order. */
-    uint64_t fastest_ms; /* Of its answers, + 1; 0 = there was none. */
+    struct list parts;   /* Owned: the parts not known to be applied, in order. */
+    uint64_t fastest_ms; /* Shortest response time so far, plus 1; 0 = none yet. */
     uint64_t heard_until_ms;
-    uint64_t retry_at_ms; /* After a failure, only the first part is sent; 0 = there was none. */
-    node_id leader;       /* That `fastest_ms` was measured with. */
+    uint64_t retry_at_ms; /* After a failure, only the first part is sent; 0 = no failure. */
+    node_id leader;       /* The leader with which `fastest_ms` was measured. */
     uint32_t part_count;
     uint32_t applied_count;
-    uint16_t owned_end; /* The target owns its slots of the range below this one; 0 = none. */
+    uint16_t owned_end; /* The target already owns its slots of the range below this; 0 = none. */
     bool has_last;
 };
 
 /* What the answers of one round trip have shown. */
 struct round_trip {
     uint64_t began_ms;
-    uint64_t queue_ms; /* The shortest wait. */
+    uint64_t queue_ms; /* The shortest queueing delay. */
     bool was_full;     /* The window limited the sender. */
 };
 
@@ -87,7 +91,7 @@ struct copy_sender {
     size_t window;
     struct round_trip round;
     uint64_t latency_ms; /* `fastest_ms` of the target that ended the last round trip. */
-    uint64_t delivered;  /* Of the bytes that the copy has produced. */
+    uint64_t delivered;  /* Bytes of the copy's output that targets have applied. */
     uint64_t progress_ms;
     bool is_lost;           /* A target has discarded the copy. */
     struct bulk_scan *scan; /* Owned. */
@@ -122,13 +126,15 @@ static uint64_t note_latency(const struct copy_sender *sender, const struct part
         stream->fastest_ms = took_ms;
         stream->leader = part->request.forwarded_to;
     } else if (sender->window == WINDOW_PARTS_MIN * sender->part_size) {
-        stream->fastest_ms += (took_ms - stream->fastest_ms) / 8; /* Others fill the queue. */
+        /* Other traffic fills the queue. */
+        stream->fastest_ms += (took_ms - stream->fastest_ms) / 8;
     }
     stream->heard_until_ms = now_of(sender) + HEARD_MS + 2 * took_ms;
     return took_ms - stream->fastest_ms;
 }
 
-/* Once in a round trip, by its shortest wait: only a queue that never drains shows a full link. */
+/* Adjusts the window once per round trip, by its shortest queueing delay: only a queue that never
+ * drains shows a full link. */
 static void adjust_window(struct copy_sender *sender, const struct part *part)
 {
     struct round_trip *round = &sender->round;
@@ -190,7 +196,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
 
 /* ---- parts ---- */
 
-/* Frees the stream's parts below that number. */
+/* Frees the stream's parts with numbers below `end`. */
 static void free_parts(struct copy_sender *sender, struct copy_stream *stream, uint32_t end)
 {
     struct list *link = stream->parts.next;
@@ -207,7 +213,7 @@ static void free_parts(struct copy_sender *sender, struct copy_stream *stream, u
     }
 }
 
-/* The time of the Q.HOLDEXPIRY that goes with the keys; 0 = none. */
+/* The time of the source's Q.HOLDEXPIRY, which is sent with the keys; 0 = none. */
 static uint64_t hold_of(const struct copy_sender *sender)
 {
     return node_has_version(sender->control->ctx, CLUSTER_VERSION_5)
@@ -285,13 +291,14 @@ static void hold_writes(struct copy_sender *sender, bool is_on)
     sender->is_holding = is_on;
 }
 
-/* Grows while clients dirty less than three quarters of what is sent. */
+/* The copy's lead over the writers. It grows while clients dirty less than three quarters of what
+ * is sent. */
 static int64_t lead_of(const struct slot_copy_status *status)
 {
     return 3 * (int64_t)status->produced - 4 * (int64_t)status->dirtied;
 }
 
-/* Each connection gets one write through for each delay. Many or large writes need a longer one. */
+/* Each connection gets one write through per delay, so many or large writes need a longer delay. */
 static void adjust_delay(struct copy_sender *sender)
 {
     const int64_t lead = lead_of(slot_copy_status(sender->copy));
@@ -310,7 +317,7 @@ static void adjust_delay(struct copy_sender *sender)
     sender->period_lead = lead;
 }
 
-/* Whether resending dirty rows has taken more than that many quarters of the scan. */
+/* Whether the resent dirty rows amount to more than `quarters` / 4 of the scanned data. */
 static bool has_resent(const struct copy_sender *sender, uint64_t quarters)
 {
     const struct slot_copy_status *status = slot_copy_status(sender->copy);
@@ -386,9 +393,10 @@ static void begin_copy(struct copy_sender *sender, uint16_t end)
     sender->delay_ms = DELAY_MS_MIN;
 }
 
-/* Begins a copy if there is none, or if it no longer fits the logs of the source and the targets:
- * an earlier leader's entries may have frozen or delivered another range. A copy from before
- * cluster version 5 begins again too, because its target purges keys without reporting them. */
+/* Starts a new copy if there is none, or if the current one no longer matches the logs of the
+ * source and the targets: an earlier leader's entries may have frozen or delivered another range. A
+ * copy begun before cluster version 5 restarts too, because its target purges keys without
+ * reporting them. */
 static void follow_logs(struct copy_sender *sender)
 {
     const struct machine *machine = &sender->replica->machine;
@@ -426,7 +434,7 @@ static bool is_answering(const struct copy_sender *sender, const struct copy_str
     return stream->retry_at_ms == 0 && now_of(sender) < stream->heard_until_ms;
 }
 
-/* Of the targets that did not own the range before. */
+/* Whether `holds` is true for all targets that did not already own the range. */
 static bool all_targets(const struct copy_sender *sender,
                         bool (*holds)(const struct copy_sender *, const struct copy_stream *))
 {
@@ -440,7 +448,8 @@ static bool all_targets(const struct copy_sender *sender,
     return true;
 }
 
-/* Keys that expired before a hold would come back at a target whose hold has an earlier time. */
+/* Whether keys that expired before a Q.HOLDEXPIRY must still be purged. They would come back at a
+ * target whose hold has an earlier time. */
 static bool awaits_purge(const struct copy_sender *sender)
 {
     uint64_t due_ms = UINT64_MAX;
@@ -495,8 +504,8 @@ enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step
         return COPY_DELIVERED;
     }
     const bool is_urgent = limit_writes(sender, is_frozen) || is_frozen;
-    /* Dirty rows would pile up during a rest. The last changes do not wait for the answers to a
-     * full window either. */
+    /* An urgent or fully scanned copy ignores the pacer's rest, or dirty rows would pile up. A
+     * frozen range gets a double window, so that its last changes do not wait. */
     const bool reads = (!step->rests || is_urgent || status->is_scanned) && !status->is_complete &&
                        undelivered_size(sender) < (is_frozen ? 2 : 1) * sender->window;
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
@@ -513,7 +522,7 @@ enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step
         bulk_scan_request(sender->scan, is_urgent ? 0 : BULK_SCAN_PATIENT);
     }
     if (undelivered_size(sender) == 0 && !status->is_scanned) {
-        sender->progress_ms = now_of(sender); /* The scan is among keys that stay. */
+        sender->progress_ms = now_of(sender); /* The scan is passing keys that stay here. */
     }
     for (uint16_t i = 0; i < sender->stream_count; i++) {
         feed_target(sender, i);

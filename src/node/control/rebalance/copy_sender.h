@@ -1,12 +1,12 @@
-/* Sends the slot copies of one source shard (db/machine/migration/slot_copy.h) to the logs of their
- * targets.
+/* Sends the slot copies of one source shard (db/machine/migration/slot_copy.h) to the logs of the
+ * target shards in a reshard.
  *
  * DESIGN
  *
  * Records are cut into numbered parts, several of which are in flight. A target applies them in
- * order and answers with their count, so after a loss the sender goes back to the first one that is
- * missing. The window grows until the answers take about twice their shortest time: that fills a
- * long link, and keeps the queue short in which the last changes wait while their keys are frozen.
+ * order and answers with their count, so after a loss the sender goes back to the first missing
+ * part. The window grows until the answers take about twice their shortest time. That fills a long
+ * link, and keeps the queue short in which the last changes wait while their keys are frozen.
  *
  * If clients dirty rows faster than they are sent, their writes to the range are delayed, so that
  * the copy ends. A write that has waited for the delay is always admitted, so no client starves.
@@ -22,7 +22,7 @@ struct replica;
 
 enum copy_state {
     COPY_WORKING,   /* Step again at once. */
-    COPY_WAITING,   /* For an answer, a read, or a few milliseconds. */
+    COPY_WAITING,   /* Waiting for an answer, a read, or a few milliseconds. */
     COPY_CAUGHT_UP, /* Little is left to send, and all targets answer: freeze the range. */
     COPY_DELIVERED  /* The targets own the range. */
 };
@@ -40,14 +40,14 @@ struct copy_sender *copy_sender_new(struct control *control,
                                     struct replica *replica,
                                     const struct lock_drain *drain);
 void copy_sender_free(struct copy_sender *sender);
-/* Goes on with the copy of the first slots that have not moved, or begins it. During a rest, it
+/* Starts or continues the copy of the first slots that have not moved. While the pacer rests, it
  * scans no rows unless clients are waiting for them. */
 enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step *step);
-/* Of the copy that is under way; NULL = none is. */
+/* Returns the status of the running copy, or NULL if there is none. */
 const struct slot_copy_status *copy_sender_status(const struct copy_sender *sender);
-/* When that copy began, or a target last took a part of it. */
+/* When the running copy began, or a target last applied a part of it. */
 uint64_t copy_sender_progress_ms(const struct copy_sender *sender);
-/* Ends that copy, delivered or not. */
+/* Ends the running copy, delivered or not. */
 void copy_sender_reset(struct copy_sender *sender);
 
 #endif

@@ -8,10 +8,11 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
 
-/* A replica that ignores so many grants may hold their entry, and needs a newer one. */
+/* A replica that ignores this many grants may hold the entry that they name, and needs a grant with
+ * a newer entry. */
 #define REPEATS_MAX 8
-/* A learner keeps its place for so many of the longest election timeouts after its demotion or
- * its last grant. A grant expires after one of the replica's own. */
+/* A learner is not exchanged for this many maximal election timeouts (its "turn") after its
+ * demotion or its last grant. A grant expires after one such timeout at the replica. */
 #define TURN_TIMEOUTS 5
 
 /* Only answers after the request count, because a follower may have just died. */
@@ -43,8 +44,8 @@ static bool has_current_majority(const struct demotion *demotion,
     return 2 * count > factor && 2 * count > raft->configuration.voter_count;
 }
 
-/* A move would wait for the asking voter as a learner. That costs nothing if the target has no
- * majority without full nodes, because the move is then waiting already. */
+/* Whether a running move would have to wait for the asking voter as a learner. It would not if the
+ * target has no majority without full nodes, because the move is then waiting already. */
 static bool would_delay_move(const struct demotion *demotion,
                              const struct control *control,
                              const struct raft *raft,
@@ -59,9 +60,9 @@ static bool would_delay_move(const struct demotion *demotion,
            (raft->configuration.learner_count > 0 || 2 * count > shard->target.count);
 }
 
-/* Only one replica at a time is a learner: three voters of five would commit on two disks. A voter
- * may take the place of a learner whose turn is over. Otherwise two full nodes that are learners of
- * different shards could wait for each other. */
+/* Only one replica at a time may be a learner, because with three voters out of five a commit would
+ * be on only two disks. A voter may take the place of a learner whose turn is over. Otherwise two
+ * full nodes that are learners of different shards could wait for each other. */
 static bool may_be_learner(const struct demotion *demotion,
                            const struct replica *leader,
                            const struct cluster_shard *shard,

@@ -16,9 +16,9 @@ struct demotion {
     node_id node; /* NODE_NONE = there is none. */
     struct drop_message request;
     uint64_t asked_at_ms;
-    raft_index commit_index;  /* When the request arrived. */
-    raft_index granted_index; /* No learner has caught up without this entry. */
-    uint32_t repeats;         /* Of the grant with that entry. */
+    raft_index commit_index;  /* The commit index when the request arrived. */
+    raft_index granted_index; /* The last grant's entry; a learner must have it to be promoted. */
+    uint32_t repeats;         /* How often the grant with that entry was repeated. */
     raft_term turn_term;      /* The term in which `turn_until_ms` was set. */
     uint64_t turn_until_ms;   /* No voter takes the learner's place before this time. */
 };

@@ -24,7 +24,8 @@ static const struct backoff BY_PREFERENCE = {10000, 640000};
 static const struct backoff BY_OPERATOR = {2000, 8000};
 static const struct backoff BY_DISK = {5000, 60000};
 
-/* Only if the faster replicas are a majority would commits no longer wait for a slow disk. */
+/* Whether a majority of the replicas has much faster disks. Only then would commits no longer wait
+ * for a slow disk after a transfer. */
 static bool has_slow_disk(const struct control *control, const struct cluster_members *replicas)
 {
     size_t faster = 0;
@@ -69,8 +70,8 @@ static bool can_lead(const struct control *control, const struct replica *replic
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
 }
 
-/* For a leader that has to go: a preferred one, or else one of the others, each for about as many
- * groups. `is_fit` may be NULL. */
+/* Chooses a successor for a leader that must go: a preferred replica if possible, or else one of
+ * the others, spread evenly by group id. `is_fit` may be NULL. */
 static node_id find_successor(const struct control *control,
                               const struct replica *replica,
                               const struct cluster_shard *shard,
@@ -150,7 +151,7 @@ static node_id choose_target(const struct control *control,
                                          : NODE_NONE;
 }
 
-/* What earlier attempts came to says nothing about a new wish of the map. */
+/* Resets the backoff when the map's wishes may have changed. */
 static void forget_old_attempts(struct leader_transfer *transfer,
                                 const struct node_context *ctx,
                                 const struct cluster_shard *shard)

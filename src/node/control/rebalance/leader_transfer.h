@@ -1,6 +1,7 @@
-/* A leader hands over to the replica that the cluster map wants (core/cluster/leadership.h).
+/* Transfers a group's leadership to the replica that the cluster map wants
+ * (core/cluster/leadership.h).
  *
- * It follows a pin or an eviction at once, and a zone or the default preference after
+ * A leader follows a pin or an eviction at once, and a zone or the default preference after
  * node_options.prefer_after_ms. Writes wait during a transfer, so the target must be healthy and
  * ready (node/raft/follower_lag.h), and attempts that do not last are repeated less and less often.
  * A leader whose disk is much slower than those of its followers hands over too, unless it is
@@ -14,20 +15,21 @@
 
 struct replica;
 
-/* Of one replica; all zero at first. */
+/* One replica's state; starts zeroed. */
 struct leader_transfer {
-    uint64_t led_since_ms; /* In the term that it leads in, or led last. */
-    uint64_t next_at_ms;   /* No attempt before. */
-    uint32_t pause_ms;     /* After the last attempt. */
+    uint64_t led_since_ms; /* When the replica last became leader. */
+    uint64_t next_at_ms;   /* Earliest next attempt. */
+    uint32_t pause_ms;     /* The pause after the last attempt. */
     uint64_t
-        map_version; /* In which the shard, its keyspace or this node had last changed by then. */
+        map_version; /* Last change of the shard, its keyspace or this node, as of that attempt. */
 };
 
-/* If this node leads the group, a pin or an eviction asks for another one. */
+/* Whether a pin or an eviction wants a leader other than this node. */
 bool leader_is_ordered_away(const struct control *control, const struct cluster_shard *shard);
-/* If this node leads the group, another one may be wanted. */
+/* Whether a leader other than this node may be wanted, for any reason. */
 bool leader_is_misplaced(const struct control *control, const struct cluster_shard *shard);
-/* Of a leader that can act. True: a transfer has begun. */
+/* Starts a transfer if one is wanted and possible, and returns whether it did. The replica must
+ * lead, and have no transfer in progress. */
 bool leader_transfer_try(struct control *control,
                          struct leader_transfer *transfer,
                          struct replica *replica,

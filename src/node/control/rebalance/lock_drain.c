@@ -6,7 +6,7 @@
 #include "node/raft/replica.h"
 #include "node/router/cross_shard/lock_gate.h"
 
-/* Slots without a lock stay closed for at most this part of the request timeout at a time. */
+/* Slots without a lock stay closed for at most 1/TIMEOUT_PART of the request timeout at a time. */
 #define TIMEOUT_PART 4
 
 static uint64_t closed_ms_max(const struct node_context *ctx)

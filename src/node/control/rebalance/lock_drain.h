@@ -17,27 +17,28 @@ struct replica;
 enum drain_phase {
     DRAIN_IDLE,    /* All locks are admitted. */
     DRAIN_RANGE,   /* The range admits no new locks. */
-    DRAIN_BLOCKED, /* One slot has a long lock, and admits no new ones. */
+    DRAIN_BLOCKED, /* One slot has a long-held lock, and admits no new ones. */
     DRAIN_RELEASED /* That lock is gone. Its slot stays closed while the copy catches up. */
 };
 
-/* Zeroed but for `replica` = new. */
+/* Starts zeroed, except for `replica`. */
 struct lock_drain {
     struct replica *replica; /* Borrowed: the leader of the source shard. */
     enum drain_phase phase;
     uint64_t until_ms;  /* When DRAIN_RANGE or DRAIN_RELEASED ends. */
-    uint64_t began_ms;  /* The first step for this range; 0 = there was none. */
-    uint64_t cut_at_ms; /* 0 = the range has not been blocked. */
-    uint16_t end;       /* Of the range, unless the phase is DRAIN_IDLE. */
+    uint64_t began_ms;  /* Time of the first step for this range; 0 = none yet. */
+    uint64_t cut_at_ms; /* When to shorten the blocked range; 0 = it has not been blocked. */
+    uint16_t end;       /* End of the range, unless the phase is DRAIN_IDLE. */
     uint16_t lone_end;  /* The slot before this one moves alone; 0 = none does. */
 };
 
-/* Call it at each step for the range from the first unmoved slot to `end`. `is_ready`: only locks
- * can still delay its freeze. True: propose the freeze now, and reset the drain at its answer. */
+/* Call at each step for the range from the first unmoved slot to `end`. `is_ready` means that only
+ * locks can still delay its freeze. If it returns true, propose the freeze now, and reset the drain
+ * when that is answered. */
 bool lock_drain_step(struct lock_drain *drain, uint16_t end, bool is_ready);
-/* Admits all locks again. A cut stays in force. */
+/* Admits all locks again. A shortened range stays shortened. */
 void lock_drain_reset(struct lock_drain *drain);
-/* Where a cut makes the current range end; 0 = there is none. */
+/* Returns the end of the current range if it was shortened, else 0. */
 uint16_t lock_drain_cut(const struct lock_drain *drain);
 
 #endif

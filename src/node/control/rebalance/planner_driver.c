@@ -18,11 +18,11 @@
 #include "node/raft/replica.h"
 #include "node/router/map_change.h"
 
-/* Without anything new. */
+/* Interval between plans when nothing changes. */
 #define PLAN_MS 1000
-/* After a newer map: several changes at a time are common. */
+/* Delay after a map change, because several changes often come together. */
 #define PLAN_SOON_MS 50
-/* Of the time after which a node counts as dead: silent for so long, it is asked. */
+/* A node is pinged after 1/ASK_SHARE of the silence after which it counts as dead. */
 #define ASK_SHARE 4
 
 /* A command of the plan. */
@@ -33,16 +33,16 @@ struct step {
 
 struct planner_driver {
     struct control *control; /* Borrowed. */
-    uint64_t since_ms;       /* When this node began to lead group 0: till then it asked nobody. */
-    uint64_t plan_at_ms;     /* The next plan. */
-    uint64_t map_version;    /* Of the last. */
-    size_t stopped_count;    /* Nodes that it took for stopped. */
+    uint64_t since_ms;       /* When this node began to lead group 0; it pinged no node before. */
+    uint64_t plan_at_ms;     /* Time of the next plan. */
+    uint64_t map_version;    /* The map version of the last plan. */
+    size_t stopped_count;    /* Nodes that the last plan took for stopped. */
     /* A plan has targets, and all members were asked for a sign of life at `probed_at_ms`. */
     bool is_probing;
     uint64_t probed_at_ms;
     struct planner_view view;
     struct planner_plan plan;
-    size_t open_count; /* Of the steps: without an answer. */
+    size_t open_count; /* Steps that are not answered yet. */
     struct step steps[PLANNER_TARGETS_MAX];
 };
 
@@ -71,7 +71,8 @@ static size_t count_stopped(const struct control *control)
     return count;
 }
 
-/* How this node sees the cluster. Whoever was not heard since then has been silent since then. */
+/* Builds the planner's view of the nodes' liveness. No node counts as silent from before
+ * `since_ms`. */
 static void build_planner_view(const struct control *control,
                                uint64_t since_ms,
                                struct planner_view *out)
@@ -123,7 +124,7 @@ static void on_change_done(struct map_change *change)
     if (change->result == Q_EINVAL) {
         log_event(LOG_WARN, "plan_refused", "reason=\"%s\"", change->text);
     }
-    /* All else is seen in the map, by the next plan. */
+    /* The next plan sees all other results in the map. */
 }
 
 static void propose_change(struct planner_driver *planning,
@@ -198,8 +199,8 @@ static void carry_out(struct planner_driver *planning)
     }
 }
 
-/* Targets are proposed only from a plan that knows who answers now. An idle cluster is not asked.
- */
+/* Targets are proposed only after a probe has shown which nodes answer now. A cluster with nothing
+ * to move is not probed. */
 static void plan(struct planner_driver *planning)
 {
     make_plan(planning);

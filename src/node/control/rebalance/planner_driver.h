@@ -23,15 +23,16 @@ void planner_driver_stop(struct control *control);
 void rebalance_init(struct control *control);
 void rebalance_deinit(struct control *control);
 
-/* Where the cluster is on its way to where its replicas should be. */
+/* The cluster's progress towards the desired placement of replicas. */
 struct node_move_status {
     size_t moving;    /* Groups that have a target they have not reached. */
-    size_t misplaced; /* Replicas on nodes that are to be empty, and those that are missing. */
-    /* Targets that would be set next: 0 and 0 moving = all is where it should be. */
+    size_t misplaced; /* Replicas on nodes that must be emptied, plus missing replicas. */
+    /* Targets that the planner would set next. If this and `moving` are 0, all replicas are in
+     * place. */
     size_t planned;
 };
 
-/* As this node knows it. Takes some milliseconds in a very large cluster. */
+/* Computes the status from this node's map. Takes a few milliseconds in a very large cluster. */
 void node_move_status(const struct control *control, struct node_move_status *out_status);
 
 #endif

@@ -1,4 +1,4 @@
-/* The state of control/rebalance. */
+/* The state of control/rebalance, which moves replicas, leaders and slots. */
 #ifndef Q_NODE_CONTROL_REBALANCE_PRIVATE_H
 #define Q_NODE_CONTROL_REBALANCE_PRIVATE_H
 
@@ -7,20 +7,20 @@
 #include "node/control/rebalance/resharding.h"
 #include "node/control/rebalance/slow_disk.h"
 
-/* Placing: the node's part. */
+/* The node-wide state of reconfiguration.c. */
 struct reconfigs {
     struct list moving; /* Leaders whose group is not what the map wants. */
-    struct list astray; /* Leaders that are not preferred; of all else nothing is to be done. */
+    struct list astray; /* Leaders whose only task is to transfer leadership. */
     uint64_t moving_at_ms;
     uint64_t astray_at_ms;
     bool is_stale;     /* Leaders that are in neither list may have to hand over. */
-    size_t hand_overs; /* Begun at the last look. */
+    size_t hand_overs; /* Leadership transfers begun in the last pass. */
 };
 
-/* Resharding: the node's part. */
+/* The node-wide state of resharding.c. */
 struct reshardings {
     struct list jobs;
-    uint64_t at_ms;      /* The next look at them. */
+    uint64_t at_ms;      /* When the jobs are stepped next. */
     uint64_t copy_count; /* Slot copies that this process has begun. */
     struct resharding_stats stats;
 };
@@ -44,7 +44,7 @@ struct rebalance {
     struct reconfigs placing;
     struct reshardings resharding;
     struct slow_disk slow_disk;
-    struct planner_driver *planning; /* Owned; NULL = nothing was planned here yet. */
+    struct planner_driver *planning; /* Owned; NULL unless the planner runs here. */
 };
 
 #endif

@@ -21,39 +21,38 @@
 #include "node/router/map_change.h"
 #include "node/router/request/requests.h"
 
-/* Between two steps of a group. */
+/* Interval between the steps of a group. */
 #define STEP_MS 100
-/* When something was answered. Not at once: many groups may be under way, and all are looked at. */
+/* Delay of the next step after an answer. Not 0, because each pass visits all moving groups. */
 #define SOON_MS 20
-/* After what could not be done: the network, or the map, has to change first. */
+/* Pause after a failed request, because the network or the map must change first. */
 #define PAUSE_MS 500
-/* A look at the log that is older says nothing about how fast somebody catches up. */
+/* An older sample of the commit index says nothing about whether a learner keeps up. */
 #define LOOK_MS_MAX 300
-/* A voter that has been silent for so long is not waited for, nor worth keeping. */
+/* A voter that has been silent for this long is neither waited for nor worth keeping. */
 #define LOST_VOTER_MS 2000
-/* For the answers to questions. */
+/* Timeout of the requests that read the map's version and confirm leadership. */
 #define QUESTION_MS 2000
-/* How often those that might hand over are looked at. */
+/* Interval between checks of leaders that may have to transfer leadership. */
 #define ASTRAY_MS 500
-/* Of those, at one look: writes wait while leadership goes over. */
+/* Most transfers per check, because writes wait during a transfer. */
 #define HAND_OVERS_MAX 16
 /* The longest wait for an archiver, and the silence after which it counts as stopped. */
 #define ARCHIVE_WAIT_MS 30000
 
 enum job_state {
     JOB_READY,
-    JOB_ASKS_MAP,  /* What is the newest version? */
-    JOB_ASKS_LEAD, /* Does this replica still lead? */
+    JOB_ASKS_MAP,  /* Reading the newest map version from group 0. */
+    JOB_ASKS_LEAD, /* Confirming that this replica still leads. */
     JOB_REPORTS
 };
 
-/* What is under way for one group. */
-/* A replica's part. */
+/* The reconfiguration state of one replica. */
 struct reconfig {
     struct replica *replica;  /* Borrowed. */
     struct list link;         /* In struct reconfigs: moving or astray. */
-    struct reconfig_job *job; /* Owned; while it is moving. */
-    raft_term led_term;       /* The term it leads in, or led last. */
+    struct reconfig_job *job; /* Owned; exists while the group is moving. */
+    raft_term led_term;       /* The term in which the replica last led. */
     struct leader_transfer transfer;
     struct demotion demotion;
 };
@@ -64,16 +63,16 @@ struct reconfig_job {
     enum job_state state;
     struct node_request question;
     struct map_change report;
-    uint64_t about;        /* The shard's entry that the question or report is about. */
-    raft_term about_term;  /* The term in which it was asked. */
-    raft_term map_term;    /* The term in which the map's version was read ... */
-    uint64_t map_version;  /* ... and what it was. */
-    raft_term led_term;    /* A majority confirmed this leader in this term ... */
-    uint64_t led_about;    /* ... after the shard's entry with this version was known here. */
-    uint64_t target_about; /* The version of the shard's entry with the present target, ... */
-    uint64_t target_at_ms; /* ... and when this leader first saw it. */
+    uint64_t about;        /* Version of the shard's map entry that the question is about. */
+    raft_term about_term;  /* The term in which the question was asked. */
+    raft_term map_term;    /* The term in which the map's version was read. */
+    uint64_t map_version;  /* The version that was read. */
+    raft_term led_term;    /* The term in which a majority confirmed this leader. */
+    uint64_t led_about;    /* Version of the shard's entry that was known before that. */
+    uint64_t target_about; /* Version of the shard's entry with the current target. */
+    uint64_t target_at_ms; /* When this leader first saw that version. */
     uint64_t wait_until_ms;
-    raft_index seen_commit; /* At the last look; 0 = there was none. */
+    raft_index seen_commit; /* Commit index at the last step; 0 = none yet. */
     uint64_t seen_at_ms;
     raft_index recent_commit; /* A voter that lacks this entry is behind. */
     uint64_t recent_until_ms;
@@ -131,7 +130,7 @@ static void drop_job(struct router *router, struct replica *replica)
     if (job == NULL) {
         return;
     }
-    /* A report that is under way may still be taken: it is true, or names an entry that is gone. */
+    /* A report in flight may still be applied. That is harmless: it is either true or stale. */
     router_change_map_cancel(router, &job->report);
     if (job->state == JOB_ASKS_MAP || job->state == JOB_ASKS_LEAD) {
         router_cancel(router, &job->question);
@@ -212,7 +211,7 @@ static void report_answered(struct map_change *change)
     struct reconfig_job *job = change->owner;
     const bool is_good = change->result == Q_OK;
     if (is_good) {
-        job->map_version = change->version; /* It shows that nothing is moving any more. */
+        job->map_version = change->version; /* That version shows the move as finished. */
     } else if (change->result == Q_ESTALE || change->result == Q_EINVAL) {
         job->map_term = 0; /* There is a newer map than this node's. */
     }
@@ -242,8 +241,8 @@ static void report(struct reconfig_job *job, const struct cluster_shard *shard)
 
 /* ---- steps ---- */
 
-/* Holds all that was committed at the last look, which was a moment ago and after it became a
- * learner: it keeps up with what is written, and would not hold up commits as a voter. */
+/* Whether the learner holds all that was committed at the last step, which was recent and after it
+ * became a learner. It then keeps up with the writes, and would not delay commits as a voter. */
 static bool has_caught_up(const struct reconfig_job *job, node_id id)
 {
     const struct raft *raft = &job->replica->raft;
@@ -272,8 +271,9 @@ static bool is_following(const struct reconfig_job *job, node_id id)
                                         links_silent_ms(job->control->links, id) < LOST_VOTER_MS);
 }
 
-/* Until a learner is ready to lead, it is worth less than a working voter. In place of a lost one,
- * or of none, its log alone already adds fault tolerance. */
+/* Whether the change removes a voter that is working. A learner must then be ready to lead before
+ * it takes over. In place of a lost voter, or as an addition, its log alone already adds fault
+ * tolerance. */
 static bool loses_working_voter(const struct reconfig_job *job,
                                 const struct raft_configuration *wanted)
 {
@@ -301,7 +301,7 @@ static bool awaits_new_replica(const struct reconfig_job *job, const struct clus
     return false;
 }
 
-/* The configuration to go over to. False when somebody has to catch up first. */
+/* Computes the next configuration. Returns false if a learner must catch up first. */
 static bool next_members(const struct reconfig_job *job,
                          const struct raft_configuration *wanted,
                          struct raft_configuration *out)
@@ -324,7 +324,7 @@ static bool next_members(const struct reconfig_job *job,
     }
     if (!raft_configuration_equal(out, now)) {
         Q_MARK(PLACING_LEARNERS);
-        return true; /* Learners come, or go. */
+        return true; /* First add or remove learners. */
     }
     *out = *wanted;
     Q_MARK_IF(PLACING_JOINT, have_caught_up);
@@ -399,7 +399,7 @@ static void take_step(struct reconfig_job *job, const struct raft_configuration 
     }
     raft_wake(&replica->raft, ctx->now_ms);
     if (!could_commit(job, &next)) {
-        replica_touch(replica); /* A group that was quiet sends heartbeats again. */
+        replica_touch(replica); /* A quiesced group resumes its heartbeats. */
         return;
     }
     raft_index index = 0;
@@ -408,17 +408,18 @@ static void take_step(struct reconfig_job *job, const struct raft_configuration 
         log_event(LOG_INFO, "members_change", "group=%u voters=%u learners=%u index=%llu",
                   replica->group, next.voter_count, next.learner_count, (unsigned long long)index);
     }
-    /* Anything else passes: another change, or a transfer, is under way, or somebody lags. */
+    /* Errors are temporary: another change or a transfer is in progress, or a new voter lags. */
 }
 
-/* Exactly the wanted nodes are members, and nobody can decide otherwise any more. */
+/* Whether the committed configuration has exactly the wanted members. */
 static bool is_placed(const struct raft *raft, const struct raft_configuration *wanted)
 {
     const struct raft_configuration *now = &raft->configuration;
     return raft->configuration_index <= raft->commit_index && raft_configuration_equal(now, wanted);
 }
 
-/* The map of this node is as new as the one that any earlier leader of the group has acted on. */
+/* Whether this node's map is at least as new as any that an earlier leader of the group has acted
+ * on. */
 static bool map_is_fresh(const struct reconfig_job *job)
 {
     const struct replica *replica = job->replica;
@@ -433,7 +434,7 @@ static bool may_act(const struct replica *replica)
            !snapshot_is_installing(replica) && !replica->fence.is_up;
 }
 
-/* Is the group on its way, or not what the map wants? */
+/* Whether the group is moving, has a pending demotion, or differs from the map's target. */
 static bool is_due(const struct replica *replica, const struct cluster_shard *shard)
 {
     const struct raft_configuration wanted = voters_only(&shard->target);
@@ -465,7 +466,7 @@ static void advance_reconfig(struct control *control, struct replica *replica)
     const struct raft_configuration wanted = voters_only(&shard->target);
     if (!map_is_fresh(job)) {
         Q_MARK(PLACING_WAITS_FOR_MAP);
-        return; /* It is on its way. */
+        return; /* The newer map will arrive soon. */
     }
     const bool is_settled = raft->configuration_index <= raft->commit_index &&
                             !raft_configuration_is_joint(&raft->configuration);
@@ -503,7 +504,7 @@ static void transfer_leadership(struct control *control, struct replica *replica
     }
 }
 
-/* ---- who needs what ---- */
+/* ---- scheduling ---- */
 
 void reconfig_init(struct control *control)
 {
@@ -586,7 +587,7 @@ void reconfig_follow_map(struct control *control)
     }
 }
 
-/* Each of the list once, whatever they do to it: they come in again at its end, or not at all. */
+/* Calls `act` once for each replica in the list, although `act` may remove or re-append it. */
 static void for_all(struct control *control,
                     struct list *list,
                     void (*act)(struct control *control, struct replica *replica))

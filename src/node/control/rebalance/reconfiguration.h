@@ -6,16 +6,16 @@
  * leader reports PLACED to group 0, which makes the target the shard's replicas. A cancelled move
  * is just another target, and group 0 is moved in the same way.
  *
- * A leader may know an older map than its predecessor did, and would undo what that one has done
- * and reported. So it takes no step before it has read the map's version, in its own term, from
- * group 0's leader, and has a map that is not older. And it reports only after a majority has
- * confirmed it as leader since it learned of the target: a placement that was reported stays until
- * the shard's entry in the map has changed, and names that entry's version.
+ * A leader may have an older map than its predecessor, and would then undo a reported move. So it
+ * takes no step before it has read the map's version, in its own term, from group 0's leader, and
+ * has a map that is not older. It reports only after a majority has confirmed it as leader since it
+ * learned of the target. The report names the version of the shard's entry in the map, and the
+ * membership then stays unchanged until that entry changes.
  *
- * A leader that is not the first of its shard's replicas hands over to that one, for balance, when
- * nothing else is to be done.
+ * A leader that is not the first of its shard's replicas transfers leadership to that replica, for
+ * balance, when nothing else is to be done.
  *
- * Groups that need something are in a list; the others cost nothing.
+ * Only groups with pending work are in a list; the others cost nothing.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_RECONFIGURATION_H
 #define Q_NODE_CONTROL_REBALANCE_RECONFIGURATION_H
@@ -32,20 +32,20 @@ struct drop_message;
 struct replica;
 
 void reconfig_init(struct control *control);
-/* The replica is new; before anything else of it here. */
+/* Allocates a new replica's state. Call it before any other function here. */
 void reconfig_enter(struct replica *replica);
-/* Raft said so. */
+/* Call on Raft's ROLE effect. */
 void reconfig_role_changed(struct control *control, struct replica *replica);
-/* The replica's role, or the map's entry of its group, has changed. */
+/* Call when the replica's role, or its group's entry in the map, has changed. */
 void reconfig_schedule(struct control *control, struct replica *replica);
-/* A follower asks to drop its copy (demotion.h). */
+/* Handles a follower's request to drop its replica (demotion.h). */
 void reconfig_ask_to_drop(struct control *control,
                           struct replica *replica,
                           node_id from,
                           const struct drop_message *request);
-/* The node's map has changed. */
+/* Call when the node's map has changed. */
 void reconfig_follow_map(struct control *control);
-/* The replica goes. */
+/* Frees the state of a replica that is being removed. */
 void reconfig_leave(struct control *control, struct replica *replica);
 void reconfig_turn(struct control *control);
 uint64_t reconfig_deadline(const struct control *control);

@@ -7,7 +7,7 @@
 #include "node/links/peers.h"
 
 #define UPDATE_EVERY_MS 1000
-/* The wait for each second that a refill has run. */
+/* The grace period earned by each second that a refill has run. */
 #define GRACE_MS_PER_SECOND 10000
 #define GRACE_MS_MAX        600000U
 

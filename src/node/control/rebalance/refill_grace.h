@@ -1,4 +1,4 @@
-/* How long a move waits for a new replica whose node has fallen silent.
+/* Computes how long a move waits for a new replica whose node has fallen silent.
  *
  * Giving a move up discards all that was sent, so with one fixed timeout a transfer of hours would
  * start over after any short outage. The wait therefore grows with the time already spent. Every

@@ -1,3 +1,6 @@
+/* Migrates slots from the shards that this node leads to their new shards (resharding.h). A "piece"
+ * is one batch of slots, a "part" one entry of its rows, and a "taker" a target shard. Slots below
+ * `passed` have moved; those from there to `frozen` are moving and accept no writes. */
 #include "node/control/rebalance/resharding.h"
 
 #include "base/check.h"
@@ -25,18 +28,18 @@
 #include "node/router/map_change.h"
 #include "node/router/request/requests.h"
 
-/* Of keys in one piece: the time that nobody can write them goes with it. */
+/* Bytes of keys in one piece. The time for which they cannot be written grows with it. */
 #define PIECE_SIZE ((size_t)256 * 1024)
-/* Rows looked at in one turn: some milliseconds. */
+/* Rows visited in one turn, which takes a few milliseconds. */
 #define VISITS_MAX 4000
-/* For an entry of this or of another shard. */
+/* Timeout of an entry in this or another shard's log. */
 #define ENTRY_MS 2000
-/* After what could not be done. */
+/* Pause after a failure. */
 #define PAUSE_MS 50
-/* Keys are frozen only for a shard that has answered so lately, not counting the time in which the
- * others are asked. */
+/* Keys are frozen only if their target shard has answered within this time, plus the time that
+ * asking the other targets takes. */
 #define HEARD_MS 1000
-/* A leader that may not act yet is looked at again. */
+/* Interval at which a leader that may not act yet is checked again. */
 #define SOON_MS 10
 /* Slots between two reports to group 0. */
 #define REPORT_SLOTS (SLOT_COUNT / 8)
@@ -45,24 +48,24 @@ struct resharding_job {
     struct control *control;
     struct replica *replica;      /* Borrowed. */
     struct list link;             /* In struct reshardings. */
-    bool is_busy;                 /* `question` is under way. */
-    struct node_request question; /* An entry, in the own log or in that of a taker. */
+    bool is_busy;                 /* `question` is in flight. */
+    struct node_request question; /* An entry for this shard's log or a taker's. */
     bool is_reporting;
     struct map_change report;
-    bool has_begun; /* Group 0 knows that keys are handed over. */
+    bool has_begun; /* Group 0 knows that the migration has begun. */
     uint16_t reported;
     struct buf plan;  /* Owned. */
-    uint64_t reshard; /* The one that `plan` is of; 0 without a plan. */
-    /* The piece that is being given. */
-    uint16_t end;                   /* It goes up to here; 0 = none is. */
-    bool *takes;                    /* Owned: by index of the shard that takes ... */
-    uint64_t *heard_ms;             /* ... when it answered last; owned ... */
-    uint64_t asked_ms;              /* ... when the newest question went to one ... */
-    uint64_t answer_ms;             /* ... how long one takes to answer, at most of late ... */
-    uint16_t taker;                 /* ... the one whose turn it is. */
-    struct migration_cursor cursor; /* What it is to get next ... */
-    struct buf part;                /* ... and what it is getting. */
-    uint64_t size;                  /* Of all parts of the piece. */
+    uint64_t reshard; /* The reshard that `plan` is for; 0 without a plan. */
+    /* The piece that is being migrated. */
+    uint16_t end;                   /* The piece's end slot; 0 = there is no piece. */
+    bool *takes;                    /* Owned, by shard index: the shard takes keys of the piece. */
+    uint64_t *heard_ms;             /* Owned, by shard index: when the shard last answered. */
+    uint64_t asked_ms;              /* When the newest request was sent to a taker. */
+    uint64_t answer_ms;             /* The longest recent response time of a taker. */
+    uint16_t taker;                 /* The taker that is being served. */
+    struct migration_cursor cursor; /* The next row for that taker. */
+    struct buf part;                /* The rows that are being sent to it. */
+    uint64_t size;                  /* Bytes of all parts of the piece. */
     uint64_t began_ms;              /* 0 = no piece is under way. */
     uint64_t wait_until_ms;
     struct lock_drain drain;
@@ -94,9 +97,9 @@ static void note_pause(struct resharding_stats *stats, uint64_t ms)
     stats->pause_max_ms = ms > stats->pause_max_ms ? ms : stats->pause_max_ms;
 }
 
-/* ---- whose job it is ---- */
+/* ---- starting and ending jobs ---- */
 
-/* The keyspace that the replica's shard hands keys of over; NULL = none. */
+/* Returns the shard's keyspace if the shard has slots to migrate, else NULL. */
 static const struct cluster_keyspace *keyspace_of(const struct replica *replica)
 {
     const struct cluster_map *map = replica->ctx->view.map;
@@ -108,8 +111,8 @@ static const struct cluster_keyspace *keyspace_of(const struct replica *replica)
     return gives ? keyspace : NULL;
 }
 
-/* The reshard that the shard knows of is over, and it has yet to be told. One that was called off
- * has left the placement as it was, and nothing has gone. */
+/* Whether the shard's reshard has finished in the map, and its state machine has yet to be told. A
+ * cancelled reshard needs nothing, because no key has moved. */
 static bool needs_settling(const struct replica *replica)
 {
     const struct cluster_map *map = replica->ctx->view.map;
@@ -130,7 +133,7 @@ void resharding_leave(struct control *control, struct replica *replica)
         return;
     }
     list_remove(&job->link);
-    /* What is under way may still be done: it is right, whoever leads. */
+    /* Requests in flight may still be applied, which is correct under any leader. */
     router_change_map_cancel(control->router, &job->report);
     if (job->is_busy) {
         router_cancel(control->router, &job->question);
@@ -153,7 +156,7 @@ void resharding_wake_at(struct control *control, uint64_t at_ms)
     }
 }
 
-/* `keyspace` is NULL when the shard is only to be told that it is over. */
+/* `keyspace` is NULL if the job only tells the shard that the reshard is over. */
 static void begin_job(struct control *control,
                       struct replica *replica,
                       const struct cluster_keyspace *keyspace)
@@ -180,8 +183,8 @@ void resharding_schedule(struct control *control, struct replica *replica)
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     const struct resharding_job *job = replica->resharding;
     const bool has_work = keyspace != NULL || needs_settling(replica);
-    /* One that settles is not one that gives. And this node may have missed the map versions
-     * between a cancelled reshard and the next one. */
+    /* A job is for one reshard, or only for settling one. This node may also have missed the map
+     * versions between a cancelled reshard and the next one. */
     const bool is_other = job != NULL && job->reshard != (keyspace != NULL ? keyspace->reshard : 0);
     if (!has_work || is_other || replica->raft.role != RAFT_LEADER) {
         resharding_leave(control, replica);
@@ -234,7 +237,7 @@ static void submit_request(struct resharding_job *job,
     request_submit(job->control->router, &job->question, group);
 }
 
-/* ---- the own log ---- */
+/* ---- the source's log ---- */
 
 static void entry_applied(struct node_request *request, struct bytes reply)
 {
@@ -255,7 +258,8 @@ static int64_t entry_flags(const struct replica *replica)
            cleaners_flags(replica, RESHARD_STEP_HALVINGS_MAX);
 }
 
-/* Slots below `passed` have gone, those below `frozen` are on their way. */
+/* Proposes an entry that says: slots below `passed` have moved, and those below `frozen` are
+ * moving. */
 static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t frozen)
 {
     const struct replica *replica = job->replica;
@@ -272,7 +276,7 @@ static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t fr
     submit_request(job, replica->group, &request, entry_applied);
 }
 
-/* All have what they are to have. */
+/* Call once all takers have the piece. Gives up its slots. */
 static void pass_ownership(struct resharding_job *job)
 {
     struct control *control = job->control;
@@ -289,7 +293,7 @@ static void pass_ownership(struct resharding_job *job)
     write_entry(job, end, end);
 }
 
-/* ---- the logs of others ---- */
+/* ---- the takers' logs ---- */
 
 static void note_heard(struct resharding_job *job)
 {
@@ -322,7 +326,7 @@ static group_id group_at(const struct cluster_map *map, keyspace_id keyspace, ui
             return map->shards[i].group;
         }
     }
-    Q_CHECK(false); /* A valid map has the shards of both numbers. */
+    Q_CHECK(false); /* A valid map has both the old and the new shards. */
     return CLUSTER_GROUP_ROOT;
 }
 
@@ -344,7 +348,7 @@ void resharding_submit_part(struct control *control,
     struct writer w = writer_of(encoded, sizeof encoded);
     migration_head_write(&w, &head);
     Q_CHECK(!w.failed);
-    struct buf position = {0}; /* Messages about the keys precede the taker's. */
+    struct buf position = {0}; /* Orders the source's pub/sub messages before the taker's. */
     const hlc_time last_message = message_stamp_bound(machine);
     log_position_write(&position, (struct log_position){machine->group, last_message});
     const struct bytes args[] = {buf_bytes(&machine->ownership.tables->plan),
@@ -353,7 +357,7 @@ void resharding_submit_part(struct control *control,
     uint8_t dependencies[TOKEN_SIZE_MAX];
     struct writer p = writer_of(dependencies, sizeof dependencies);
     if (machine->dependencies != NULL) {
-        token_encode(machine->dependencies, &p); /* What the keys rest on goes with them. */
+        token_encode(machine->dependencies, &p); /* The keys' causal dependencies move with them. */
     }
     const hlc_time now = shard_time_stamp(&machine->time, machine_ms(machine));
     request->request = (struct request){
@@ -370,7 +374,7 @@ void resharding_submit_part(struct control *control,
     buf_deinit(&position);
 }
 
-/* With the part that is there; `is_last` and `end` as in struct migration_head. */
+/* Sends job->part to the current taker. `is_last` and `end` are as in struct migration_head. */
 static void send_part(struct resharding_job *job,
                       uint16_t end,
                       bool is_last,
@@ -394,10 +398,10 @@ static void on_greeting_reply(struct node_request *request, struct bytes reply)
     on_reply(job, is_good);
 }
 
-/* Have those that take keys of the slots up to `end` answered lately? Else one of them is asked to
- * take nothing: a new shard has no leader yet, and nobody's keys should wait for that. They are
- * asked one after the other: over slow links the first answer may be old when the last one comes.
- */
+/* Whether all takers of the slots up to `end` have answered recently. If not, sends one of them an
+ * empty part as a probe: a new shard may have no leader yet, and frozen keys should not wait for
+ * that. Takers are probed one at a time, so over slow links the first answer may be old when the
+ * last one arrives. */
 static bool takers_are_there(struct resharding_job *job,
                              const struct cluster_keyspace *keyspace,
                              uint16_t end)
@@ -407,7 +411,7 @@ static bool takers_are_there(struct resharding_job *job,
     migration_takers(ownership, ownership->passed, end, job->takes);
     uint64_t lately_ms = HEARD_MS;
     for (uint16_t i = 0; i < keyspace->next_count; i++) {
-        lately_ms += job->takes[i] ? 2 * job->answer_ms : 0; /* They differ from time to time. */
+        lately_ms += job->takes[i] ? 2 * job->answer_ms : 0; /* Allow for varying response times. */
     }
     for (uint16_t i = 0; i < keyspace->next_count; i++) {
         if (job->takes[i] && (job->heard_ms[i] == 0 || now_ms > job->heard_ms[i] + lately_ms)) {
@@ -420,7 +424,8 @@ static bool takers_are_there(struct resharding_job *job,
     return true;
 }
 
-/* By the plan that the shard has: nobody else remembers it any more. */
+/* Tells the shard that the reshard is over. It uses the shard's own plan, because the map no longer
+ * has it. */
 static void settle_migration(struct resharding_job *job)
 {
     struct replica *replica = job->replica;
@@ -437,8 +442,8 @@ static void settle_migration(struct resharding_job *job)
     submit_request(job, replica->group, &request, entry_applied);
 }
 
-/* One piece at a time: many at once would take each other's time, while nobody can use their keys.
- * One that does not come on holds up no others. */
+/* Whether any shard here is migrating a piece. Only one does at a time, because pieces would slow
+ * each other while their keys are frozen. A piece that makes no progress does not block others. */
 static bool is_giving(const struct control *control)
 {
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
@@ -501,7 +506,7 @@ static void migrate_slots(struct resharding_job *job, const struct cluster_keysp
         pass_ownership(job);
         return;
     }
-    /* A part that was not taken is there still. */
+    /* A part that the taker has not accepted is still in job->part. */
     if (!job->cursor.is_at_end && buf_size(&job->part) < RESHARDING_PART_SIZE) {
         const int err = migration_copy_rows(&replica->machine, job->taker, RESHARDING_PART_SIZE,
                                             VISITS_MAX, &job->cursor, &job->part);
@@ -519,16 +524,17 @@ static void migrate_slots(struct resharding_job *job, const struct cluster_keysp
 
 /* ---- copying before the freeze ---- */
 
-/* Whether to put off the copy that is under way or, with NULL, other copying and deleting. */
+/* Whether work should wait for the engine's compactions: the running `copy` or, if that is NULL,
+ * new copies and deletions. */
 static bool awaits_compactions(const struct control *control, const struct slot_copy_status *copy)
 {
-    /* A copy with many changed rows would have to send ever more. */
+    /* A copy with many changed rows must not wait, or it would have ever more to send. */
     const bool can_wait = copy == NULL || (!copy->is_scanned && copy->dirty_size < PIECE_SIZE);
     const bool are_behind = can_wait && disk_compactions_are_behind(control->groups);
     return pacer_awaits_compactions(control->ctx->pacer, are_behind);
 }
 
-/* Deletes the keys that have moved, beside the copy of the next ones. */
+/* Deletes the keys that have moved, in parallel with the copy of the next ones. */
 static void delete_migrated(struct resharding_job *job,
                             const struct cluster_keyspace *keyspace,
                             struct reshard_step *paced)
@@ -638,8 +644,9 @@ static bool may_act(const struct replica *replica)
            !snapshot_is_installing(replica) && !replica->fence.is_up;
 }
 
-/* Frozen keys are copied once they are unlocked, and a shard goes only after its transactions. No
- * new lock can be taken on either. */
+/* Whether the step must wait for transactions. Frozen keys are copied once they are unlocked, and a
+ * shard is removed only after its transactions have ended. No new lock can be taken in either
+ * case. */
 static bool awaits_transactions(const struct replica *replica,
                                 const struct cluster_keyspace *keyspace)
 {
@@ -663,15 +670,15 @@ static void run_migration_step(struct resharding_job *job, const struct cluster_
     } else if (migration_job(ownership) < keyspace->reshard) {
         write_entry(job, 0, 0);
     } else if (migration_job(ownership) > keyspace->reshard) {
-        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS; /* The map is late. */
+        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS; /* This node's map is behind. */
     } else if (ownership->passed == ownership->frozen && shard_clock_is_ahead(job->replica)) {
-        /* It is rewound first, or its time would pass to the shards that take its keys. */
+        /* The shard's clock must be rewound first, or its time would spread to the takers. */
         lock_drain_reset(&job->drain);
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun && ownership->frozen > 0) {
-        job->has_begun = true; /* Who led before has said so, or nothing would be frozen. */
+        job->has_begun = true; /* An earlier leader has reported it, or nothing would be frozen. */
     } else if (!job->has_begun) {
-        /* From then on there is no way back. */
+        /* After this report, the reshard cannot be cancelled. */
         if (takers_are_there(job, keyspace, SLOT_COUNT)) {
             report(job, keyspace, ownership->passed);
         }
@@ -685,7 +692,7 @@ static void run_migration_step(struct resharding_job *job, const struct cluster_
     } else if (ownership->passed < SLOT_COUNT) {
         freeze_slots(job, keyspace);
     } else if (!migration_is_done(ownership)) {
-        write_entry(job, SLOT_COUNT, SLOT_COUNT); /* More is to be deleted. */
+        write_entry(job, SLOT_COUNT, SLOT_COUNT); /* More moved keys must be deleted. */
     } else {
         report(job, keyspace, SLOT_COUNT);
     }
@@ -707,7 +714,7 @@ static void advance_reshard(struct control *control, struct replica *replica)
     const uint16_t passed = replica->machine.ownership.passed;
     const bool is_final = !gives || passed == SLOT_COUNT || !job->has_begun;
     if (job->is_reporting && is_final) {
-        return; /* Its answer goes on from here. */
+        return; /* The report's answer wakes the job. */
     }
     if (control->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
         const bool rests = control->ctx->now_ms < job->wait_until_ms;
@@ -739,7 +746,7 @@ void resharding_turn(struct control *control)
         return;
     }
     all->at_ms = UINT64_MAX;
-    /* A step may end a job. */
+    /* Iterate over a separate list, because a step may end its job. */
     struct list now;
     list_init(&now);
     struct list *link = list_first(&all->jobs);

@@ -16,7 +16,7 @@
 #define SLOW_SAMPLES       5
 #define GOOD_SAMPLES_FIRST 30
 #define GOOD_SAMPLES_MAX   3840
-/* Up to this size, a write's time hardly depends on it. */
+/* Up to this size, a write's duration hardly depends on its size. */
 #define SMALL_WRITE_SIZE (UINT32_C(256) * 1024)
 /* How long a peer's mark, and a sample as an answer, stay valid. */
 #define VALID_MS 10000
@@ -43,8 +43,8 @@ static uint32_t mean_latency(uint64_t sum, uint64_t count)
     return sum / count < UINT32_MAX ? (uint32_t)(sum / count) : UINT32_MAX;
 }
 
-/* A sample is bad if most answers show it, so one very fast peer does not keep this node marked. A
- * sample without answers proves nothing. */
+/* A sample is bad only if most peers' answers show that, so one very fast peer does not keep this
+ * node marked. A sample without answers proves nothing. */
 static void evaluate_sample(struct slow_disk *disk)
 {
     const bool is_bad = 2 * disk->bad_answer_count > disk->answer_count;
@@ -90,7 +90,7 @@ void slow_disk_note_write(struct control *control, uint64_t took_us)
     }
 }
 
-/* The time above which the own sample is much slower than the peer's. */
+/* Returns the write time above which this node's sample counts as much slower than the peer's. */
 static uint64_t slow_from_us(struct disk_sample own, struct disk_sample peer)
 {
     const uint32_t size = peer.write_size > SMALL_WRITE_SIZE ? peer.write_size : SMALL_WRITE_SIZE;

@@ -1,5 +1,5 @@
-/* Finds out whether this node's log disk is much slower than those of its peers, so that its
- * leaders hand over (leader_transfer.h). Needs cluster version 4.
+/* Finds out whether this node's log disk is much slower than those of its peers, so that it
+ * transfers its leaderships (leader_transfer.h). Needs cluster version 4.
  *
  * DESIGN
  *
@@ -8,8 +8,9 @@
  * each answers with its own. Load that all replicas share slows all samples, and a larger write may
  * take longer in proportion.
  *
- * A node that has handed over marks itself as slow and says so every second, so that it is not
- * handed leaders again. Only good samples end that, and each relapse doubles how many are needed.
+ * A node that has transferred a leadership marks itself as slow and says so every second, so that
+ * it is not given leaderships again. Only good samples clear the mark, and each relapse doubles how
+ * many are needed.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_SLOW_DISK_H
 #define Q_NODE_CONTROL_REBALANCE_SLOW_DISK_H
@@ -34,7 +35,7 @@ struct slow_disk {
     uint64_t write_size;
     uint64_t durable; /* The log's position after the last write. */
     bool is_marked;
-    uint32_t answer_count; /* To the newest sample. */
+    uint32_t answer_count; /* Answers to the newest sample. */
     uint32_t bad_answer_count;
     uint32_t good_count; /* Good samples since the last bad one. */
     uint32_t good_count_min;
@@ -50,9 +51,9 @@ uint64_t slow_disk_deadline(const struct control *control);
 
 /* Whether the peer's disk has been much faster than this node's for several seconds. */
 bool slow_disk_peer_is_faster(const struct control *control, node_id id);
-/* Of a peer or of this node. */
+/* Whether node `id`, which may be this node, is marked as slow. */
 bool slow_disk_is_marked(const struct control *control, node_id id);
-/* This node hands a leader over because of its disk. */
+/* Marks this node as slow. Call it when it transfers a leadership because of its disk. */
 void slow_disk_mark(struct control *control);
 
 #endif

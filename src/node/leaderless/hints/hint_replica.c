@@ -39,7 +39,7 @@ void hints_offer(const struct round *round)
 
 void hints_acknowledge(struct leaderless_replica *replica, node_id to, uint64_t batch_id)
 {
-    /* It would be a sign of life. The coordinator sends the batch again. */
+    /* An acknowledgement would count as a sign of life. The coordinator will resend the batch. */
     if (!leaderless_shards_may_run(replica->shards)) {
         return;
     }
@@ -59,9 +59,10 @@ void hints_acknowledge(struct leaderless_replica *replica, node_id to, uint64_t 
     }
 }
 
-/* A new replica does not know what was deleted, and a sealed one is being read by its successor.
- * With resume_alone a node takes hints while it waits for its peers, so that it has them before its
- * first answer. */
+/* Whether the replica can accept hints. A replica without a complete state does not know what was
+ * deleted, and a sealed one (stopped for a reshard) is being read by the new shards. With
+ * resume_alone a node accepts hints while it waits for its peers, so that it has them before it
+ * answers clients. */
 static bool can_take(const struct leaderless_replica *replica, uint64_t map_version)
 {
     const struct leaderless_shards *shards = replica->shards;
@@ -79,7 +80,7 @@ static bool is_needed(const struct leaderless_replica *replica,
                           replica->shards->stable.time, holders);
 }
 
-/* False when it is stamped too far ahead of the clock here. */
+/* Returns false if the record's timestamp is too far ahead of this node's clock. */
 static bool take_hint(struct leaderless_replica *replica,
                       struct bytes record,
                       const struct leaderless_return *answer_to)
@@ -104,7 +105,7 @@ void hints_receive(struct leaderless_shards *shards,
     }
     const struct holders holders = leaderless_holders(shards, batch.group);
     struct reader records = reader_of(batch.records);
-    struct bytes last = bytes_of(NULL, 0); /* Needed, and not logged yet. */
+    struct bytes last = bytes_of(NULL, 0); /* The latest needed record, not logged yet. */
     while (reader_left(&records) > 0) {
         const struct bytes record = read_sized(&records);
         if (!is_needed(replica, &holders, record)) {
@@ -119,7 +120,7 @@ void hints_receive(struct leaderless_shards *shards,
         hints_acknowledge(replica, from, batch.id);
         return;
     }
-    /* When it is refused, the batch comes again. */
+    /* If the record is refused, the coordinator resends the batch. */
     (void)take_hint(replica, last,
                     &(struct leaderless_return){from, batch.id, LEADERLESS_RETURN_HINTS});
 }

@@ -3,10 +3,12 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 
-/* Kinds of log entries; they follow those of replicas (log_entry.h). */
-#define ENTRY_HINT    68 /* A hint. */
-#define ENTRY_REMOVED 69 /* Target 4 | group 4 | index 8: that queue has no hint up to here. */
-#define REMOVED_SIZE  16
+/* Kinds of log entries. The numbers continue those of replicas' entries (log_entry.h). */
+#define ENTRY_HINT 68 /* Payload: an encoded hint. */
+#define ENTRY_REMOVED                                                                              \
+    69 /* Target 4 | group 4 | index 8: removes that queue's hints up to index.                    \
+        */
+#define REMOVED_SIZE 16
 
 void hint_store_init(struct hint_store *store)
 {
@@ -60,7 +62,7 @@ static void insert_hint(struct hint_store *store, const struct hint *hint, uint6
     store->bytes += hint->record.size + HINT_OVERHEAD;
 }
 
-/* With the targets that still lack it. */
+/* Returns the stored hint with only the targets that still lack it. */
 static struct hint hint_of(const struct stored_hint *stored)
 {
     struct hint hint = {.record = payload_bytes(stored->record)};
@@ -90,7 +92,8 @@ static void remove_item(struct hint_store *store, struct hint_item *item)
     }
 }
 
-/* Returns how many items had an index up to `last`. Frees the queue with its last item. */
+/* Removes the items with an index up to `last` and returns their number. Frees the queue if it
+ * empties. */
 static size_t remove_up_to(struct hint_store *store, struct hint_queue *queue, uint64_t last)
 {
     size_t count = 0;
@@ -114,7 +117,7 @@ void hint_store_clear(struct hint_store *store)
     while (link != &store->queues) {
         struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
         link = link->next;
-        (void)remove_up_to(store, queue, UINT64_MAX); /* All of them. */
+        (void)remove_up_to(store, queue, UINT64_MAX);
     }
     Q_CHECK(store->count == 0 && store->bytes == 0);
 }
@@ -166,7 +169,8 @@ size_t hint_store_remove(struct hint_store *store,
     write_u32(&w, queue->target);
     write_u32(&w, queue->group);
     write_u64(&w, index);
-    /* Nothing waits for it: after a crash the hints are delivered again, which is harmless. */
+    /* Nothing waits for this entry: if a crash loses it, the hints are redelivered, which is
+     * harmless. */
     (void)log_entry(store, wal, ENTRY_REMOVED, bytes_of(payload, sizeof payload));
     const size_t removed = remove_up_to(store, queue, index);
     wal_release(wal, GROUP_HINTS,
@@ -208,7 +212,8 @@ bool hint_store_replay(struct hint_store *store, const struct wal_entry *entry)
     }
     struct hint_queue *queue = hint_store_queue(store, target, group);
     if (queue != NULL) {
-        (void)remove_up_to(store, queue, last); /* They were counted before the restart. */
+        /* These deliveries were counted before the restart. */
+        (void)remove_up_to(store, queue, last);
     }
     return true;
 }

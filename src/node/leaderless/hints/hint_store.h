@@ -16,19 +16,19 @@
 #include "store/wal/wal.h"
 
 #define GROUP_HINTS ((group_id)UINT32_MAX - 1)
-/* What a hint counts for besides its record: about the memory that describes it. */
+/* Bytes charged per hint in addition to its record: roughly the size of its bookkeeping. */
 #define HINT_OVERHEAD 256
 
 struct hint_queue {
     struct list link; /* In store->queues. */
     node_id target;
     group_id group;
-    uint64_t map_version; /* The newest of its hints. */
+    uint64_t map_version; /* The newest map version among the queue's hints. */
     struct list items;    /* Never empty. */
 
-    /* For the sender; zero in a new queue. */
+    /* Delivery state, used by hints.c; zero in a new queue. */
     uint64_t batch_id;
-    size_t batch_count; /* The first items, which are in flight; 0 = none. */
+    size_t batch_count; /* Number of leading items in flight; 0 = none. */
     size_t batch_size;
     uint64_t sent_at_ms;
     uint64_t send_at_ms;
@@ -37,33 +37,33 @@ struct hint_queue {
 
 struct hint_item {
     struct list link;         /* In queue->items. */
-    struct hint_queue *queue; /* NULL once it has left. */
+    struct hint_queue *queue; /* NULL once the item has left its queue. */
     struct stored_hint *hint;
 };
 
 struct stored_hint {
     struct list link;       /* In store->hints. */
-    uint64_t index;         /* Of its log entry. */
-    struct payload *record; /* One reference. */
+    uint64_t index;         /* Index of the hint's log entry. */
+    struct payload *record; /* Holds one reference. */
     size_t item_count;
     struct hint_item items[];
 };
 
 struct hint_store {
-    struct list hints; /* By index. */
+    struct list hints; /* Ordered by log index. */
     struct list queues;
     uint64_t last_index;
-    size_t count; /* Of items in all queues. */
-    size_t bytes; /* Of all hints, with HINT_OVERHEAD. */
+    size_t count; /* Number of items in all queues. */
+    size_t bytes; /* Size of all hints, including HINT_OVERHEAD. */
 };
 
 void hint_store_init(struct hint_store *store);
 /* Frees everything; the store is empty and usable again. Logs nothing. */
 void hint_store_clear(struct hint_store *store);
-/* NULL when there is none. O(queues). */
+/* Returns the queue for `target` and `group`, or NULL. O(queues). */
 struct hint_queue *hint_store_queue(const struct hint_store *store, node_id target, group_id group);
 
-/* Copies and logs the hint. It is durable at the ticket. */
+/* Copies and logs the hint. Returns the log position at which it is durable. */
 wal_lsn hint_store_add(struct hint_store *store, struct wal *wal, const struct hint *hint);
 /* Removes the first `count` items of the queue, or all if it has fewer, and logs that. Frees the
  * queue with its last item. Returns how many were removed. */
@@ -73,7 +73,7 @@ size_t hint_store_remove(struct hint_store *store,
                          size_t count);
 /* Writes all hints again at the end of the log, and voids the earlier entries. */
 void hint_store_rewrite(struct hint_store *store, struct wal *wal);
-/* Takes an entry of GROUP_HINTS at start. False when it is malformed. */
+/* Replays a log entry of GROUP_HINTS at startup. Returns false if it is malformed. */
 bool hint_store_replay(struct hint_store *store, const struct wal_entry *entry);
 
 #endif

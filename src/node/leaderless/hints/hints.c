@@ -9,10 +9,10 @@
 #include "node/links/resend.h"
 #include "node/router/request/requests.h"
 
-/* Of a batch, unless it is a single hint. */
+/* Target size of a batch. A single hint may exceed it. */
 #define BATCH_SIZE ((size_t)256 * 1024)
-/* Between attempts; it doubles. The first attempt waits as well: a live target usually has the
- * write from its origin by then, and need not log it twice. */
+/* Pause between delivery attempts, doubled each time. The first attempt waits too: by then a live
+ * target usually has the write from the replica that accepted it, and need not log it twice. */
 #define PAUSE_MIN_MS 100
 #define PAUSE_MAX_MS 2000
 
@@ -20,7 +20,7 @@ struct held_reply {
     struct list link; /* In hints->replies. */
     wal_lsn ticket;
     node_id from;
-    struct buf body; /* Owned: of a FORWARD_REPLY. */
+    struct buf body; /* Owned. The body of a FORWARD_REPLY. */
 };
 
 struct hints *hints_new(void)
@@ -52,7 +52,8 @@ void hints_free(struct hints *hints)
 
 /* ---- storing ---- */
 
-/* Never more than the log keeps, or compaction would rewrite the hints without end. */
+/* Whether the hint fits. Hints must not exceed log_keep_bytes, or log compaction would rewrite them
+ * endlessly. */
 static bool has_room(const struct leaderless_shards *shards, const struct hint *hint)
 {
     const size_t bytes = shards->hints->store.bytes + hint->record.size + HINT_OVERHEAD;
@@ -81,7 +82,7 @@ void hints_take_reply(struct leaderless_shards *shards,
     hint_read(&r, &hint);
     const struct bytes rest = read_bytes(&r, reader_left(&r));
     if (r.failed || rest.size == 0 || rest.data[0] == FORWARD_HINTED) {
-        return; /* The request ends at its deadline. */
+        return; /* Malformed. The request will time out. */
     }
     struct held_reply *held = heap_alloc(sizeof *held);
     held->from = from;
@@ -153,8 +154,9 @@ static struct bytes record_at(struct list *link)
     return payload_bytes(LIST_ITEM(link, struct hint_item, link)->hint->record);
 }
 
-/* A batch keeps its id and its hints until it is acknowledged, so any acknowledgement of it counts.
- * The id is random because one that is late may reach the next process of this node. */
+/* A batch keeps its id and its hints until it is acknowledged, so the acknowledgement of any
+ * attempt counts. The id is random because a late acknowledgement may arrive after this node has
+ * restarted. */
 static void begin_batch(struct node_context *ctx, struct hint_queue *queue)
 {
     size_t size = 0;
@@ -183,8 +185,8 @@ static void append_batch(struct node_context *ctx, struct hint_queue *queue, str
     }
 }
 
-/* The target is this node if it forwarded the write while its own replica did not serve yet. The
- * queue may then be gone on return. */
+/* Sends the queue's batch. The target is this node itself if it forwarded the write before its own
+ * replica could serve; in that case the queue may have been freed on return. */
 static void send_batch(struct leaderless_shards *shards, struct hint_queue *queue)
 {
     if (queue->target == shards->ctx->self) {

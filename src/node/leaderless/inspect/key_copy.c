@@ -16,7 +16,7 @@ static struct key_copy describe_record(const struct leaderless_shards *shards,
     struct key_copy copy = {.target = target, .dot = version_stamp(&record->version)};
     struct crdt crdt = {0};
     if (record->is_merged) {
-        (void)crdt_read(record->value, &crdt); /* Decoding the record has checked them. */
+        (void)crdt_read(record->value, &crdt); /* Already validated when the record was decoded. */
     }
     crdt_store_view(record, now, &copy.view);
     copy.parts = crdt_parts_of(&crdt, &copy.view, now);

@@ -6,13 +6,13 @@
 #include "core/leaderless/record.h"
 #include "node/parts.h"
 
-/* The search of a queue of hints ends after its newest so many, to keep the turn short. */
+/* Only this many of a queue's newest hints are searched, to keep the event loop responsive. */
 #define KEY_COPY_HINTS_MAX 10000
 
-/* Its bytes are borrowed until the visitor returns. */
+/* One stored version of a key. Its bytes are valid only until the visitor returns. */
 struct key_copy {
     node_id target; /* The node that a hint is for; NODE_NONE for the replica's own version. */
-    struct dot dot; /* Zero if nothing is stored. */
+    struct dot dot; /* The write's id; zero if nothing is stored. */
     uint64_t written_ms;
     uint64_t digest; /* Equal on replicas whose reads are equal; 0 if the key does not exist. */
     struct crdt_view view;

@@ -13,7 +13,8 @@
 #include "node/leaderless/repair/transfer.h"
 #include "node/router/map_change.h"
 
-/* After the answer to a PLACED, either the new map is on its way or something must change first. */
+/* Pause after a CLUSTER_COMMAND_PLACED was answered. Either the new map is on its way, or an
+ * immediate retry would fail too. */
 #define PROPOSE_AGAIN_MS 500
 
 struct moving {
@@ -40,8 +41,9 @@ static void add_losses(const struct leaderless_replica *replica, struct life_vie
     }
 }
 
-/* Only clusters that replace an emptied node by themselves follow the rule of last_replica.h.
- * Others wait for the last replica, unless --give-up-lost is set. */
+/* Whether a shard whose replicas are all lost may start empty. Clusters that replace a wiped node
+ * automatically follow the rule of last_replica.h. Others wait for the last replica, unless
+ * --give-up-lost is set. */
 static bool may_start_empty(const struct node_context *ctx, const struct life_view *view)
 {
     const struct node_options *options = &ctx->options;
@@ -77,7 +79,7 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
     return true;
 }
 
-/* Lends the life cycle the memory for the present step of a move. */
+/* Provides the state machine with a struct move_step for the current step of a move. */
 static void follow_move(struct leaderless_replica *replica, struct life_view *view)
 {
     const uint64_t version = move_step_version(view);
@@ -145,7 +147,8 @@ static void save_state(struct leaderless_replica *replica)
     }
 }
 
-/* False if the event has stopped the node. */
+/* Runs the state machine on one event and carries out the effects. Returns false if that has
+ * stopped the node. */
 static bool step(struct leaderless_replica *replica,
                  const struct life_view *view,
                  struct life_event event)
@@ -181,9 +184,10 @@ static bool step(struct leaderless_replica *replica,
     return true;
 }
 
-/* ---- entries of V ---- */
+/* ---- entries of the version vector ---- */
 
-/* Frees the entries that the floor has reached, except those of `holders` and the replica's own. */
+/* Frees the entries that the vector's floor (a time that covers all origins) has reached, except
+ * those of `holders` and the replica's own. */
 static void free_origins(struct leaderless *core, const struct holders *holders)
 {
     for (size_t i = core->applied.count; i > 0; i--) {
@@ -267,7 +271,7 @@ void life_driver_make_room(struct leaderless_replica *replica, const struct vect
         free_origins(&replica->core, &holders);
     }
     if (!vector_fits(&replica->core.applied, coming)) {
-        /* The present holders may have joined after this part of the log. */
+        /* The shard's current replicas may have joined after this part of the log was written. */
         free_origins(&replica->core, &(struct holders){0});
     }
 }

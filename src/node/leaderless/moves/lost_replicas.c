@@ -18,8 +18,9 @@ static bool is_only_voter(const struct node_context *ctx)
     return voters->count == 1 && is_local(ctx, voters->nodes[0]);
 }
 
-/* Whether this node hears a majority of the map's voters; if its process is the only voter, any
- * other process. Asks those that are silent, because idle nodes may have nothing to say. */
+/* Whether this node hears from a majority of the map group's voters or, if its process is the only
+ * voter, from any other process. Probes silent voters, because idle nodes may have nothing to
+ * send. */
 static bool check_contact(struct leaderless_shards *shards)
 {
     const struct node_context *ctx = shards->ctx;
@@ -70,7 +71,7 @@ static bool is_death_confirmed(const struct node_context *ctx,
                                const struct peer *peer,
                                const struct cluster_node *member)
 {
-    /* The only voter may have no other process to hear. It trusts the operator, unless the node
+    /* A sole voter may have no other process to hear from. It trusts the operator, unless the node
      * still answered after its removal had begun. */
     return peer_is_stopped(peer) || is_silence_confirmed(ctx, peer) ||
            (is_only_voter(ctx) && peer->map_version < member->changed);

@@ -1,7 +1,8 @@
-/* Decides when a move may give up a replica, and with it the writes that only it has.
+/* Decides when a replica move may give up on a replica, losing the writes that only that replica
+ * has.
  *
- * An operator declares a node lost by removing it. A live node is removed with the same command,
- * so its silence counts only where this node's own isolation cannot explain it.
+ * An operator declares a node lost by removing it. The same command also removes live nodes, so a
+ * node's silence counts only while this node can rule out that it is isolated itself.
  */
 #ifndef Q_NODE_LEADERLESS_MOVES_LOST_REPLICAS_H
 #define Q_NODE_LEADERLESS_MOVES_LOST_REPLICAS_H
@@ -13,7 +14,7 @@
 
 /* Measures the silence of peers. Call it every `interval_ms`, well within an election timeout. */
 void lost_replicas_watch(struct leaderless_shards *shards, uint64_t interval_ms);
-/* The node has left, has lost its directory, or is dead and under removal. */
+/* Whether node `id` has left, has lost its data directory, or is dead and being removed. */
 bool lost_replicas_have(const struct leaderless_shards *shards, node_id id);
 
 #endif

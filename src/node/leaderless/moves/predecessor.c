@@ -1,3 +1,9 @@
+/* Serves pages of an old shard's keys to the new shards (successors) in a leaderless reshard.
+ *
+ * A successor first scans the stored keys, then follows the new writes, which are taken from the
+ * in-memory write streams. `place` is a position in key order; 0 is both the start and the end of a
+ * scan. The seal is the map change that pauses writes for the switch to the new shards.
+ */
 #include "node/leaderless/moves/predecessor.h"
 
 #include "base/mark.h"
@@ -11,16 +17,16 @@
 
 /* Replaces PAGE_WAIT_MS in a shard without writes. A successor repeats its question soon after. */
 #define QUIET_WAIT_MS 250
-/* Clients wait while a successor logs and applies the new writes of a page. After a page with so
- * many of them, the next one comes sooner. */
+/* Clients wait while a successor logs and applies the new writes of a page. After a page with at
+ * least MANY_WRITES of them, the next page waits only BUSY_WAIT_MS. */
 #define MANY_WRITES  32
 #define BUSY_WAIT_MS 10
 
-/* The answers to one successor. */
+/* State of the pages served to one successor. */
 struct feed {
     struct page_reader reader; /* First, so that a struct page_reader is a struct feed. */
-    raft_index applied_index;  /* Of the replica, at the last page. */
-    bool is_busy;              /* There were MANY_WRITES between the last two pages. */
+    raft_index applied_index;  /* The replica's applied index at the last page. */
+    bool is_busy;              /* At least MANY_WRITES were applied between the last two pages. */
     bool follows;              /* The page holds only writes since the end of a scan. */
 };
 
@@ -46,7 +52,8 @@ static struct feed *feed_of(struct page_reader *reader)
     return (struct feed *)(void *)reader;
 }
 
-/* While the reshard rests, pages bring only the new writes, so that the scan keeps up with them. */
+/* Returns how many stored keys the next page may read. While the pacer pauses the reshard, pages
+ * carry only the new writes, so that the scan does not fall behind them. */
 static size_t keys_max_of(const struct page_reader *reader)
 {
     const struct leaderless_replica *replica = reader->replica;
@@ -90,7 +97,8 @@ static bool begin_page(struct page_reader *reader)
 static void send_page(struct page_reader *reader)
 {
     if (feed_of(reader)->follows && reader->message.since.size == 0) {
-        reader->position.place = 0; /* Before cluster version 4, only the first vector counts. */
+        /* Before cluster version 4, only the first page's vector counts. */
+        reader->position.place = 0;
     }
     page_reader_send(reader);
     if (reader->position.place == 0) {
@@ -98,8 +106,9 @@ static void send_page(struct page_reader *reader)
     }
 }
 
-/* A successor that has finished a scan continues behind the last key, where pages hold only new
- * writes, unless it has fallen behind the streams. */
+/* Positions the reader for a request. A successor that has finished a scan continues after the last
+ * key, where pages hold only new writes. It scans again if the streams no longer hold all writes
+ * that it lacks. */
 static void take_question(struct page_reader *reader, const struct leaderless_message *question)
 {
     const struct leaderless_replica *replica = reader->replica;

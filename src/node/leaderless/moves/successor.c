@@ -1,3 +1,10 @@
+/* Fills a replica of a new shard from the old shards in a leaderless reshard (successor.h).
+ *
+ * The replica fetches pages from each old shard (a "source"): first a scan of its keys, then its
+ * newer writes. When all new replicas have caught up, the cluster map seals the keyspace, which
+ * pauses writes until they have the last ones. `place` is a position in key order; 0 is both the
+ * start and the end of a scan.
+ */
 #include "node/leaderless/moves/successor.h"
 
 #include "base/check.h"
@@ -19,61 +26,62 @@
 #include "node/links/upgrade.h"
 #include "node/router/map_change.h"
 
-/* Without an answer a question is asked again, and then another replica. What has come since is
- * asked for after a while. */
+/* An unanswered request is repeated after ASK_AGAIN_MS, and goes to another replica after
+ * GIVE_UP_MS. After a scan, new writes are fetched every FOLLOW_MS. */
 #define ASK_AGAIN_MS  300
 #define GIVE_UP_MS    1500
 #define FOLLOW_MS     200
 #define SEALED_ASK_MS 5 /* Short, because writes are paused. */
-/* Under writes, the streams may reach back for less than FOLLOW_MS. */
+/* Replaces FOLLOW_MS under write load, when a source may keep its recent writes for less than
+ * that. */
 #define FOLLOW_WRITES_MS 40
-/* Clients wait while an answer is logged. After so many writes, the next ones are fetched sooner.
- */
+/* Clients wait while an answer is logged. After an answer with at least MANY_WRITES, the next one
+ * is fetched after FOLLOW_MANY_MS. */
 #define MANY_WRITES    32
 #define FOLLOW_MANY_MS 10
-/* Under a seal, a successor looks this often whether it can report. */
+/* While sealed, how often a replica checks whether it can report that it has all writes. */
 #define SEALED_LOOK_MS 2
-/* Questions under way at a time, each of which has an answer of up to a page. */
+/* Maximum requests in flight. Each answer can be as large as a page. */
 #define QUESTIONS_MAX 4
-/* Pages that a node reads for itself in one turn, for all its successors: each may take
- * milliseconds, and leaders have to be heard. */
+/* Maximum pages that a node reads from its own replicas in one event loop turn. Each may take
+ * milliseconds, and Raft messages must not be delayed for long. */
 #define OWN_PAGES_MAX 2
-/* After so many scans, only a seal lets a successor catch up. */
+/* After this many scans a source counts as caught up, because only a seal can close the gap. */
 #define SCANS_MAX 3
 /* The longest pause of writes. The seal is then lifted, because a replica is down or slow. */
 #define SEALED_MS 2000
-/* Then the next try has to wait, each time twice as long, up to a minute. */
+/* Wait before the next seal after one was lifted. It doubles each time, up to about a minute. */
 #define REST_MS     2000
 #define DOUBLES_MAX 5
-#define PAUSE_MS    200 /* After a change that could not be made. */
+#define PAUSE_MS    200 /* Wait after a failed map change. */
 
-/* A shard of the keyspace as it is. */
+/* A shard of the old keyspace. */
 struct source {
     group_id group;
-    uint64_t epoch;     /* Of the shard, when the first page was asked for. */
-    node_id from;       /* Which of its replicas is asked. */
+    uint64_t epoch;     /* The shard's epoch when the first page was requested. */
+    node_id from;       /* The replica that requests are sent to. */
     uint32_t number;    /* Identifies the request, and its repeats. */
-    bool is_asked;      /* There is no answer yet. */
-    uint64_t since_ms;  /* Of the question, ... */
-    uint64_t asked_ms;  /* ... and when it was asked last. */
-    uint64_t place;     /* Of the page that is asked for; 0 = the first, or what is new. */
-    struct vector has;  /* The successor has that shard's writes up to here. */
-    struct vector will; /* The same when the last page is here. */
+    bool is_asked;      /* A request is unanswered. */
+    uint64_t since_ms;  /* When the request was first sent. */
+    uint64_t asked_ms;  /* When the request was last sent. */
+    uint64_t place;     /* Start of the requested page; 0 = the first page, or only new writes. */
+    struct vector has;  /* The source's writes that this replica has. */
+    struct vector will; /* What `has` becomes once the scan's last page has arrived. */
     uint32_t scan_count;
-    bool has_all;  /* Once. */
-    bool has_last; /* Nothing more will come: of this seal. */
+    bool has_all;  /* This replica has caught up with the source at least once. */
+    bool has_last; /* This replica has the source's last write under the current seal. */
     bool will_be_last;
-    size_t record_count; /* Of the last answer. */
-    bool are_all_live;   /* Its replicas, as one of them said. */
+    size_t record_count; /* Records in the last answer. */
+    bool are_all_live;   /* The last answer said that all of the source's replicas are live. */
 };
 
 struct filling {
-    uint64_t about;     /* The version in which the successor was made, ... */
-    uint64_t sealed;    /* ... and its seal, as of the last turn. */
-    uint64_t sealed_ms; /* Since when, here. */
-    uint32_t seals;     /* That came to nothing. */
+    uint64_t about;     /* Map version that created the successor keyspace. */
+    uint64_t sealed;    /* The keyspace's seal as of the last turn; 0 = not sealed. */
+    uint64_t sealed_ms; /* When this node saw the seal. */
+    uint32_t seals;     /* Number of seals that were lifted again. */
     uint64_t rest_until_ms;
-    wal_lsn ticket; /* The log says that everything is here. */
+    wal_lsn ticket; /* Log position of the record that says the replica has all writes. */
     bool is_asking;
     uint64_t wait_until_ms;
     struct map_change change;
@@ -119,7 +127,7 @@ static void start_filling(struct leaderless_replica *replica,
     replica->filling = filling;
 }
 
-/* ---- the end ---- */
+/* ---- taking over ---- */
 
 static bool is_filled(const struct leaderless_replica *replica)
 {
@@ -138,9 +146,10 @@ bool successor_is_activating(const struct leaderless_replica *replica)
            keyspace_of(replica)->succeeds == KEYSPACE_NONE;
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
-/* This node's own, if it has one, and another one with each try that came to nothing. */
+/* Chooses the source's replica to ask: the local one first, if any, and another after each failed
+ * try. */
 static node_id choose_replica(const struct leaderless_replica *replica, const struct source *source)
 {
     const struct leaderless_shards *shards = replica->shards;
@@ -160,8 +169,8 @@ static node_id choose_replica(const struct leaderless_replica *replica, const st
     return NODE_NONE;
 }
 
-/* Scans the source again after its replicas have changed: a lost one may have left writes that no
- * vector covers. */
+/* Scans the source again after its replicas have changed: a lost replica may have left writes that
+ * no version vector covers. */
 static void follow_epoch(const struct leaderless_replica *replica, struct source *source)
 {
     const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, source->group);
@@ -213,7 +222,7 @@ static void ask_source(struct leaderless_replica *replica, struct source *source
         source->from = choose_replica(replica, source);
         source->place = is_resumable ? source->place : 0;
     } else if (is_resumable && !source->is_asked && is_served_here(replica, shard)) {
-        source->from = shards->ctx->self; /* Also after a silence: its pages need no link. */
+        source->from = shards->ctx->self; /* Even after a timeout: local pages need no network. */
     }
     if (gives_up || !source->is_asked) {
         source->number = ++shards->fetches;
@@ -238,7 +247,7 @@ static void ask_source(struct leaderless_replica *replica, struct source *source
     }
 }
 
-/* Whether the answer to the last question may still come. May request an echo. */
+/* Whether the answer to the last request may still come. May probe the link (resend_admit). */
 static bool is_awaited(const struct leaderless_replica *replica, const struct source *source)
 {
     struct links *links = replica->shards->links;
@@ -254,7 +263,7 @@ static bool is_awaited(const struct leaderless_replica *replica, const struct so
                                  !resend_admit(links, source->from, source->asked_ms, PAGE_SIZE)));
 }
 
-/* Whether that time has come. If not, the successors get a turn then. */
+/* Whether `at_ms` has been reached. If not, schedules a turn of the successors for that time. */
 static bool has_come(const struct leaderless_replica *replica, uint64_t at_ms)
 {
     if (at_ms > replica->ctx->now_ms) {
@@ -263,8 +272,9 @@ static bool has_come(const struct leaderless_replica *replica, uint64_t at_ms)
     return at_ms <= replica->ctx->now_ms;
 }
 
-/* A source paces its reads by its own node's load. This node spaces its questions while it rests,
- * but by no more than the source's streams reach back. */
+/* Whether to delay the next page request. A source paces its reads only by its own node's load. So
+ * this node delays requests while its pacer pauses the reshard, but by at most FOLLOW_WRITES_MS, so
+ * that the source still has the writes made in between. */
 static bool defers_page(const struct leaderless_replica *replica, const struct source *source)
 {
     const struct node_context *ctx = replica->ctx;
@@ -326,7 +336,8 @@ static struct source *find_source(const struct leaderless_replica *replica, grou
     return NULL;
 }
 
-/* Before cluster version 4, only the first page says what there is when the last one has come. */
+/* Records the progress that a page brings. Before cluster version 4, only the first page carries
+ * the version vector that applies at the end of the scan. */
 static void note_page(struct source *source,
                       const struct leaderless_message *answer,
                       uint64_t sealed)
@@ -356,16 +367,17 @@ void successor_answered(struct leaderless_replica *replica,
     const struct vector since = leaderless_since_decode(answer->since);
     if (source == NULL || !source->is_asked || source->number != answer->number ||
         source->place != answer->place || !vector_includes(&source->will, &since)) {
-        return; /* A second answer, or one that came too late. */
+        return; /* A duplicate or late answer. */
     }
     for (size_t i = 0; i < answer->record_count; i++) {
         if (!leaderless_replica_repair(replica, records[i].payload, NULL)) {
-            return; /* From the future: it will come again. */
+            return; /* Refused for now; the page will be requested again. */
         }
     }
     source->is_asked = false;
     note_page(source, answer, replica->filling->sealed);
-    /* The next request does not wait for a heartbeat. Under a seal, reports do not either. */
+    /* Send the next request without waiting for a heartbeat. While sealed, also send the next
+     * report early. */
     const uint64_t sealed_ms = shards->ctx->now_ms + SEALED_ASK_MS;
     if (source->place != 0 || source->record_count >= MANY_WRITES) {
         shards->fill_at_ms = shards->ctx->now_ms;
@@ -420,7 +432,8 @@ static void on_unseal_done(struct map_change *change)
 {
     struct leaderless_replica *replica = change->owner;
     replica->filling->is_unsealing = false;
-    replica->filling->sealed_ms = replica->ctx->now_ms; /* Once more, if it was not done. */
+    /* Retries after SEALED_MS if the seal is still there. */
+    replica->filling->sealed_ms = replica->ctx->now_ms;
 }
 
 static void unseal(struct leaderless_replica *replica)

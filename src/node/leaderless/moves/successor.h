@@ -1,28 +1,29 @@
-/* Reshards a leaderless keyspace into a second set of shards, its *successor*
- * (core/cluster/change/change_successor.c).
+/* Fills the new shards in a reshard of a leaderless keyspace. The new set of shards is called the
+ * successor (core/cluster/change/change_successor.c).
  *
- * Version vectors belong to a shard, and no leader could hand keys over at a point in a log. So the
- * new shards are filled beside the old ones. Each new replica scans every old shard for its keys,
- * and then keeps fetching newer writes. Meanwhile it serves no request, and holds the stable time
- * back.
+ * Version vectors belong to one shard, and there is no leader that could transfer keys at a point
+ * in a log. So the new shards are filled beside the old ones. Each new replica scans every old
+ * shard for its keys, and then keeps fetching newer writes. Meanwhile it serves no request, and
+ * keeps the stable time (below which tombstones are purged) from advancing.
  *
- *     following ── all have caught up ──> sealed ── all have the last writes ──> in force
- *         ^                                 │
- *         └───────── SEALED_MS later ───────┘
+ *     following -- all have caught up --> sealed -- all have the last writes --> serving
+ *         ^                                 |
+ *         +------- after SEALED_MS ---------+
  *
- * Under the seal, writes wait. So do quorum reads, because an old majority could miss a write to
- * the new one. Tokens stay valid: the new shards' floor covers every write before the switch.
+ * While the keyspace is sealed, writes wait. Quorum reads wait too, because a majority of an old
+ * shard could miss a write to a new one. Clients' causal tokens stay valid, because the new shards'
+ * version vectors cover every write before the switch.
  */
 #ifndef Q_NODE_LEADERLESS_MOVES_SUCCESSOR_H
 #define Q_NODE_LEADERLESS_MOVES_SUCCESSOR_H
 
 #include "node/leaderless/shards.h"
 
-/* True of a replica that gets its state in this way: its shard is to take over, or has just done
- * so.
- */
+/* Whether a reshard is filling the replica: its shard is going to take over, or has just done
+ * so. */
 bool successor_is(const struct leaderless_replica *replica);
-/* Whether its shard has taken over, so that the replica serves after the next sync of the log. */
+/* Whether the replica's shard has taken over, so that the replica serves after the next log
+ * sync. */
 bool successor_is_activating(const struct leaderless_replica *replica);
 void successor_turn(struct leaderless_replica *replica);
 void successor_answered(struct leaderless_replica *replica,

@@ -1,3 +1,9 @@
+/* Builds the pages of a scan of a leaderless shard (page_reader.h).
+ *
+ * A page holds new writes, taken from the in-memory stream of each origin (writing replica), and
+ * stored versions, read in a paced slice. A "place" is a position in key order; 0 is both the start
+ * and the end of a scan.
+ */
 #include "node/leaderless/repair/page_reader.h"
 
 #include "base/err.h"
@@ -9,16 +15,16 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/expired_values.h"
 
-/* The bytes of stored versions that one page may skip. */
+/* Maximum bytes of stored versions that one page may skip because the receiver has them. */
 #define SKIPPED_SIZE_MAX (8 * PAGE_SIZE)
-/* The new writes in one page. A receiver that asks for one page at a time needs room for those of
- * a whole round trip. */
+/* Limits on the new writes in one page. A receiver that requests one page at a time needs room for
+ * the writes of a whole round trip. */
 #define WRITES_SIZE_MAX  (4 * PAGE_SIZE)
 #define WRITES_COUNT_MAX 6144
 #define STRETCH_SIZE     ((size_t)32 * 1024)
-/* The keys of a page that could not wait for the pacer. */
+/* Key limit for a page that is read before the pacer allows it, because its wait has run out. */
 #define EARLY_KEYS_MAX 32
-/* If keys are not stored by shard, so many pages' worth are read to fill one. */
+/* If the placement does not follow key order, up to this many pages' worth are read to fill one. */
 #define FILTERED_PAGES_MAX 4
 #define IDLE_MS            10000
 
@@ -97,7 +103,8 @@ static void plan_stored(struct page_reader *reader, size_t keys_max)
     stored->size_max =
         PAGE_SIZE * (is_filtered ? min_u64(placement->shard_count, FILTERED_PAGES_MAX) : 1);
     stored->keys_max = test_keys_max > 0 ? min_u64(keys_max, test_keys_max) : keys_max;
-    /* Under a seal, clients wait for the page. */
+    /* While a reshard has paused writes (sealed), clients wait for the page, so it is not
+     * shortened. */
     if (bulk_scan_is_early(reader->scan) && reader->replica->life.sealed == 0) {
         stored->keys_max = min_u64(stored->keys_max, EARLY_KEYS_MAX);
         stored->size_max = STRETCH_SIZE;
@@ -123,7 +130,7 @@ static bool visit_stored(void *context, const struct leaderless_record *record)
     if (leaderless_record_is_covered(record, &stored->known)) {
         stored->skipped_size += record->value.size;
     } else {
-        (void)state_page_add(&stored->page, record); /* The slice has its own limit. */
+        (void)state_page_add(&stored->page, record); /* The size limit is checked below. */
     }
     return buf_size(&stored->page.records) < stored->size_max &&
            stored->skipped_size < SKIPPED_SIZE_MAX &&
@@ -162,7 +169,7 @@ void page_set_keys_max(struct leaderless_shards *shards, size_t count)
 
 bool page_streams_reach(const struct leaderless *core, const struct vector *upto)
 {
-    /* A higher floor stands for departed origins, which have no streams. */
+    /* A higher floor covers origins that have left the shard, and those have no streams. */
     bool reach = upto->floor >= core->applied.floor;
     for (size_t i = 0; i < core->applied.count && reach; i++) {
         reach = vector_time(upto, core->applied.entries[i].origin) >= core->origins[i].stream.start;
@@ -170,7 +177,8 @@ bool page_streams_reach(const struct leaderless *core, const struct vector *upto
     return reach;
 }
 
-/* Adds one stretch of the origin at `index` in V, and raises *time past it. False at its end. */
+/* Adds one range of writes from the stream of the origin at `index` in the version vector, and
+ * advances *time past it. Returns false at the end of the stream. */
 static bool add_stretch(struct leaderless_replica *replica,
                         size_t index,
                         struct state_page *page,
@@ -267,7 +275,7 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
     reader->message.map_version = reader->replica->ctx->view.map->version;
     reader->stored = (struct stored_slice){.group = reader->replica->group};
     (void)vector_merge(&position->upto,
-                       &reader->known); /* A full vector says less: that is safe. */
+                       &reader->known); /* If the vector is full it covers less, which is safe. */
     if (position->place == 0) {
         position->upto = core->applied;
     } else if (!page_streams_reach(core, &position->upto)) {
@@ -282,7 +290,7 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
 bool page_reader_is_past_keys(const struct page_reader *reader)
 {
     uint64_t place = reader->position.place;
-    (void)seek_range(reader, &place); /* Only its start matters. */
+    (void)seek_range(reader, &place); /* Only the range's start is needed. */
     return place >= KEY_PLACE_END;
 }
 

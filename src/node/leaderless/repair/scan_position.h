@@ -1,10 +1,12 @@
-/* How far a replica has come with a state transfer, over all its attempts and senders. */
+/* The progress of a replica's incoming state transfer, across all attempts and senders. A "place"
+ * is a position in the shard's key order. */
 #ifndef Q_NODE_LEADERLESS_REPAIR_SCAN_POSITION_H
 #define Q_NODE_LEADERLESS_REPAIR_SCAN_POSITION_H
 
 #include "core/leaderless/vector.h"
 
-/* The receiver has logged every write that `upto` covers, of the keys before `place`. */
+/* For the keys before `place`, the receiver has logged every write that the version vector `upto`
+ * covers. */
 struct scan_position {
     uint64_t place; /* 0 = the scan has not begun. */
     struct vector upto;
@@ -12,15 +14,15 @@ struct scan_position {
 
 struct transfer_resume {
     struct scan_position current;
-    struct scan_position earlier; /* The furthest scan that fell behind the writes. */
+    struct scan_position earlier; /* The furthest scan that could not keep up with new writes. */
 };
 
-/* For the report of a stalled transfer. */
+/* Used to report a stalled transfer. */
 struct transfer_progress {
-    uint64_t place;       /* The furthest that was reached, ... */
-    size_t arrived;       /* ... the most bytes of that page that came in pieces, ... */
-    uint64_t moved_at_ms; /* ... and when. */
-    uint64_t tried_at_ms; /* The last question; 0 = the transfer has ended. */
+    uint64_t place;       /* The furthest place reached. */
+    size_t arrived;       /* The most bytes received so far of the page at that place. */
+    uint64_t moved_at_ms; /* When either last advanced. */
+    uint64_t tried_at_ms; /* Time of the last request; 0 = the transfer has ended. */
 };
 
 #endif

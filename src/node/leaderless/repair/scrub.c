@@ -1,4 +1,9 @@
-/* Anti-entropy: its schedule, its messages and its repairs. */
+/* Anti-entropy (scrub.h): its schedule, its messages and its repairs.
+ *
+ * A slice is a range of keys whose hash is compared with the peers. A step compares several slices,
+ * and a round covers the whole shard. `opinions` holds each replica's reply for the current slice.
+ * `place` is a position in key order; as an end, 0 means the end of the shard.
+ */
 #include "node/leaderless/repair/scrub.h"
 
 #include "base/check.h"
@@ -12,50 +17,51 @@
 #include "node/leaderless/repair/scrub_private.h"
 #include "node/leaderless/time/clock_driver.h"
 
-/* The keys of one question. A peer may have more in that range, and lists them up to a limit. */
+/* Limits of the slice in one request. A peer may have more keys in that range, and lists them up to
+ * the ANSWER limits. */
 #define SLICE_KEYS   256
 #define SLICE_BYTES  ((size_t)256 * 1024)
 #define ANSWER_KEYS  ((size_t)4 * SLICE_KEYS)
 #define ANSWER_BYTES ((size_t)2 * SLICE_BYTES)
-/* A step whose slice has no answer by then is given up, and made again later. */
+/* A step whose request is not answered within this time is abandoned, and retried later. */
 #define GIVE_UP_MS 1000
 /* The longest that an answer waits for the pacer. */
 #define ANSWER_WAIT_MS 200
-/* So often a slice is asked about that is written to meanwhile. */
+/* Maximum retries of a slice that changes while it is being compared. */
 #define TRIES_MAX 3
-/* A round that left something open waits for twice as long each time, up to so many times. */
+/* The wait after a round with undecided keys doubles each time, at most this many times. */
 #define REPEATS_MAX 10
 
-/* A step under way: some slices of one replica, one after the other. */
+/* A step in progress: consecutive slices of one replica. */
 struct scrub {
     struct leaderless_replica *replica;
     struct bulk_scan *scan;   /* Owned. It is idle while the step waits for answers. */
-    struct scrub_slice slice; /* As of the question. */
+    struct scrub_slice slice; /* The local slice as read for the request. */
     bool is_rereading;
-    bool has_changed; /* The own slice, between the question and the second read. */
+    bool has_changed; /* The local slice changed between the request and the second read. */
     uint64_t map_version;
-    uint32_t number; /* Of the question. */
+    uint32_t number; /* Number of the current request. */
     uint64_t asked_at_ms;
     uint64_t bytes_left;
     uint32_t tries;
-    bool is_second;      /* This slice had differences, which count if they are still there. */
-    struct buf findings; /* Owned: those, by scrub_replies_hash. */
+    bool is_second;      /* Second comparison of the slice: differences that persist count. */
+    struct buf findings; /* Owned. scrub_replies_hash of each difference found the first time. */
     size_t count;
-    struct scrub_reply opinions[REPLICAS_MAX]; /* The first one is the own. */
+    struct scrub_reply opinions[REPLICAS_MAX]; /* The first is this replica's own. */
 };
 
-/* The answer to a peer's question, until its slice has been read. */
+/* A pending answer to a peer's request, kept until its slice has been read. */
 struct scrub_answer {
     struct scrub_answer *next;
     struct leaderless_replica *replica;
     node_id to;
-    uint64_t hash; /* The peer's. */
+    uint64_t hash; /* The peer's hash of the slice. */
     struct leaderless_message message;
     struct bulk_scan *scan; /* Owned. */
     struct scrub_slice slice;
 };
 
-/* ---- whose turn it is ---- */
+/* ---- scheduling ---- */
 
 static void wait_until(struct leaderless_replica *replica, uint64_t due_ms)
 {
@@ -101,7 +107,7 @@ static void free_step(struct leaderless_shards *shards)
     shards->scrubs.look_at_ms = shards->ctx->now_ms;
 }
 
-/* Frees the replica's answer to that node; with NODE_NONE, all of its answers. */
+/* Frees the replica's pending answer to node `to`; with NODE_NONE, all of its answers. */
 static void drop_answers(struct leaderless_replica *replica, node_id to)
 {
     for (struct scrub_answer **at = &replica->shards->scrubs.answers; *at != NULL;) {
@@ -126,7 +132,7 @@ void scrub_leave(struct leaderless_replica *replica)
     }
 }
 
-/* The next step begins where this one has come to. */
+/* Ends the step and schedules the next one, which continues where this one stopped. */
 static void end_step(struct scrub *step)
 {
     struct leaderless_replica *replica = step->replica;
@@ -171,7 +177,8 @@ static void send_question(const struct scrub *step, node_id to, bool asks)
     (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
 }
 
-/* Reads the slice from `place` on, up to `end` if that is not 0, and then asks about it. */
+/* Reads the slice from `place` on, up to `end` if that is not 0, and then sends its hash to the
+ * peers. */
 static void request_slice(struct scrub *step, uint64_t place, uint64_t end)
 {
     step->slice.place = place;
@@ -195,7 +202,7 @@ static void send_questions(struct scrub *step)
 
 /* ---- answers ---- */
 
-/* A slice has been dealt with up to `next`. */
+/* Moves on after the keys up to `next` have been compared. */
 static void advance_scrub(struct scrub *step, uint64_t next)
 {
     struct leaderless_replica *replica = step->replica;
@@ -217,7 +224,8 @@ static void advance_scrub(struct scrub *step, uint64_t next)
     }
 }
 
-/* The version is dead: a deletion takes its place, and is forgotten as any other. */
+/* Builds a tombstone that replaces a version which the majority does not have. It is purged like
+ * any other tombstone. */
 static struct payload *make_deletion(const struct leaderless_record *of)
 {
     const struct leaderless_record deletion = {
@@ -230,8 +238,8 @@ static struct payload *make_deletion(const struct leaderless_record *of)
     return payload;
 }
 
-/* Takes what a majority has, in the place of whatever there is: nothing else can set right what V
- * covers. False when the key is being written. */
+/* Overwrites the local version with the majority's unconditionally, because normal replication
+ * ignores writes that the version vector covers. Returns false if the key is being written. */
 static bool repair_key(struct leaderless_replica *replica,
                        const struct scrub_reply *own,
                        const struct scrub_reply *right)
@@ -248,8 +256,7 @@ static bool repair_key(struct leaderless_replica *replica,
         memcpy(payload->data, right->payload.data, payload->size);
     }
     leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
-    leaderless_note_write(
-        shards, shards->clock.stamps.hlc.last); /* Deletions are forgotten while it is busy. */
+    leaderless_note_write(shards, shards->clock.stamps.hlc.last); /* Keeps purging active. */
     return true;
 }
 
@@ -258,7 +265,7 @@ struct outcome {
     size_t split;
 };
 
-/* All replicas have stood by what they say of this key. */
+/* Resolves a key that differed in the same way in two consecutive comparisons. */
 static void resolve_difference(struct scrub *step, struct outcome *outcome)
 {
     struct leaderless_replica *replica = step->replica;
@@ -317,7 +324,8 @@ static void report_outcome(struct scrub *step, const struct outcome *outcome)
     }
 }
 
-/* Goes through the keys up to `end`. True when differences were found that are new. */
+/* Compares the keys up to `end`. Returns true if it found differences that need a second
+ * comparison. */
 static bool compare_keys(struct scrub *step, uint64_t end)
 {
     struct outcome outcome = {0};
@@ -343,7 +351,7 @@ static bool compare_keys(struct scrub *step, uint64_t end)
     return has_news;
 }
 
-/* Where the shortest of the replicas' slices ends. */
+/* Returns the end of the shortest of the replicas' slices. */
 static uint64_t common_end(const struct scrub *step)
 {
     uint64_t end = step->slice.next;
@@ -354,7 +362,7 @@ static uint64_t common_end(const struct scrub *step)
     return end;
 }
 
-/* The own slice has been read again, after a peer's answer that differs. */
+/* Called when the local slice has been read again, after a peer answered with a different hash. */
 static void compare_slice(struct scrub *step)
 {
     const uint64_t end = common_end(step);
@@ -407,7 +415,7 @@ static void on_own_read(void *owner, int err)
     }
 }
 
-/* All have spoken. */
+/* Called when all peers have answered. */
 static void conclude_slice(struct scrub *step)
 {
     struct node_context *ctx = step->replica->ctx;
@@ -417,9 +425,10 @@ static void conclude_slice(struct scrub *step)
     if (!step->is_rereading) {
         advance_scrub(step, common_end(step));
     } else if (!step->is_second) {
-        bulk_scan_request(step->scan, 0); /* The longer it waits, the likelier is a change. */
+        bulk_scan_request(step->scan, 0); /* No wait: a change gets likelier with time. */
     } else {
-        /* A repair may follow, and no write must come in between. The rows were just read. */
+        /* Read synchronously: a repair may follow, and no write must come in between. The rows were
+         * read recently, so this is cheap. */
         (void)note_own_vector(step);
         const int err = read_own(step, ctx->engine);
         node_check_read(ctx, err);
@@ -518,7 +527,7 @@ void scrub_asked(struct leaderless_replica *replica,
     if (!may_compare(replica) || question->map_version != shards->ctx->view.map->version) {
         return;
     }
-    if (question->asks) { /* A majority has something else there. */
+    if (question->asks) { /* A peer says that this replica differs from the majority. */
         replica->checks.is_open = true;
         scrub_schedule(replica);
         return;
@@ -543,8 +552,8 @@ void scrub_asked(struct leaderless_replica *replica,
 
 /* ---- turns ---- */
 
-/* A majority could be asked without the others; but whatever they miss would have to be done again.
- */
+/* Whether all current replicas are live. A majority could be compared without the others, but the
+ * work would have to be repeated for them. */
 static bool all_are_live(const struct leaderless_replica *replica)
 {
     const struct holders holders = leaderless_holders(replica->shards, replica->group);
@@ -578,7 +587,7 @@ static void begin_step(struct leaderless_replica *replica)
     step->slice.group = replica->group;
     step->map_version = shards->ctx->view.map->version;
     step->bytes_left = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
-    for (size_t i = 0; i < holders.count; i++) { /* Itself first. */
+    for (size_t i = 0; i < holders.count; i++) { /* This node is the first holder. */
         if (holders.members[i].is_now) {
             step->opinions[step->count++].node = holders.members[i].node;
         }
@@ -590,7 +599,7 @@ static void begin_step(struct leaderless_replica *replica)
     }
 }
 
-/* The replica that has waited longest. */
+/* Returns the replica whose step is due first, or NULL. */
 static struct leaderless_replica *first_due(const struct leaderless_shards *shards)
 {
     struct leaderless_replica *first = NULL;

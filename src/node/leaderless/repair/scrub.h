@@ -1,16 +1,19 @@
-/* Anti-entropy: finds and repairs keys that differ between replicas (docs/internals/leaderless.md).
+/* Anti-entropy (scrubbing): finds and repairs keys that differ between the replicas of a leaderless
+ * shard (docs/internals/leaderless.md).
  *
  * Version vectors cannot reveal a flipped bit or a bug. But replicas also differ whenever a write
  * is in flight, or a tombstone is purged at different times, so unequal hashes alone prove nothing.
  *
- * Each replica hashes its keys a slice at a time. A peer with another hash answers with its
- * versions. A key counts as damaged only if every replica's V covers all those versions, and it
- * differs twice in a row. The replica then adopts the majority's version. It never changes a peer,
- * so damage cannot spread; it only tells a peer in the minority to check itself.
+ * Each replica hashes its keys a slice at a time. A peer with a different hash answers with its
+ * versions. A key counts as damaged only if every replica's version vector covers all those
+ * versions, and it differs twice in a row. The replica then adopts the majority's version. It never
+ * changes a peer, so damage cannot spread; it only tells a peer in the minority to check itself.
  *
- *   scrub.c        the schedule and the messages
- *   scrub_slice.c  one replica's slice
- *   scrub_compare.c  one key at all replicas
+ * A round is one pass over all keys. It is made in steps of a few slices each.
+ *
+ *   scrub.c          the schedule and the messages
+ *   scrub_slice.c    reads and hashes one replica's slice
+ *   scrub_compare.c  compares one key across replicas
  */
 #ifndef Q_NODE_LEADERLESS_REPAIR_SCRUB_H
 #define Q_NODE_LEADERLESS_REPAIR_SCRUB_H
@@ -27,36 +30,36 @@ struct leaderless_message;
 struct origin_operation;
 struct scrub;
 
-/* What a replica knows of its comparisons. */
+/* The scrubbing state of one replica. */
 struct leaderless_checks {
-    bool is_waiting;    /* For its turn, at ... */
-    uint64_t due_ms;    /* ... this time. */
-    uint64_t place;     /* Where the next step begins; 0 = a round. */
-    uint64_t begun;     /* Entries that were applied when the last round began. */
-    bool is_open;       /* Something in this round could not be judged, or a peer has a doubt. */
-    uint64_t splits;    /* Keys that differ without a majority: in this round, ... */
-    uint64_t differing; /* ... and in the last whole one. */
-    uint32_t repeats;   /* Of a round that left something open, without writes since. */
+    bool is_waiting;    /* A step is scheduled. */
+    uint64_t due_ms;    /* When that step is due. */
+    uint64_t place;     /* Position in key order where the next step begins; 0 = a new round. */
+    uint64_t begun;     /* The applied index when the last round began. */
+    bool is_open;       /* Another round is needed: a key was undecided, or damage is suspected. */
+    uint64_t splits;    /* Keys in this round that differ without a majority. */
+    uint64_t differing; /* Value of `splits` at the end of the last complete round. */
+    uint32_t repeats;   /* Consecutive rounds that ended with `is_open`, without writes between. */
 };
 
-/* The node's part: one replica is compared at a time. */
+/* The scrubbing state of a node, which compares one replica at a time. */
 struct scrubs {
-    struct scrub *step;           /* Owned; NULL = none. */
-    struct scrub_answer *answers; /* Owned, linked: to peers' questions. */
+    struct scrub *step;           /* Owned. The step in progress; NULL = none. */
+    struct scrub_answer *answers; /* Owned list of pending answers to peers' requests. */
     uint64_t look_at_ms;          /* When a replica may be due; UINT64_MAX = none waits. */
-    uint32_t number;              /* Of the last question. */
-    uint64_t rounds;              /* Ended since start. */
-    uint64_t repairs;             /* Keys that were wrong here, and are right now. */
+    uint32_t number;              /* Number of the last request. */
+    uint64_t rounds;              /* Rounds completed since startup. */
+    uint64_t repairs;             /* Keys repaired on this node. */
 };
 
-/* The replica's state has changed: it is compared some time, if it is ever. */
+/* Schedules a round after the replica's state has changed, if scrubbing is enabled. */
 void scrub_schedule(struct leaderless_replica *replica);
-/* Rows of the expiry index did not match their keys and were removed. Reports them, and schedules a
- * whole pass, because the keys may be damaged. */
+/* Reports that `count` rows of the expiry index did not match their keys and were removed.
+ * Schedules a whole round, because the keys may be damaged. */
 void scrub_note_stale_index(struct leaderless_replica *replica, size_t count);
 void scrubs_turn(struct leaderless_shards *shards);
 uint64_t scrubs_deadline(const struct leaderless_shards *shards);
-/* The replica goes. */
+/* Cancels all scrubbing work of a replica that is being freed. */
 void scrub_leave(struct leaderless_replica *replica);
 
 void scrub_asked(struct leaderless_replica *replica,

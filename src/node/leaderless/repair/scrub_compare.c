@@ -26,7 +26,7 @@ void scrub_replies_begin(struct scrub_reply *opinions, size_t count)
     }
 }
 
-/* The order of keys in a shard: by place, then by their bytes. */
+/* The order of keys in a shard: by key_place(), then by their bytes. */
 static bool is_before(const struct scrub_reply *a, const struct scrub_reply *b)
 {
     return a->place != b->place ? a->place < b->place
@@ -54,8 +54,8 @@ bool scrub_replies_next(struct scrub_reply *opinions, size_t count, uint64_t end
     return true;
 }
 
-/* Every replica has had every version that one of them holds. Then all hold the newest, unless it
- * was deleted since and some have forgotten that already. */
+/* Whether every replica's version vector covers every version that any of them holds. If so, all
+ * should hold the newest version, unless it is a tombstone that some have already purged. */
 static bool is_settled(const struct scrub_reply *opinions, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

@@ -1,4 +1,5 @@
-/* What the files of scrub.h share. */
+/* Declarations shared by the files that implement anti-entropy (scrub.h). A "place" is a position
+ * in the shard's key order, from key_place(). */
 #ifndef Q_NODE_LEADERLESS_REPAIR_SCRUB_PRIVATE_H
 #define Q_NODE_LEADERLESS_REPAIR_SCRUB_PRIVATE_H
 
@@ -6,42 +7,43 @@
 
 /* ---- scrub_slice.c ---- */
 
-/* Keys from a place on, as one replica has them. */
+/* A range of one replica's keys, starting at `place`. */
 struct scrub_slice {
     group_id group;
     uint64_t place;
-    uint64_t end;           /* Not beyond; 0 = the end of the shard. */
-    hlc_time now;           /* What has expired by then counts as gone. */
-    uint64_t next;          /* Where it ended, as `end`. */
-    uint64_t hash;          /* Of what reads find in it. */
-    struct state_page page; /* All versions. Owned. */
+    uint64_t end;           /* Exclusive upper limit; 0 = the end of the shard. */
+    hlc_time now;           /* Versions that have expired by this time count as deleted. */
+    uint64_t next;          /* Where the read stopped; 0 = the end of the shard. */
+    uint64_t hash;          /* Hash of the slice's visible keys and values. */
+    struct state_page page; /* Owned. All versions in the slice, including tombstones. */
 };
 
-/* Reads up to so many keys and bytes, whole places only. Q_OK or the engine's error. */
+/* Reads up to `keys_max` keys and `bytes_max` bytes, but never splits the keys of one place.
+ * Returns Q_OK or the engine's error. */
 int slice_read(struct engine *engine, struct scrub_slice *slice, size_t keys_max, size_t bytes_max);
-/* Hashes key, dot and value; 0 when reads find nothing. The token is left out, because replicas
- * drop it once the version is stable. */
+/* Hashes the key, write id and value; returns 0 for a deleted or expired version. The causal
+ * dependencies are left out, because replicas drop them once all replicas have the version. */
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now);
 
 /* ---- scrub_compare.c ---- */
 
-/* What one replica has said of a slice. */
+/* One replica's reply about a slice. */
 struct scrub_reply {
     node_id node;
     bool has_spoken;
-    bool is_same;          /* As the own one: it has sent no versions. */
-    bool is_wrong;         /* A majority has something else. */
-    uint64_t next;         /* Of its slice. */
-    struct vector applied; /* V, when it was read. */
-    struct buf records;    /* Owned; as those of a slice. */
-    /* While keys are gone through: */
+    bool is_same;          /* Its hash equals the local one, so it sent no versions. */
+    bool is_wrong;         /* The replica differs from the majority. */
+    uint64_t next;         /* Where the replica's slice ended. */
+    struct vector applied; /* The replica's version vector when the slice was read. */
+    struct buf records;    /* Owned. Encoded as in scrub_slice.page. */
+    /* Iteration state of scrub_replies_next: */
     struct reader rest;
     bool has_key;
-    bool is_at; /* Its record is of the key that they have come to. */
+    bool is_at; /* `record` belongs to the key being compared. */
     uint64_t place;
     struct bytes payload;
     struct leaderless_record record;
-    uint64_t hash; /* Of that. */
+    uint64_t hash; /* version_hash of the key being compared; 0 if absent. */
 };
 
 enum scrub_verdict {
@@ -50,15 +52,16 @@ enum scrub_verdict {
     OPINIONS_DIFFER
 };
 
-/* opinions[0] is the own one. */
+/* Starts iterating over the keys of all replies. opinions[0] is the local replica's. */
 void scrub_replies_begin(struct scrub_reply *opinions, size_t count);
 /* Advances to the next key of any replica, before `end`. False when there is none. */
 bool scrub_replies_next(struct scrub_reply *opinions, size_t count, uint64_t end);
 /* Compares the replicas' versions of the current key. */
 enum scrub_verdict scrub_replies_compare(struct scrub_reply *opinions, size_t count, hlc_time now);
-/* The place of one whose version a majority has; `count` when there is no majority. */
+/* Returns the index of a reply whose version a majority has, or `count` if there is no majority. */
 size_t scrub_replies_majority(const struct scrub_reply *opinions, size_t count);
-/* Names the difference: the same when all still say the same. */
+/* Returns a fingerprint of the current key's difference, which stays equal while no replica's
+ * version changes. */
 uint64_t scrub_replies_hash(const struct scrub_reply *opinions, size_t count);
 
 #endif

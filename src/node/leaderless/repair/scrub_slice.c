@@ -1,4 +1,5 @@
-/* A slice of a replica's keys: its hash, and its versions as records. */
+/* Reads a slice (a range of a replica's keys) for anti-entropy: its hash, and its versions as
+ * records. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"

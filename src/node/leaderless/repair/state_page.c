@@ -51,7 +51,7 @@ void state_page_take(struct state_page *page, struct state_page *other)
     other->count = 0;
 }
 
-/* Delivers a page to a successor on this node. */
+/* Delivers a page to a new shard's replica on this node, during a reshard. */
 static void deliver_locally(const struct state_page *page,
                             struct groups *groups,
                             group_id group,

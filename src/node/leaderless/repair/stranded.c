@@ -1,5 +1,6 @@
-/* Sends stranded writes to the peers that may lack them, in batches. A peer confirms a batch before
- * it is sent the next one of any shard, so its link and its disk set the pace. */
+/* Sends stranded writes (stranded.h) to the peers that may lack them, in batches. A peer must
+ * confirm a batch before it is sent the next one of any shard, so its link and its disk set the
+ * pace. */
 #include "node/leaderless/repair/stranded.h"
 
 #include "base/err.h"
@@ -15,19 +16,19 @@
 
 #define BATCH_KEYS_MAX 256
 #define BATCH_SIZE     ((size_t)64 * 1024)
-/* What one turn may read to fill a batch. */
+/* Limits on what one event loop turn may read to fill a batch. */
 #define READ_KEYS_MAX 1024
 #define READ_SIZE_MAX ((size_t)1 << 20)
-/* Between turns: while there is something to send, and otherwise. */
+/* Interval between turns while there is something to send, and while there is not. */
 #define SEND_EVERY_MS  5
 #define WATCH_EVERY_MS 200
 #define RESEND_MS      200
 
-/* A list and one of its peers. */
+/* The delivery of one list of stranded keys to one peer. */
 struct delivery {
     struct stranded_list *list;
     struct stranded_peer *peer;
-    /* Of the batch that is being filled. */
+    /* Counters for the batch that is being filled. */
     size_t size;
     size_t read_count;
     size_t read_size;
@@ -35,7 +36,7 @@ struct delivery {
 
 /* ---- filling a batch ---- */
 
-/* The time of the record's write that the peer may lack; 0 = there is none. */
+/* Returns the timestamp of the record's write that the peer may lack; 0 = there is none. */
 static hlc_time missing_time(const struct delivery *delivery,
                              const struct leaderless_record *record)
 {
@@ -109,7 +110,8 @@ static int fill_batch(struct delivery *delivery)
     peer->batch_offset = peer->offset;
     const int err =
         reader_left(&items) > 0 ? fill_from_list(delivery, &items) : fill_from_scan(delivery);
-    /* An answer to an earlier process must not confirm another key. */
+    /* Numbers differ per process, so that a late answer from before a restart cannot confirm
+     * another key. */
     const uint64_t incarnation = shards->ctx->identity.incarnation;
     const uint64_t base = hash_bytes(bytes_of(&incarnation, sizeof incarnation)) >> 2;
     peer->first_request = STRANDED_REQUEST_FLAG | (base + shards->stranded.request_count);
@@ -117,7 +119,7 @@ static int fill_batch(struct delivery *delivery)
     return err;
 }
 
-/* ---- sending it ---- */
+/* ---- sending a batch ---- */
 
 static void confirm_key(struct stranded_peer *peer, size_t index)
 {
@@ -142,7 +144,7 @@ static void send_record(const struct delivery *delivery,
     const struct leaderless_replica *replica = delivery->list->replica;
     const hlc_time time = missing_time(delivery, record);
     if (time == 0) {
-        confirm_key(delivery->peer, index); /* It was overwritten, or a stream has brought it. */
+        confirm_key(delivery->peer, index); /* Overwritten, or covered by now. */
         return;
     }
     struct state_page page = {.shards = replica->shards};
@@ -158,7 +160,7 @@ static void send_record(const struct delivery *delivery,
     };
     Q_MARK(STRANDED_SENT);
     replica->shards->stranded.sent_count++;
-    /* One that cannot be sent is repeated like a lost one. */
+    /* A message that cannot be sent is repeated like a lost one. */
     (void)leaderless_send(replica->shards, delivery->peer->node, replica->group, &message, 0);
     buf_deinit(&page.records);
 }
@@ -231,7 +233,7 @@ static bool may_send(struct leaderless_shards *shards,
                             resend_admit(shards->links, peer->node, sent_ms, BATCH_SIZE));
 }
 
-/* Keeps in *next the delivery that has waited longest. */
+/* Updates *next to the delivery that is ready and has waited longest. */
 static void choose_delivery(struct stranded_list *list, struct delivery *next)
 {
     struct leaderless_shards *shards = list->replica->shards;
@@ -263,7 +265,7 @@ void stranded_turn(struct leaderless_shards *shards)
         for (struct list *link = replica->stranded.next; link != &replica->stranded;) {
             struct stranded_list *list = LIST_ITEM(link, struct stranded_list, link);
             link = link->next;
-            /* A sealed shard must not change while its successor reads it. */
+            /* A shard that is sealed for a reshard must not change while the new shards read it. */
             if (stranded_list_update(list) && list->is_stalled && replica->life.sealed == 0) {
                 choose_delivery(list, &next);
             }
@@ -278,7 +280,8 @@ void stranded_turn(struct leaderless_shards *shards)
 
 uint64_t stranded_deadline(const struct leaderless_shards *shards)
 {
-    /* Watching needs no timer: a node with replicas wakes for its signs of life. */
+    /* Watching the lists needs no timer, because a node with replicas wakes up to send
+     * keepalives. */
     const struct stranded *stranded = &shards->stranded;
     return stranded->list_count > 0 && stranded->is_sending ? stranded->turn_at_ms : UINT64_MAX;
 }

@@ -1,3 +1,6 @@
+/* Maintains the lists of possibly stranded writes (stranded.h): writes that reached a replica
+ * outside the stream of their origin, the replica that accepted them. There is one list per replica
+ * and origin. */
 #include "node/leaderless/repair/stranded_list.h"
 
 #include "base/check.h"
@@ -10,7 +13,8 @@
 #include "node/links/peers.h"
 
 #define ITEM_HEAD_SIZE 24
-/* A scan for writes that are only presumed waits longer, so that a peer's restart causes none. */
+/* If stranded writes are only presumed, the scan for them waits this long, so that a mere restart
+ * of a peer does not cause one. */
 #define PRESUMED_STALL_MS 5000
 
 /* ---- items ---- */
@@ -18,7 +22,7 @@
 struct reader stranded_list_read(const struct stranded_list *list, uint64_t offset)
 {
     struct reader r = reader_of(buf_bytes(&list->items));
-    (void)read_bytes(&r, max_u64(offset, list->offset) - list->offset); /* Skips them. */
+    (void)read_bytes(&r, max_u64(offset, list->offset) - list->offset); /* Skips earlier items. */
     Q_CHECK(!r.failed);
     return r;
 }
@@ -43,7 +47,7 @@ static void append_item(struct stranded_list *list, const struct stranded_item *
     list->replica->shards->stranded.lists_size += ITEM_HEAD_SIZE + item->key.size;
 }
 
-/* Drops the items before `offset`, and those after them that V covers. */
+/* Drops the items before `offset`, and then the leading items that the version vector covers. */
 static void trim_items(struct stranded_list *list, uint64_t offset)
 {
     struct reader r = stranded_list_read(list, offset);
@@ -60,13 +64,14 @@ static void trim_items(struct stranded_list *list, uint64_t offset)
     }
 }
 
-/* The newest write of each origin in a record. */
+/* Returns the newest write of each origin in a record. */
 static struct vector writes_in(const struct leaderless_record *record)
 {
     struct crdt crdt = {0};
     const bool is_sound = !record->is_merged || crdt_read(record->value, &crdt);
     Q_CHECK(is_sound);
-    (void)vector_raise(&crdt.seen, record->version.dot); /* A full one has it already. */
+    /* A full vector has this origin already. */
+    (void)vector_raise(&crdt.seen, record->version.dot);
     return crdt.seen;
 }
 
@@ -172,7 +177,8 @@ void stranded_stop(struct leaderless_replica *replica)
     }
 }
 
-/* Scans start over, once no further such write has come for a while. */
+/* Notes a write that is not in the list. The scans start over once no such write has arrived for a
+ * while. */
 static void note_unlisted(struct stranded_list *list, hlc_time time)
 {
     list->unlisted = max_u64(list->unlisted, time);
@@ -189,7 +195,8 @@ void stranded_note(struct leaderless_replica *replica, raft_index index)
     struct leaderless_record record;
     const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
     Q_CHECK(err == Q_OK && entry->kind == LEADERLESS_ENTRY_REPAIR);
-    /* Pages would fill the lists, and V covers nearly all of them at the end of the transfer. */
+    /* Pages of a state transfer would fill the lists, and the version vector covers nearly all
+     * their writes at the end of the transfer. */
     const bool is_page = entry->answer_to.node == NODE_NONE &&
                          (!leaderless_has_state(replica) || replica->transfer != NULL);
     /* Only the sender of a CONFIRM is certain to have the write. */
@@ -250,13 +257,13 @@ static void follow_vector(struct stranded_list *list)
     const uint64_t now_ms = shards->ctx->now_ms;
     const hlc_time covered = vector_time(&list->replica->core.applied, list->origin);
     if (list->unlisted == UINT64_MAX && leaderless_clock_is_set(shards)) {
-        /* The clock has refused every later write. */
+        /* Any later write would have been refused as too far ahead of the clock. */
         list->unlisted =
             max_u64(hlc_from_ms(leaderless_clock_peek_ms(shards) + ORIGIN_CLOCK_DRIFT_MS + 1),
                     max_u64(shards->clock.stamps.ceiling, list->newest));
     }
     const bool is_presumed = list->newest <= covered;
-    /* V also stands still in an idle cluster, which has no heartbeats. */
+    /* The version vector also stops advancing in an idle cluster, which sends no heartbeats. */
     const bool is_idle = is_presumed && shards->newest <= shards->stable.time &&
                          peer_is_live(shards->links, list->origin);
     if (covered != list->covered || list->since_ms == 0 || is_idle ||
@@ -284,8 +291,9 @@ bool stranded_list_update(struct stranded_list *list)
             is_done = false;
         }
     }
-    /* The writes of an origin that has left are fetched by state transfer. Waiting for the stall
-     * gives the map time to name an origin that is new instead. */
+    /* The writes of an origin that has left are fetched by state transfer instead. An unknown
+     * origin may also be a new one, so this waits for the stall, which gives the map time to
+     * arrive. */
     const bool has_left = list->is_stalled && !holders_has_origin(&holders, list->origin);
     if (!is_done && !has_left) {
         trim_items(list, delivered);
@@ -294,7 +302,7 @@ bool stranded_list_update(struct stranded_list *list)
     const bool was_stalled = list->is_stalled;
     free_list(list);
     if (was_stalled) {
-        leaderless_save_state(replica); /* Its STATE record spares the next start a scan. */
+        leaderless_save_state(replica); /* The saved state spares the next startup a scan. */
     }
     return false;
 }

@@ -1,13 +1,15 @@
-/* State transfer: a replica that is new, or was away for longer than streams reach back, is sent
- * every version that it does not have.
+/* The receiver of a state transfer, which sends a replica every version that it lacks. A replica
+ * needs one if it is new, or was away for longer than its peers keep their streams of recent
+ * writes.
  *
- * This is the receiver. It logs the pages of one other replica's scan (page_reader.h), and then
- * adopts a vector that this replica had (LEADERLESS_ENTRY_JUMP). That is the vector of the last
- * page if the pages have kept up with the writes, and otherwise that of the first.
+ * The receiver logs the pages of one other replica's scan (page_reader.h), and then adopts a
+ * version vector of that sender (LEADERLESS_ENTRY_JUMP). It adopts the last page's vector if the
+ * pages have kept up with new writes, and otherwise the first page's.
  *
- * From cluster version 4, a scan resumes at any replica, also after a restart. If it has missed
- * writes meanwhile, it goes back to the first key, and fetches only those writes up to where it
- * was.
+ * From cluster version 4, a scan can resume at any replica, also after a restart. If it has missed
+ * writes meanwhile, it goes back to the first key, and fetches only the missed writes until it
+ * reaches its earlier position. A "place" is a position in key order; 0 is both the start and the
+ * end of a scan.
  */
 #include "node/leaderless/repair/transfer.h"
 
@@ -35,44 +37,46 @@
 #include "node/router/request/requests.h"
 
 #define ASK_AGAIN_MS 500
-/* Without an answer another replica is asked. */
+/* After this long without an answer, another replica is asked. */
 #define GIVE_UP_MS 5000
-/* After a scan, peers may say for this long that the replica is behind, from its earlier reports.
- */
+/* For this long after a scan, peers may still consider the replica behind because of its earlier
+ * reports. */
 #define SETTLE_MS 1000
 /* The longest that an acknowledgement waits for the pacer, so that a transfer ends under any load.
  * It exceeds the delay at which the sender's window shrinks. */
 #define REST_MS_MAX 100
-/* A scan that falls behind the writes more often goes on without them, so that it ends. */
+/* A scan that falls behind new writes more often than this continues without them, so that it
+ * ends. */
 #define REWINDS_MAX 2
-/* A scan for space is repeated after this time plus its duration, or a multiple if it freed
- * nothing. */
+/* A scan that frees disk space is repeated after FREE_AGAIN_MS plus its duration. If it freed
+ * nothing, the duration is multiplied by FREE_AGAIN_FACTOR. */
 #define FREE_AGAIN_MS     5000
 #define FREE_AGAIN_FACTOR 20
 /* The smallest part of a state transfer that is applied at a time, while all other work waits. */
 #define PART_VERSIONS 64
 #define PART_SIZE     ((size_t)128 * 1024)
-/* Between long turns, parts are sized to apply the backlog within this much time of other work. */
+/* When event loop turns are long, parts are sized so that the backlog is applied within this much
+ * time spent on other work. */
 #define BACKLOG_MS 128
 /* A longer turn counts as this long, so that clients do not wait for a whole backlog. */
 #define TURN_MS_MAX 64
 
 struct transfer {
     node_id from;
-    uint32_t number; /* Of this transfer, in questions and answers. */
+    uint32_t number; /* Identifies this transfer in requests and answers. */
     bool is_resumable;
     bool only_frees; /* See transfer_free_space. */
     uint64_t began_at_ms;
     struct scan_position position;
-    struct vector first; /* The sender's V at the first page, ... */
-    bool has_first;      /* ... unless the scan was resumed. */
+    struct vector first; /* The sender's version vector at the first page. */
+    bool has_first;      /* False if the scan was resumed, so that `first` is unknown. */
     uint32_t rewind_count;
     uint32_t page_count;
     bool owes_acknowledgement;
     uint64_t owed_since_ms;
     uint64_t asked_at_ms;
     uint64_t heard_at_ms;
-    uint64_t count; /* Versions that have come. */
+    uint64_t count; /* Versions received. */
 };
 
 /* Acknowledges the pages so far; with none to acknowledge, asks for the following ones again. */
@@ -88,7 +92,7 @@ static void request_pages(struct leaderless_replica *replica)
         .applied = *leaderless_replica_vector(replica),
     };
     if (transfer->position.place < replica->resume.earlier.place) {
-        /* A full vector says less, which is safe. */
+        /* If the vector is full it covers less, which is safe. */
         (void)vector_merge(&message.applied, &replica->resume.earlier.upto);
     }
     if (transfer->is_resumable) {
@@ -188,8 +192,8 @@ void transfer_free_space(struct leaderless_replica *replica)
     }
 }
 
-/* The end of a transfer still waits for the disk. Until it is applied V is as before, and the same
- * state would be fetched and logged again and again. */
+/* Whether the last transfer's final entry is not applied yet. Until it is, the version vector is
+ * unchanged, and the same state would be fetched and logged again and again. */
 static bool is_end_pending(const struct leaderless_replica *replica)
 {
     return replica->machine.meta.applied_index < replica->jump_index;
@@ -241,7 +245,8 @@ void transfer_stop_from(struct leaderless_replica *replica, node_id from)
     }
 }
 
-/* A page may be arriving in pieces, or be queued behind other large messages. */
+/* Returns the later of `at_ms` and the arrival of the source's last message piece. A page may be
+ * arriving in pieces, or be queued behind other large messages. */
 static uint64_t or_last_piece(const struct leaderless_replica *replica, uint64_t at_ms)
 {
     const uint64_t piece_ms = pieces_heard_at_ms(replica->shards->links, replica->transfer->from);
@@ -316,7 +321,7 @@ void transfer_turn(struct leaderless_replica *replica)
 
 /* ---- pages ---- */
 
-/* Has the sender start again at that place. The pages that are on their way are ignored. */
+/* Makes the sender continue at `place`. Pages that are already in flight are ignored. */
 static void continue_at(struct leaderless_replica *replica, uint64_t place)
 {
     struct transfer *transfer = replica->transfer;
@@ -328,12 +333,13 @@ static void continue_at(struct leaderless_replica *replica, uint64_t place)
     request_pages(replica);
 }
 
-/* The sender's streams no longer hold all writes to the keys that the scan has passed. */
+/* Restarts the scan, because the sender's streams no longer hold all writes to the keys that it has
+ * passed. */
 static void rewind_scan(struct leaderless_replica *replica)
 {
     struct transfer *transfer = replica->transfer;
     if (transfer->position.place == 0) {
-        transfer->position.place = KEY_PLACE_END; /* It was the last page. */
+        transfer->position.place = KEY_PLACE_END; /* The last page was reached. */
     }
     if (transfer->position.place >= replica->resume.earlier.place) {
         replica->resume.earlier = transfer->position;
@@ -350,7 +356,8 @@ static void finish_transfer(struct leaderless_replica *replica, const struct vec
               transfer->from, (unsigned long long)transfer->count);
     leaderless_log_jump(replica, upto);
     replica->progress.tried_at_ms = 0;
-    /* Only a whole scan of one replica brings its versions that no vector covers. */
+    /* Only a complete scan of a single replica brings all of its versions that no version vector
+     * covers. */
     if (transfer->has_first) {
         life_driver_notify(replica,
                            (struct life_event){.kind = LIFE_FETCHED, .peer = transfer->from});
@@ -390,11 +397,11 @@ static void note_position(struct leaderless_replica *replica)
     }
     if (transfer->is_resumable) {
         replica->resume.current = transfer->position;
-        leaderless_save_state(replica); /* The position follows its pages in the log. */
+        leaderless_save_state(replica); /* The position is logged after its pages. */
     }
 }
 
-/* False when some of it could not be taken: the page has to come again. */
+/* Logs the page's records. Returns false if one was refused; the page must then be sent again. */
 static bool take_page(struct leaderless_replica *replica,
                       const struct leaderless_message *page,
                       const struct origin_operation *records)
@@ -406,8 +413,8 @@ static bool take_page(struct leaderless_replica *replica,
     return has_all;
 }
 
-/* A tombstone of an absent key frees nothing, but keeps the streams from storing the key's value.
- */
+/* Whether the record is worth taking on a full disk. A tombstone of an absent key frees nothing,
+ * but prevents the key's value from being stored when it arrives in a stream. */
 static bool frees_space(struct leaderless_replica *replica, struct bytes encoded)
 {
     struct leaderless_record record;
@@ -481,7 +488,8 @@ void transfer_answered(struct leaderless_replica *replica,
     const bool is_current = transfer->is_resumable && message->is_done;
     const bool is_behind = transfer->is_resumable && !is_current && message->next != message->place;
     if (message->place < earlier && (message->next == 0 || message->next >= earlier)) {
-        /* The sender leaves out what the earlier scan has brought, which ends within this page. */
+        /* The earlier scan ended within this page. The sender omits writes that it covered, which
+         * is valid only up to there, so continue from that place. */
         continue_at(replica, earlier);
     } else if (is_behind && (!transfer->has_first || transfer->rewind_count < REWINDS_MAX)) {
         rewind_scan(replica);

@@ -1,7 +1,7 @@
-/* State transfer, at the replica that is asked.
+/* The sender of a state transfer (transfer.h).
  *
  * From cluster version 4 it sends pages ahead of the receiver's acknowledgements. The window grows
- * until pages begin to queue, so a long link stays full and other traffic waits little.
+ * until pages begin to queue, so a high-latency link stays full and other traffic waits little.
  */
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
@@ -10,7 +10,7 @@
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/pieces.h"
 
-/* In pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
+/* Window sizes in pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
 #define WINDOW_MIN 2
 #define WINDOW_MAX 32
 /* The window shrinks while a round trip exceeds the shortest one by this much. */
@@ -22,10 +22,10 @@ struct sent_page {
 };
 
 struct transfer_sender {
-    struct page_reader reader; /* First, for sender_of. */
+    struct page_reader reader; /* Must be first, for sender_of. */
     uint32_t number;
-    uint64_t request;  /* Of the receiver's last question. */
-    bool is_resumable; /* Before cluster version 4, a question gets one page without new writes. */
+    uint64_t request;  /* The `request` field of the receiver's last message. */
+    bool is_resumable; /* False before cluster version 4: one page per request, no new writes. */
     uint32_t sent_count;
     uint32_t acknowledged_count;
     uint32_t window;
@@ -39,7 +39,7 @@ static struct transfer_sender *sender_of(struct page_reader *reader)
     return (struct transfer_sender *)(void *)reader;
 }
 
-/* Returns the sender whose pages it acknowledges; NULL if it is stale. */
+/* Handles an acknowledgement and adjusts the window. Returns its sender, or NULL if it is stale. */
 static struct transfer_sender *take_acknowledgement(struct leaderless_replica *replica,
                                                     node_id from,
                                                     const struct leaderless_message *question)
@@ -143,7 +143,7 @@ static void send_page(struct page_reader *reader)
     }
 }
 
-/* On a slow disk the question is repeated while its page is still being read. */
+/* Whether the request repeats one whose page is still being read, as happens on a slow disk. */
 static bool is_reading_for(const struct transfer_sender *sender,
                            const struct leaderless_message *question)
 {
@@ -185,8 +185,8 @@ void transfer_asked(struct leaderless_replica *replica,
     if (is_map_old || !can_send(replica)) {
         return;
     }
-    /* A peer's resync scans this replica only once. It must find the lost origin's writes that
-     * still wait for the disk. */
+    /* After a replica is lost, a peer scans this replica only once to resynchronize. That scan must
+     * not begin while writes of the lost replica are still waiting to be applied here. */
     if (question->place == 0 && replica->machine.meta.applied_index < replica->departure_index) {
         return;
     }

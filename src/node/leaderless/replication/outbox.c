@@ -7,7 +7,7 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 
-/* Messages to a peer that leave together, unless one alone is larger. */
+/* Maximum bytes of messages batched for one peer, unless a single message is larger. */
 #define SAID_SIZE_MAX ((size_t)1024 * 1024)
 
 const struct pieces_path LEADERLESS_PIECES_PATH = {.is_leaderless = true};
@@ -34,7 +34,7 @@ void leaderless_shards_flush(struct leaderless_shards *shards)
     }
 }
 
-/* Where the next message to that peer goes; NULL when it cannot be sent. */
+/* Returns the buffer that batches messages to node `to`; NULL if it is not connected. */
 static struct buf *said_to(struct leaderless_shards *shards, node_id to)
 {
     struct peer *peer = links_peer(shards->links, to);
@@ -50,7 +50,7 @@ static struct buf *said_to(struct leaderless_shards *shards, node_id to)
     return &peer->leaderless->said;
 }
 
-/* A name for a large message that is the same for its retransmissions. */
+/* Returns an identifier for a large message that is equal for all its retransmissions. */
 static struct pieces_name name_of(enum leaderless_message_kind kind,
                                   group_id group,
                                   const struct leaderless_message *message)

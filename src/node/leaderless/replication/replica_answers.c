@@ -1,4 +1,6 @@
-/* A replica's answers to coordinators: reads, read repairs and confirmations of writes. */
+/* A leaderless replica's answers to the coordinators of requests: reads, read repairs and
+ * confirmations of writes. A "receipt" is a confirmation that is sent in bulk, without a CONFIRM
+ * request. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -13,10 +15,11 @@
 #include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/clock_driver.h"
 
-/* The CONFIRMs that may wait for their writes. A coordinator repeats one that is dropped. */
+/* Maximum CONFIRM requests held until their writes arrive. A coordinator repeats one that is
+ * dropped. */
 #define HELD_MAX 4096
 #define HELD_MS  1000
-/* Of the receipts in one message. */
+/* Maximum bytes of receipts in one message. */
 #define RECEIPTS_SIZE_MAX 2048
 
 struct held {
@@ -31,7 +34,7 @@ struct held {
 
 /* ---- reading ---- */
 
-/* The version as a record in ctx->scratch; empty when there is none. */
+/* Encodes the version as a record in ctx->scratch. Returns empty bytes if there is no version. */
 static struct bytes record_of(struct leaderless_shards *shards,
                               const struct leaderless_record *found,
                               bool with_value)
@@ -41,7 +44,8 @@ static struct bytes record_of(struct leaderless_shards *shards,
     if (!version_exists(&record.version)) {
         return bytes_of(NULL, 0);
     }
-    /* All that a stable version rests on is everywhere, but for what it rests on in raft shards. */
+    /* Drop the dependencies that every replica has (stable ones). Dependencies on Raft shards
+     * remain. */
     token_drop_stable(&record.deps, shards->stable.time);
     record.has_deps = record.has_deps && token_is_kept(&record.deps, shards->stable.time);
     if (!with_value) {
@@ -86,7 +90,7 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
 }
 
 /* Whether the sender knows of the last change of replicas. Otherwise the version that it sends may
- * be from a departed origin, or older than a purged tombstone. */
+ * come from a replica that has left, or be older than a purged tombstone. */
 static bool is_up_to_date(const struct leaderless_replica *replica,
                           const struct leaderless_message *question)
 {
@@ -103,7 +107,8 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
         return;
     }
-    /* A heartbeat brings V up to the present, which the reader's token may require. */
+    /* A heartbeat advances the version vector to the present, which the reader's causal token may
+     * require. */
     hlc_time time = 0;
     if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
         leaderless_heartbeat(&replica->core, time);
@@ -131,7 +136,7 @@ static void confirm_write(struct leaderless_replica *replica,
     (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
 }
 
-/* The write is in the state; what is the key by now? */
+/* Confirms a write that is already applied, and reports the key's current version with it. */
 static void confirm_by_state(struct leaderless_replica *replica,
                              node_id to,
                              uint64_t request,
@@ -149,8 +154,9 @@ static void confirm_by_state(struct leaderless_replica *replica,
     stored_release(&replica->machine, &stored);
 }
 
-/* A plain key is told as it was when the write was applied. That is after the write began, so it
- * shows every write that was acknowledged before. False when the key cannot be read. */
+/* Builds the receipt for an applied entry. For a non-CRDT key it reports the version at the time
+ * the write was applied. That is after the write began, so it reflects every write acknowledged
+ * earlier. Returns false if the key cannot be read. */
 static bool make_receipt(struct leaderless_replica *replica,
                          const struct leaderless_entry *entry,
                          struct leaderless_receipt *out_receipt)
@@ -194,7 +200,7 @@ void leaderless_send_receipts(struct leaderless_replica *replica,
             if (entry->kind == LEADERLESS_ENTRY_WRITE && entry->answer_to.node == origin &&
                 make_receipt(replica, entry, &receipt)) {
                 leaderless_receipt_encode(&receipt, &w);
-                message.dot = entry->dot; /* Names the message, should it go in pieces. */
+                message.dot = entry->dot; /* Identifies the message if it is sent in pieces. */
             }
         }
         Q_CHECK(!w.failed);
@@ -232,11 +238,11 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
     } else if (question->record.size > 0) {
         const struct leaderless_return answer_to = {from, question->request, 0};
         if (!is_up_to_date(replica, question)) {
-            return; /* It will have the new map soon, and ask again. */
+            return; /* The sender will get the new map soon, and ask again. */
         }
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
     } else {
-        hold_message(replica, from, question); /* It is on its way. */
+        hold_message(replica, from, question); /* The write will arrive in the stream. */
     }
 }
 

@@ -1,4 +1,10 @@
-/* Background replication: sends and receives streams, reports and heartbeats. */
+/* Background replication of leaderless shards: sends and receives streams, reports and heartbeats.
+ *
+ * Each origin (a replica as the author of writes) has an ordered stream of writes, which is sent in
+ * ranges; identifiers here call a range a "stretch". A report carries a replica's version vector.
+ * The stable time is the time up to which all replicas have all writes; tombstones below it are
+ * purged.
+ */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -23,14 +29,15 @@
 #include "node/links/resend.h"
 #include "node/router/request/requests.h"
 
-/* Of one stretch, or a single operation. */
+/* Maximum bytes of one range, unless it is a single operation. */
 #define STRETCH_SIZE   ((size_t)512 * 1024)
 #define OPERATIONS_MAX (STRETCH_SIZE / ORIGIN_OPERATION_OVERHEAD + 1)
 #define GONE_AGAIN_MS  500
 #define ASK_AGAIN_MS   100
-/* Replicas that start together have told each other their stable time by then. */
+/* Wait after startup before asking for the stable time. Replicas that start together have exchanged
+ * theirs by then. */
 #define ASK_STABLE_MS 200
-/* Deletions forgotten at a time and replica. */
+/* Maximum tombstones purged per replica at a time. */
 #define PURGE_MAX 1000
 
 void leaderless_set_range_max(struct leaderless_shards *shards, size_t size)
@@ -43,7 +50,7 @@ static size_t stretch_max(const struct leaderless_replica *replica)
     return replica->shards->stretch_max > 0 ? replica->shards->stretch_max : STRETCH_SIZE;
 }
 
-/* ---- out ---- */
+/* ---- sending ---- */
 
 static struct leaderless_message message_of(const struct node_context *ctx,
                                             enum leaderless_message_kind kind)
@@ -51,8 +58,8 @@ static struct leaderless_message message_of(const struct node_context *ctx,
     return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
 }
 
-/* Tells a peer that waits for a drain that this node has nothing to hand over. Such an empty report
- * is never answered, or two nodes would answer each other for ever. */
+/* Tells a peer that is draining this node's replica that there are no writes left to fetch. Such an
+ * empty report is never answered, or two nodes would answer each other forever. */
 static void send_drained(struct leaderless_shards *shards, node_id to, group_id group)
 {
     struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
@@ -97,7 +104,7 @@ static void send_stretch(struct leaderless_replica *replica,
 {
     if (hlc_to_ms(range->until) == replica->shards->clock.stamps.resume_ms &&
         leaderless_clock_awaits_ceiling(replica->shards)) {
-        return; /* The stretch is sent again, like a lost one. */
+        return; /* The range will be sent again, like a lost one. */
     }
     const struct origin_stream *stream = leaderless_stream(&replica->core, range->origin);
     struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_RANGE);
@@ -111,7 +118,7 @@ static void send_stretch(struct leaderless_replica *replica,
     }
 }
 
-/* NULL when that node is no replica of the shard. */
+/* Returns NULL if `node` is not a replica of the shard. */
 static struct leaderless_peer *find_peer(struct leaderless_replica *replica, node_id node)
 {
     for (size_t i = 0; i < replica->core.peer_count; i++) {
@@ -180,7 +187,7 @@ void leaderless_send_heartbeats(struct leaderless_shards *shards)
         if (has_time && leaderless_replica_is_member(replica) && leaderless_has_state(replica)) {
             leaderless_heartbeat(&replica->core, time);
         }
-        leaderless_replica_touch(replica); /* This also retransmits lost stretches. */
+        leaderless_replica_touch(replica); /* This also retransmits lost ranges. */
     }
 }
 
@@ -199,9 +206,10 @@ static bool misses_anybody(const struct leaderless_replica *replica, const struc
     return misses;
 }
 
-/* Time becomes stable only while all nodes beat, also those that have seen no write. So each node
- * names a time that it waits for. While it knows of unstable writes that is the next one, which is
- * in no receiver's future. */
+/* Returns the time that this node wants to become stable. The stable time advances only while all
+ * nodes send heartbeats, including those that have seen no write, so each node announces such a
+ * time. While it knows of unstable writes it announces the stable time plus one, which no receiver
+ * can reject as being in the future. */
 static hlc_time awaited_time(const struct leaderless_shards *shards)
 {
     return shards->newest > shards->stable.time ? shards->stable.time + 1
@@ -216,16 +224,18 @@ static void send_stable_time(struct leaderless_shards *shards, node_id to)
     message.due = awaited_time(shards);
     if (!shards->clock.knows_stable &&
         shards->ctx->now_ms >= shards->clock.started_at_ms + ASK_STABLE_MS) {
-        /* It cannot write before it hears a stable time, and idle peers that have none are silent.
-         * Asking for the earliest time makes them talk. */
+        /* This node cannot write before it has heard a stable time, and idle peers that have none
+         * send nothing. Asking for the earliest time makes them report. */
         message.due = hlc_from_ms(1);
     }
     (void)leaderless_send(shards, to, CLUSTER_GROUP_ROOT, &message, 0);
 }
 
-/* With merged values, a time is reported only when the peers have what this replica wrote before it
- * had everything up to that time. Otherwise a deleted counter could be forgotten while a concurrent
- * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is. */
+/* Limits the time that the replica reports towards the stable time. With CRDT values, a time is
+ * reported only when the peers have everything that this replica wrote before it had all writes up
+ * to that time. Otherwise a deleted counter could be purged while a concurrent increment, which
+ * carries the whole sum, is in flight. The same goes for a CRDT checkpoint and a concurrent removal
+ * (cover). */
 static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
 {
     const struct leaderless *core = &replica->core;
@@ -297,7 +307,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
     }
 }
 
-/* ---- in ---- */
+/* ---- receiving ---- */
 
 /* Moves the payloads out of the frame, into memory that the stream and the log share. */
 static void own_operations(struct origin_operation *operations, size_t count)
@@ -316,8 +326,8 @@ static bool knows_origin(const struct leaderless_replica *replica, const struct 
            replica->core.origins[place].accepted >= range->until;
 }
 
-/* Adds the origin to V if the map names it. A departed origin's stream is refused, because newer
- * tombstones may have been purged. */
+/* Adds the origin to the version vector if the map lists it. The stream of an origin that has left
+ * is refused, because newer tombstones may have been purged. */
 static bool meet_origin(struct leaderless_replica *replica, origin_id origin)
 {
     const struct holders holders = leaderless_holders(replica->shards, replica->group);
@@ -326,8 +336,8 @@ static bool meet_origin(struct leaderless_replica *replica, origin_id origin)
             leaderless_add_origin(&replica->core, origin, 0) != NULL);
 }
 
-/* Corrects a peer that overestimates V, because a restart here has forgotten heartbeats. An idle
- * shard would send no other report. */
+/* Corrects a peer that overestimates this replica's version vector, because heartbeats were lost in
+ * a restart here. An idle shard would send no other report. */
 static void report_gap(struct leaderless_replica *replica, node_id to)
 {
     const uint64_t now_ms = replica->ctx->now_ms;
@@ -373,7 +383,8 @@ static void take_stretch(struct leaderless_replica *replica,
         range->count > 0 &&
         (log_is_behind(shards->ctx) || !has_space_for(replica, operations, range->count) ||
          (leaderless_shards_are_stalled(shards) && log_is_over_memory(shards->ctx)));
-    /* A new replica first gets what there is: streams do not say what was deleted before. */
+    /* A new replica needs a state transfer first: streams do not say what was deleted before they
+     * begin. */
     if (!leaderless_has_state(replica) || knows_origin(replica, range) || has_no_room ||
         is_held_back(shards, from) || !meet_origin(replica, range->origin)) {
         return;
@@ -404,7 +415,8 @@ static void take_stretch(struct leaderless_replica *replica,
     }
 }
 
-/* The peer has more of a replica that sends it to this node no more, so it is to pass that on. */
+/* Whether to ask peer `from` to relay writes: it has writes of a third replica that is down or late
+ * in sending them here. */
 static bool is_to_ask(struct leaderless_replica *replica, node_id from, const struct vector *its)
 {
     const struct leaderless_shards *shards = replica->shards;
@@ -420,7 +432,8 @@ static bool is_to_ask(struct leaderless_replica *replica, node_id from, const st
     return false;
 }
 
-/* Passes on what other replicas wrote; one of them may be away. */
+/* Relays to node `to` the writes of other origins that its version vector `its` lacks. Those
+ * origins may be down. */
 static void relay_writes(struct leaderless_replica *replica, node_id to, const struct vector *its)
 {
     struct leaderless_peer *peer = find_peer(replica, to);
@@ -446,7 +459,7 @@ static void relay_writes(struct leaderless_replica *replica, node_id to, const s
             send_gone(replica, to);
         }
     }
-    /* Small stretches of one origin must not keep renewing the wait of another's large one. */
+    /* Small ranges of one origin must not keep postponing a large range of another. */
     if (peer != NULL && has_sent && !is_held) {
         peer->relayed_at_ms = replica->ctx->now_ms;
     }
@@ -487,7 +500,7 @@ static void take_stable(struct leaderless_shards *shards,
     shards->clock.knows_stable = true;
     leaderless_await_stable(shards, message->due);
     if (message->stable < shards->stable.time && leaderless_shards_pace_ms(shards) == 0) {
-        send_stable_time(shards, from); /* An idle node would not tell it otherwise. */
+        send_stable_time(shards, from); /* An idle node would not tell the peer otherwise. */
     }
 }
 
@@ -532,7 +545,7 @@ static void take_for_replica(struct leaderless_replica *replica,
     }
 }
 
-/* False when it is malformed. */
+/* Handles one message. Returns false if it is malformed. */
 static bool take_message(struct leaderless_shards *shards,
                          node_id from,
                          group_id group,
@@ -571,7 +584,8 @@ static void take_piece(struct leaderless_shards *shards, node_id from, struct by
     } else if (type == PEER_LEADERLESS) {
         const size_t size = read_u32(&r);
         const group_id group = read_u32(&r);
-        (void)take_message(shards, from, group, read_bytes(&r, size)); /* Nothing follows it. */
+        /* The only message, so an error stops nothing. */
+        (void)take_message(shards, from, group, read_bytes(&r, size));
     }
     buf_deinit(&whole);
 }

@@ -1,18 +1,19 @@
-/* When the stream of a replica is sent to which peer (decision 0085).
+/* Decides when a leaderless replica sends its stream of writes to each peer (decision 0085).
  *
- * A message and the sync that it causes cost far more than the writes in it. So a stream leaves at
- * once only for the peers that a waiting write needs, and for the others once in linger_ms. For
- * quorum writes those are the peers that confirmed the last one first. The rest are spare: each
- * acknowledged quorum write renews their wait, so they are called upon when acknowledgements stall.
+ * A message and the sync that it causes cost far more than the writes in it. So the stream is sent
+ * at once only to the peers that a waiting write needs, and to the others once per linger_ms.
+ * Quorum writes need the peers that were first to confirm the previous quorum write. The other
+ * peers are "spare": each acknowledged quorum write postpones sending to them, so they get the
+ * stream when acknowledgements stall.
  *
- * Only timing is decided here. What is acknowledged rests on confirmations alone.
+ * This file decides only timing. Whether a write is acknowledged depends on confirmations alone.
  */
 #include "core/leaderless/rounds/write_round.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/links/peers.h"
 
-/* Times linger_ms that a spare peer waits at most. */
+/* A spare peer waits at most this many times linger_ms. */
 #define SPARE_LINGERS 4
 
 void leaderless_replica_touch(struct leaderless_replica *replica)

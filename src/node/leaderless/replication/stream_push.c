@@ -3,7 +3,8 @@
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 
-/* To the peers that are not spare, or to all when the level needs more than those. */
+/* Sends the stream to the peers that are not spare, or to all peers if the consistency level needs
+ * more. */
 static void push_urgent(struct leaderless_replica *replica)
 {
     const struct holders holders = leaderless_holders(replica->shards, replica->group);
@@ -17,7 +18,8 @@ static void push_urgent(struct leaderless_replica *replica)
     }
 }
 
-/* False when a spare peer was left out. In a shard without new quorum writes none is. */
+/* Sends the stream to the peers that are due. Returns false if a spare peer was skipped, which
+ * happens only if there are new quorum writes. */
 static bool push_lingering(struct leaderless_replica *replica, bool serves_spares)
 {
     bool is_complete = true;

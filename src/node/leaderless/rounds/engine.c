@@ -1,4 +1,4 @@
-/* The leaderless engine as the router sees it (struct leaderless_ops). */
+/* Implements struct leaderless_ops, the router's interface to leaderless shards. */
 #include "base/check.h"
 #include "core/hlc/hlc.h"
 #include "core/leaderless/crdt/crdt.h"

@@ -1,3 +1,9 @@
+/* The state machine that retries and hedges leaderless requests (retry.h).
+ *
+ * The attempts of a write are "copies" that share one timestamp, the "stamp", so the write takes
+ * effect at most once. A write is "in doubt" if it may or may not have been logged. Before cluster
+ * version 5 there are no copies, and a single replica, the "writer", gets the write.
+ */
 #include "node/leaderless/rounds/retry.h"
 
 #include "base/check.h"
@@ -15,16 +21,16 @@
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
 
-/* Between two checks on a write in doubt. */
+/* Interval between checks on a write in doubt. */
 #define POLL_MS 20
 
 enum phase {
     PHASE_READING,  /* The caller's read. */
     PHASE_FINDING,  /* A read of the key, before a write. */
-    PHASE_QUERYING, /* For the write's stamp. */
+    PHASE_QUERYING, /* A query for the write's stamp. */
     PHASE_WRITING,
-    /* The next three are for a write in doubt that has no copies. */
-    PHASE_CONFIRMING, /* The writer has logged it, and a read spreads it. */
+    /* The next three phases resolve a write in doubt without copies. */
+    PHASE_CONFIRMING, /* The writer has logged the write; read repair spreads it. */
     PHASE_LOST,       /* The writer's reply will not come. */
     PHASE_SURVEYING,  /* The writer has exited, and the other replicas are asked for the key. */
     PHASE_DONE
@@ -38,7 +44,8 @@ struct attempt {
     enum level level;
     struct write_copy copy;
     struct buf reply;
-    struct token token; /* A forwarded reply names its version only if the request had a token. */
+    /* A forwarded reply includes its version only if the request had a token. */
+    struct token token;
     struct node_request request;
 };
 
@@ -49,17 +56,17 @@ struct retry_state {
     enum phase phase;
     enum level level;
     uint64_t deadline_ms;
-    uint64_t due_ms; /* Of the phase's next step; UINT64_MAX = it waits for a reply. */
+    uint64_t due_ms; /* Time of the next step; UINT64_MAX = waiting for a reply. */
     struct list open;
     struct list answered;
-    bool is_advancing; /* On the stack, where an immediate reply is handled. */
+    bool is_advancing; /* advance_retry is running, and will handle an immediate reply. */
     struct replica_set refusers;
     struct buf reply;  /* The result, or else the last refusal. */
-    node_id preferred; /* Has just answered, and gets the next attempt; NODE_NONE = none. */
+    node_id preferred; /* Replica that just answered and gets the next attempt, or NODE_NONE. */
     bool uses_copies;
-    bool key_existed; /* At the read before the write. */
+    bool key_existed; /* As found by the read before the write. */
     enum copy_kind callers_kind;
-    struct write_copy copy; /* The stamp, and the kind of a copy that has no other beside it. */
+    struct write_copy copy; /* The stamp, and the kind to use while no other copy may exist. */
 
     /* Without copies: the replica that answered the read of the key, and so gets the write. */
     node_id writer;
@@ -77,7 +84,7 @@ static bool is_write(const struct retry_state *retry)
     return op_writes(retry->whole->request.op);
 }
 
-/* CLUSTER_GROUP_ROOT if the keyspace was dropped. */
+/* Returns the request's shard, or CLUSTER_GROUP_ROOT (group 0) if the keyspace was dropped. */
 static group_id group_of(const struct retry_state *retry)
 {
     const struct node_context *ctx = retry->shards->ctx;
@@ -102,7 +109,7 @@ static uint32_t level_ms_of(const struct retry_policy *policy)
     return policy->level_ms > 0 ? policy->level_ms : RETRY_LEVEL_MS;
 }
 
-/* Goes below the level that has `failed`. Returns false if that is the weakest. */
+/* Lowers the level to below `failed`. Returns false if `failed` is the weakest allowed. */
 static bool weaken_level(struct retry_state *retry, enum level failed)
 {
     if (!may_weaken(retry->whole->retry, failed)) {
@@ -156,7 +163,8 @@ static void free_attempts(struct list *attempts)
     }
 }
 
-/* The router passes an attempt on if the chosen replica does not serve. */
+/* Returns the replica that got the attempt. The router passes an attempt on if the chosen one
+ * cannot serve. */
 static node_id last_replica_of(const struct attempt *attempt)
 {
     const node_id forwarded_to = attempt->request.forwarded_to;
@@ -196,7 +204,7 @@ static void send_attempt(struct retry_state *retry,
     part->owner = attempt;
     list_append(&retry->open, &attempt->link);
     router_submit(retry->shards->router, part);
-    /* The replica has been told the shorter time, but a late reply is still of use. */
+    /* The replica was given the shorter timeout, but a late reply is still useful. */
     if ((part->state == REQUEST_FORWARDED && (!has_fallback || op_writes(request.op))) ||
         (part->state == REQUEST_PARKED && !has_fallback)) {
         request_set_deadline(retry->shards->router, part, retry->deadline_ms);
@@ -246,7 +254,7 @@ static void send_request(struct retry_state *retry, node_id replica)
 
 /* ---- phases ---- */
 
-/* Abandons the attempts of the previous phase. */
+/* Enters `phase` and abandons the attempts of the previous one. */
 static void enter_phase(struct retry_state *retry, enum phase phase)
 {
     retry->whole->maybe_executed = may_be_written(retry);
@@ -276,7 +284,7 @@ static void fail_retry(struct retry_state *retry)
         reply_error(&retry->reply, "NOREPLICAS",
                     "too few replicas have answered in time; nothing was done");
     }
-    retry->whole->refused = true; /* `finish` corrects both if a write is in doubt. */
+    retry->whole->refused = true; /* finish_retry overrides this if a write is in doubt. */
     enter_phase(retry, PHASE_DONE);
 }
 
@@ -287,7 +295,7 @@ static bool coordinates_locally(const struct retry_state *retry)
     return own != NULL && leaderless_replica_may_serve(own);
 }
 
-/* Proposes a stamp, or else begins to ask for one. */
+/* Proposes a stamp from the local clock, or else starts to query a replica for one. */
 static void choose_stamp(struct retry_state *retry)
 {
     struct leaderless_shards *shards = retry->shards;
@@ -324,8 +332,9 @@ static void begin_write(struct retry_state *retry)
     }
 }
 
-/* A connected replica that has neither refused nor been asked. NODE_NONE if there is none, or if
- * this node coordinates: its round asks the other replicas itself. */
+/* Returns a connected replica that has neither refused nor an open attempt. Returns NODE_NONE if
+ * there is none, or if this node coordinates the request and so contacts the other replicas
+ * anyway. */
 static node_id next_replica(const struct retry_state *retry)
 {
     const group_id group = group_of(retry);
@@ -381,12 +390,12 @@ static void take_step(struct retry_state *retry)
     }
     if (replica == NODE_NONE && is_waiting) {
         if (retry->phase == PHASE_WRITING) {
-            retry->refusers.count = 0; /* Only a result ends the doubt, so they are asked again. */
+            retry->refusers.count = 0; /* Ask the refusers again: only a result ends the doubt. */
         }
         return;
     }
     if (is_waiting && is_write(retry)) {
-        (void)weaken_level(retry, LEVEL_ALL); /* A silent replica has had its time already. */
+        (void)weaken_level(retry, LEVEL_ALL); /* `all` cannot succeed with a silent replica. */
     }
     send_request(retry, replica);
 }
@@ -413,7 +422,8 @@ static void end_with(struct retry_state *retry, struct attempt *attempt)
     enter_phase(retry, PHASE_DONE);
 }
 
-/* Ends a write that is done, but whose attempt has no fitting reply. */
+/* Ends a write that has succeeded, building its reply because the attempt's reply is not the right
+ * one. */
 static void end_as_written(struct retry_state *retry, struct attempt *attempt)
 {
     const struct request *write = &retry->whole->request;
@@ -449,7 +459,8 @@ static void take_refusal(struct retry_state *retry, struct attempt *attempt)
     }
 }
 
-/* The attempt's replica has logged the write. Its reply names the version, or zero if unknown. */
+/* Starts confirming a write that the attempt's replica has logged. The attempt has the write's
+ * version, or zero if unknown. */
 static void begin_confirming(struct retry_state *retry, const struct attempt *attempt)
 {
     retry->copy.stamp = attempt->request.version;
@@ -464,8 +475,7 @@ static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
         bytes_starts_with(item_of(attempt).bytes, "OUTCOMEUNKNOWN " ROUND_UNCONFIRMED_TEXT);
     retry->whole->maybe_executed |= retry->phase == PHASE_WRITING;
     if (is_logged) {
-        (void)weaken_level(retry,
-                           attempt->level); /* At the weakest, the remaining time may suffice. */
+        (void)weaken_level(retry, attempt->level); /* At the weakest level, keep trying. */
     }
     if (retry->uses_copies && is_logged) {
         try_again_there(retry, attempt);
@@ -485,7 +495,7 @@ static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
 
 static void take_key(struct retry_state *retry, struct attempt *read)
 {
-    /* A DEL that an exited writer may have logged must not claim that it did nothing. */
+    /* A DEL that a writer may have logged before it exited must not claim that it did nothing. */
     retry->key_existed = item_of(read).integer > 0 || (needs_value(retry) && may_be_written(retry));
     try_again_there(retry, read);
     if (needs_value(retry) && !retry->key_existed) {
@@ -501,7 +511,7 @@ static void take_key(struct retry_state *retry, struct attempt *read)
     }
 }
 
-/* The replica has written nothing, and offers a stamp. */
+/* Handles a reply in which the replica wrote nothing and offers a stamp instead. */
 static void take_stamp(struct retry_state *retry, struct attempt *attempt)
 {
     if (retry->callers_kind == COPY_QUERY) {

@@ -1,4 +1,5 @@
-/* Decides whether a replica logs a copy of a retried write (write_copy.h). */
+/* Decides whether a replica logs a copy (one attempt) of a retried write (write_copy.h). All copies
+ * of a write carry the same timestamp, the "stamp". */
 #include "base/err.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
@@ -26,8 +27,8 @@ static bool accepts_stamp(const struct round *round, const struct version *curre
     return false;
 }
 
-/* Acknowledges the write if an earlier copy is durable here, and that is enough for the level. On a
- * slow disk, each new copy would run out of time like the one before. */
+/* Acknowledges the write if an earlier copy is durable here, and that is enough for the consistency
+ * level. Otherwise, on a slow disk, each new copy would time out like the one before. */
 static bool end_if_applied(struct round *round, struct leaderless_replica *replica)
 {
     struct stored_version stored;

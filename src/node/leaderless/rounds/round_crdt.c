@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-/* By the shard: a request of another node names no keyspace. */
+/* Finds the keyspace through the shard, because a forwarded request does not name it. */
 static const struct cluster_keyspace *keyspace_of(const struct round *round)
 {
     const struct cluster_map *map = round->shards->ctx->view.map;
@@ -26,7 +26,8 @@ static bool keeps_siblings(const struct round *round)
     return keyspace != NULL && keyspace->keeps_siblings;
 }
 
-/* The context of a REPLACE; NULL of any other write. */
+/* Returns the context of a REPLACE, which lists the siblings to replace; NULL for any other
+ * write. */
 static const struct crdt_context *context_of(const struct round *round, struct crdt_context *out)
 {
     const struct request *request = &round->request->request;
@@ -34,7 +35,7 @@ static const struct crdt_context *context_of(const struct round *round, struct c
         return NULL;
     }
     if (!crdt_context_parse(request->args[1], out)) {
-        out->count = 0; /* Another node has let it pass. */
+        out->count = 0; /* The forwarding node failed to reject it. */
     }
     return out;
 }
@@ -97,8 +98,8 @@ bool crdt_store_predict_version(struct leaderless_replica *replica,
         is_same = crdt_next(&r, &first) && first.kind == CRDT_ENTRY_TEXT &&
                   is_same_write(round, first.is_gone, first.text);
         newest = crdt_text_version(&held);
-        newest.dot.hlc += newest.dot.hlc == 0; /* Without a SET or DEL, it exists all the same. */
-        newest.had_value = true;               /* Cells do not record it. */
+        newest.dot.hlc += newest.dot.hlc == 0; /* The key exists even without a SET or DEL. */
+        newest.had_value = true;               /* CRDT entries do not record this. */
         crdt_describe(&held, &newest);
     }
     *out_version = newest;
@@ -106,7 +107,7 @@ bool crdt_store_predict_version(struct leaderless_replica *replica,
     return true;
 }
 
-/* By name, and then as they stand in the request, whose bytes they borrow. */
+/* Orders by name, and then by position in the request, whose bytes the elements borrow. */
 static int compare_elements(const void *left, const void *right)
 {
     const struct bytes a = ((const struct crdt_element *)left)->name;
@@ -175,8 +176,9 @@ static struct crdt merge_delta(const struct round *round,
     return crdt_scratch_merge(round_replica(round), held, &news);
 }
 
-/* False, and the round is over, when the write would take the value past `size_max` or past the
- * bound on tombstones. What a merge has taken past either can shrink, but not grow. */
+/* Refuses the round and returns false if the write would take the value past `size_max` or past the
+ * limit on tombstones. A value that a merge has taken past either limit may shrink, but not
+ * grow. */
 static bool check_size(struct round *round,
                        const struct crdt *held,
                        const struct writer *delta,
@@ -228,8 +230,9 @@ static bool change_elements(struct round *round,
                       "several keys, or use a raft keyspace");
 }
 
-/* A restored sibling is named by its position and not by its write, so that a repeat replaces it.
- * No node has origin 0, and it is older than every sibling that a client writes. */
+/* A restored sibling is identified by its position in the backup, not by its write, so that
+ * repeating the restore replaces it. That id has origin 0, which no node has, and is older than
+ * every sibling that a client writes. */
 static void restore_string(const struct round *round,
                            const struct crdt *held,
                            struct dot dot,
@@ -245,7 +248,8 @@ static void restore_string(const struct round *round,
     crdt_write(w, &entry);
 }
 
-/* Puts back what a backup holds: merges can leave any mix of types, of any size. */
+/* Restores a value from a backup. Type and size are not checked, because merges can leave any mix
+ * of types, of any size. */
 static void restore_value(struct round *round,
                           const struct crdt *held,
                           struct dot dot,
@@ -262,11 +266,11 @@ static void restore_value(struct round *round,
         .elements = elements,
         .count = sort_elements(&request, request.b == RESTORE_FIELDS, elements),
     };
-    (void)crdt_change(held, dot, &change, w); /* How many were new is of no interest. */
+    (void)crdt_change(held, dot, &change, w); /* The count of new elements is not needed. */
     heap_free(elements);
 }
 
-/* Makes the delta of a write that merges. */
+/* Builds the delta of a write that adds to a CRDT value. */
 static bool make_merge_delta(struct round *round,
                              const struct crdt *held,
                              struct dot dot,
@@ -287,7 +291,7 @@ static bool make_merge_delta(struct round *round,
                                : change_elements(round, held, dot, w);
 }
 
-/* SET, DEL or REPLACE where siblings are kept. */
+/* Builds the delta of a SET, DEL or REPLACE in a keyspace that keeps siblings. */
 static bool make_replace_delta(struct round *round,
                                const struct crdt *held,
                                const struct leaderless_record *record,
@@ -309,7 +313,7 @@ static bool make_replace_delta(struct round *round,
                 "place with Q.REPLACE");
         }
     }
-    /* Until values can go in pieces, they have to fit a frame. */
+    /* Before cluster version 2, values cannot be sent in pieces and must fit a frame. */
     const bool has_pieces = node_has_version(round->shards->ctx, CLUSTER_VERSION_2);
     return check_size(
         round, held, w, has_pieces ? CRDT_SIBLINGS_SIZE_MAX : FRAME_SIZE_MAX - (size_t)1024 * 1024,
@@ -326,7 +330,7 @@ bool crdt_store_write(struct round *round,
     if (!crdt_scratch_predict(replica, round->key, &held)) {
         return refuse_round(round, "ERR", "the storage failed");
     }
-    /* An element takes up to 21 bytes besides itself, and in the request at least 4. */
+    /* An element takes up to 21 bytes of overhead in the delta, and at least 4 in the request. */
     const bool is_addition = round->op->merges;
     const size_t most =
         CRDT_HEAD_MAX + COVER_SIZE_MAX +
@@ -347,7 +351,7 @@ bool crdt_store_write(struct round *round,
         Q_MARK(LEADERLESS_COVERED);
         cover_write(&gap, record->version.dot, round->op->has_context, &w);
     }
-    /* The answer tells of all that is in the value. */
+    /* The reply reflects every write in the value, so the client depends on them all. */
     for (size_t i = 0; is_addition && i < held.seen.count; i++) {
         token_need(&round->token, replica->group, held.seen.entries[i]);
     }

@@ -1,4 +1,5 @@
-/* What the files of rounds share. */
+/* Declarations shared by the files that implement rounds. A round is one leaderless read or write
+ * at the replica that coordinates it (rounds.h). */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_ROUND_PRIVATE_H
 #define Q_NODE_LEADERLESS_ROUNDS_ROUND_PRIVATE_H
 
@@ -11,106 +12,112 @@
 #include "node/leaderless/rounds/write_copy.h"
 #include "node/leaderless/rounds/write_ops.h"
 
-/* Begins the error for a write that has its timestamp. Other nodes recognise it by this text. */
+/* Start of the error text for a write that was logged but not confirmed. Other nodes match this
+ * text. */
 #define ROUND_UNCONFIRMED_TEXT "- fewer replicas than asked for have confirmed the write in time"
 
-/* Of the read that may precede a write. */
+/* Progress of the query phase, the read that may precede a write. */
 enum query_stage { QUERY_NOT_STARTED, QUERY_ASKING, QUERY_DONE };
 
 struct round {
     struct list link;           /* In rounds->open. */
     struct hash_link id_link;   /* In rounds->by_number. */
-    struct hash_link time_link; /* In rounds->by_time: the stream asks for receipts of its write. */
+    struct hash_link time_link; /* In rounds->by_time while the write awaits peers' receipts. */
     struct leaderless_shards *shards;
     struct node_request *request; /* Borrowed. */
-    uint64_t number;              /* Its name in messages. */
+    uint64_t number;              /* Identifies the round in messages. */
     enum leaderless_level level;
     const struct write_op *op;
     bool is_write;
     bool is_deletion;
-    bool is_addition; /* Writes: to a value that merges, so nothing newer takes it away. */
-    uint64_t epoch;   /* Of the shard's replicas, when the first question was asked. */
-    /* Until then the replica here may get what the client has seen; then it is refused. 0 = others
-     * are asked at once. */
+    bool is_addition; /* The write adds to a CRDT value, so a newer write does not replace it. */
+    uint64_t epoch;   /* The shard's epoch when the first request was sent. */
+    /* Until this time the round waits for the local replica to receive the writes that the client
+     * has seen, and is then refused. 0 = other replicas are asked at once. */
     uint64_t alone_until_ms;
-    bool is_begun;     /* Else it waits for a newer map, or for a time to stamp it with. */
-    bool is_going_on;  /* On the stack: what is answered at once is looked at there. */
-    bool is_streamed;  /* Writes: durable here, and the stream was hurried. */
+    bool is_begun;     /* False while waiting for a newer map or for a timestamp. */
+    bool is_going_on;  /* advance_round is running, and will handle immediate answers. */
+    bool is_streamed;  /* Writes: durable here, and the stream was sent early. */
     bool has_replaced; /* Writes: the key had a value. */
-    int64_t answer;    /* Of what adds to a value that merges. */
-    uint64_t sealed;   /* replica->life.sealed, when the replica has gone. */
+    int64_t answer;    /* The integer reply of an operation on a CRDT value. */
+    uint64_t sealed;   /* Copy of replica->life.sealed, made when the replica is freed. */
     struct write_copy copy;
-    bool is_superseded; /* Copies: the replica has this write or a newer one already. */
+    bool is_superseded; /* Retried writes: the replica has this write or a newer one. */
     struct token token;
-    struct bytes key;   /* Borrowed from the request's payload, as ... */
-    struct bytes value; /* ... of a SET, or the member asked for. */
+    struct bytes key;   /* Borrowed from the request's payload. */
+    struct bytes value; /* Borrowed. The value of a SET, or the member asked for. */
     hlc_time expires;
-    hlc_time after;          /* Writes: the newest time in the context or in the key's past. */
-    struct payload *record;  /* Writes: as it was logged. */
+    hlc_time after; /* Writes: the timestamp must exceed this, from the context or query phase. */
+    struct payload *record;  /* Writes: the record as logged. */
     uint64_t record_sent_ms; /* Writes: when it last went to a joining replica; 0 = never. */
     struct write_round write;
     enum query_stage past_stage;
-    size_t past_size;                      /* Of the local value, as an estimate of the answers. */
-    uint64_t values_asked_ms;              /* When `past` last asked for values; 0 = never. */
-    struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
-    struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
-    /* Last: they are large, and not initialised before they have begun. A write has no room for
-     * `read`. */
+    size_t past_size;         /* Size of the local value, as an estimate of the answers' size. */
+    uint64_t values_asked_ms; /* When the query phase last asked for values; 0 = never. */
+    struct round_scan *scan;  /* Owned. State of a SCAN, once its initial read is done. */
+    struct payload *answers[REPLICAS_MAX]; /* Newest record from each of read.places, or NULL. */
+    /* `read` is for reads, and `past` is a write's query phase. They come last because they are
+     * large and not initialised until used. A write's allocation has no room for `read`. */
     union {
         struct read_round read;
         struct query_phase past;
     };
 };
 
-/* round_write.c, round_read.c: goes as far as it can. True when the round is over, and gone. */
+/* round_write.c, round_read.c: advance the round as far as possible. They return true if the round
+ * has ended and was freed. */
 bool round_advance_write(struct round *round);
 bool round_advance_read(struct round *round);
-/* Answers a write that has been made. */
+/* Sends the reply to a successful write. */
 void round_end_write(struct round *round);
 
-/* round_copy.c: the time of the copy's stamp, which its dot must exceed; 0 = none, or too far
- * ahead. */
+/* round_copy.c: returns the timestamp shared by the attempts of a retried write, which this
+ * attempt's own timestamp must exceed; 0 = none, or too far ahead. */
 hlc_time round_copy_time(const struct round *round);
-/* Whether to log the copy with a dot at `time`. Otherwise the round is answered, and gone. */
+/* Whether to log an attempt of a retried write at `time`. If not, the round has been answered and
+ * freed. */
 bool round_admit_copy(struct round *round, struct leaderless_replica *replica, hlc_time time);
 
-/* round_scan.c: the same of a SCAN, whose read has found the replicas to ask. */
+/* round_scan.c: like round_advance_read, for a SCAN whose initial read has found the replicas to
+ * ask. */
 bool round_advance_scan(struct round *round, struct leaderless_replica *replica);
 void round_scan_free(struct round *round);
-/* Answers from the keys that this replica has: what others may have besides is not looked for. */
+/* Answers the request from the local replica alone, without consulting the others. */
 void rounds_read_here(struct leaderless_replica *replica, struct node_request *request);
 
-/* round_query.c: brings into the replica what the write has to cover, as far as it can be reached,
- * and raises round->after. Call it until it is done. */
+/* round_query.c: runs the query phase. Fetches into the local replica the reachable versions that
+ * the write must supersede, and raises round->after. Call it until it returns QUERY_PHASE_DONE. */
 enum query_phase_outcome round_run_query(struct round *round,
                                          struct leaderless_replica *replica,
                                          const struct holders *holders);
-/* An ANSWER to its question. */
+/* Handles an ANSWER to a request of the query phase. */
 void round_take_query_answer(struct round *round,
                              node_id from,
                              const struct leaderless_message *answer);
-/* True when the client may have seen writes to merged values that the replica still lacks. */
+/* True if the client may have seen writes to CRDT values that the replica still lacks. */
 bool round_find_gap(const struct round *round,
                     const struct leaderless_replica *replica,
                     struct cover_gap *out_gap);
 
-/* The write has its stamp: receipts find the round by that. */
+/* Indexes the round by its write's timestamp, so that peers' receipts (confirmations) can find
+ * it. */
 void round_await_receipts(struct round *round);
-/* The replica that coordinates, which may have gone meanwhile. */
+/* Returns the coordinating local replica, or NULL if it has been freed. */
 struct leaderless_replica *round_replica(const struct round *round);
-/* This node is none of the shard's replicas any more: another one is asked, unless something was
- * written. */
+/* Called when this node is no longer a replica of the shard. Routes the request to another replica,
+ * unless it has already written. */
 void round_reroute(struct round *round);
-/* Ends it with that answer, and tells the client's token. */
+/* Ends the round with `reply`, and updates the client's causal token. */
 void round_finish(struct round *round, struct bytes reply);
-/* Ends it: nothing was done. */
+/* Ends the round with an error that means nothing was done. */
 void round_refuse(struct round *round, const char *prefix, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* ... because too few replicas can be reached for its level. Returns false instead while a
- * missing replica may only be stalled: the round then tries again. */
+/* Refuses the round because too few replicas can be reached for its level, and returns true.
+ * Returns false instead while a missing replica may only be stalled; the round then tries again. */
 bool round_refuse_short(struct round *round, const struct holders *holders);
 
-/* round_reply.c: the answer to a read that found this; a record without a version is nothing. */
+/* round_reply.c: builds the reply to a read that found `found`. A record without a version means
+ * that the key does not exist. */
 void round_reply(const struct round *round,
                  const struct leaderless_record *found,
                  uint64_t now_ms,

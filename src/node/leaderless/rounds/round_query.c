@@ -1,4 +1,6 @@
-/* What a write has to know before it is made (core/leaderless/rounds/query_phase.h). */
+/* The query phase of a leaderless write: reads the versions that the write must supersede from
+ * other replicas before it is logged (core/leaderless/rounds/query_phase.h). `round->past` is the
+ * phase's state, and `round->token` holds the client's causal dependencies. */
 #include "base/check.h"
 #include "base/err.h"
 #include "node/leaderless/private.h"
@@ -7,11 +9,12 @@
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/resend.h"
 
-/* For a larger value, only its version is requested at first, because it is usually the same. */
+/* For a larger value, only its version is requested at first, because replicas usually agree. */
 #define SMALL_VALUE_SIZE 4096
 
-/* Finds the token's writes up to `limit` that neither the replica nor any answer has. Stable writes
- * are here or were lost with their origin, and own writes are in the log. */
+/* Finds the token's writes up to `limit` that neither the replica nor any answer has. Writes below
+ * the stable time do not count: they are here, or were lost with the replica that accepted them.
+ * Nor do this node's own writes, which are in its log. */
 static bool find_gap(const struct round *round,
                      const struct leaderless_replica *replica,
                      hlc_time limit,
@@ -38,7 +41,8 @@ bool round_find_gap(const struct round *round,
     return limit > round->shards->stable.time && find_gap(round, replica, limit, out_gap);
 }
 
-/* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
+/* Whether the write needs no knowledge of the old value: a last-writer-wins SET has a fixed reply,
+ * and replaces any string. */
 static bool is_overwrite(const struct round *round)
 {
     const struct request *request = &round->request->request;
@@ -106,7 +110,7 @@ enum query_phase_outcome round_run_query(struct round *round,
                                          const struct holders *holders)
 {
     const uint64_t now_ms = round->shards->ctx->now_ms;
-    /* The round that gave out the stamp has asked a quorum already. */
+    /* The round that issued this retried write's timestamp has already asked a quorum. */
     const bool is_ordered = round->copy.kind == COPY_ORDERED && round->level >= LEADERLESS_QUORUM;
     if (round->past_stage == QUERY_DONE || is_ordered) {
         return QUERY_PHASE_DONE;
@@ -125,7 +129,8 @@ enum query_phase_outcome round_run_query(struct round *round,
         round->past_stage = QUERY_DONE;
         round->after = round->past.newest > round->after ? round->past.newest : round->after;
     } else if (outcome == QUERY_PHASE_WAITS && query_phase_is_due(&round->past, now_ms)) {
-        /* Spare replicas are asked when the others are late, or may lack the client's past. */
+        /* Spare (usually slower) replicas are asked only when the others are late, or may lack
+         * writes that the client has seen. */
         const uint32_t fastest = leaderless_fastest(round->shards, holders);
         const bool suffice = is_first && covers && holders_suffice(holders, round->level, fastest);
         query_replicas(round, holders, suffice ? fastest : holders_live(holders));
@@ -145,10 +150,11 @@ void round_take_query_answer(struct round *round,
     struct leaderless_record record = {0};
     if (answer->record.size > 0) {
         const int err = leaderless_record_decode(answer->record, &record);
-        Q_CHECK(err == Q_OK); /* The message was decoded. */
+        Q_CHECK(err == Q_OK); /* Validated when the message was decoded. */
         record.key = round->key;
     }
-    /* No stamp can be above a version from a wrong clock yet. Other replicas may be enough. */
+    /* Ignore a version from a clock that is far ahead: no timestamp can exceed it yet. Other
+     * replicas' answers may suffice. */
     if (hlc_is_ahead(record.version.dot.hlc, leaderless_clock_now_ms(round->shards),
                      ORIGIN_CLOCK_DRIFT_MS)) {
         return;
@@ -159,7 +165,7 @@ void round_take_query_answer(struct round *round,
             query_phase_want_values(&round->past);
             return;
         }
-        /* The write follows it in the log, so nothing has to wait for the disk. */
+        /* The write follows this repair in the log, so there is no need to wait for the disk. */
         if (!leaderless_log_repair(replica, answer->record, NULL)) {
             return;
         }

@@ -1,4 +1,5 @@
-/* A read: questions to replicas, this one first, until their answers are enough. */
+/* Coordinates a leaderless read: asks replicas for the key, the local one first, until their
+ * answers satisfy the consistency level. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -29,11 +30,11 @@ static struct leaderless_record chosen_record(const struct round *round)
         break;
     }
     record.is_head = false;
-    record.key = round->key; /* That of a deletion came without one. */
+    record.key = round->key; /* The record of a tombstone arrives without its key. */
     return record;
 }
 
-/* The chosen version as bytes, to be written back. */
+/* Encodes the chosen version as a record, for read repair. */
 static struct payload *whole_record(const struct round *round)
 {
     const struct leaderless_record record = chosen_record(round);
@@ -56,13 +57,14 @@ static size_t place_of(const struct round *round, node_id node)
     return i;
 }
 
-/* What that replica answered with. */
+/* Returns the record that `node` answered with. */
 static struct bytes whole_answer(const struct round *round, node_id node)
 {
     return payload_bytes(round->answers[place_of(round, node)]);
 }
 
-/* False while an earlier question may still be queued: this one is dropped like a lost one. */
+/* Returns false while an earlier request to that node may still be queued. The new request is then
+ * dropped as if it were lost. */
 static bool admit_question(struct round *round, const struct read_ask *ask)
 {
     struct read_place *place = &round->read.places[place_of(round, ask->node)];
@@ -100,7 +102,7 @@ static void ask_here(struct round *round,
     leaderless_replica_asked(replica, round->shards->ctx->self, &question);
 }
 
-/* The next question that is due; false when there is none now. */
+/* Sends the next request that is due. Returns false if there is none now. */
 static bool ask_next(struct round *round,
                      struct leaderless_replica *replica,
                      const struct holders *holders)
@@ -133,8 +135,8 @@ static bool ask_next(struct round *round,
     return true;
 }
 
-/* It depends on the write that it has read, or on all that are in the value, and on what those rest
- * on. */
+/* Adds to the client's causal token the write that was read (for a CRDT value, all writes in it),
+ * and the dependencies of that write. */
 static void add_dependencies(struct round *round, const struct leaderless_record *record)
 {
     const group_id group = round->request->group;
@@ -151,8 +153,9 @@ static void add_dependencies(struct round *round, const struct leaderless_record
     }
 }
 
-/* The version that the client is told. A merge can change a value without changing its newest
- * write, so where several origins have a share in it, a hash of the value stands for the origin. */
+/* Returns the version that the client is told. A CRDT merge can change a value without changing its
+ * newest write, so if several replicas have contributed, a hash of the value replaces the version's
+ * origin. */
 static struct dot version_of(const struct leaderless_record *record, hlc_time now)
 {
     struct dot version = version_stamp(&record->version);
@@ -202,8 +205,9 @@ static void refuse_unsatisfied(struct round *round)
         round->read.missing.origin);
 }
 
-/* The missing write is of an origin that has left the shard, and no replica has it: all have
- * answered, or those that can while its time is stable. The cluster has given it up. */
+/* Whether the write that the client's token requires is lost for good. That is so if the replica
+ * that accepted it has left the shard and no replica has it. All replicas must have answered, or
+ * all live ones once the write is below the stable time. */
 static bool is_missing_lost(const struct round *round, const struct holders *holders)
 {
     const struct read_round *read = &round->read;
@@ -237,8 +241,9 @@ static enum read_outcome evaluate_answers(struct round *round, const struct hold
     return outcome;
 }
 
-/* The replicas in the order in which they are asked. Spare ones come last: they lack the latest
- * writes of this node, which the read would have to write back. */
+/* Returns the replicas in the order in which they are asked. Spare ones, which were not needed for
+ * the last quorum write, come last: they lack this node's latest writes, which the read would have
+ * to repair. */
 static struct holders holders_to_ask(const struct round *round)
 {
     struct holders holders = leaderless_holders(round->shards, round->request->group);
@@ -265,7 +270,8 @@ bool round_advance_read(struct round *round)
     }
     if (!round->is_begun) {
         if (replica->life.sealed != 0 && round->level >= LEADERLESS_QUORUM) {
-            return false; /* New shards may be in force, and this node has yet to hear of it. */
+            /* A reshard may have switched to new shards without this node knowing yet. */
+            return false;
         }
         const int err = read_round_begin(&round->read, round->level, round->request->group,
                                          &round->token, &holders, round->request->deadline_ms);

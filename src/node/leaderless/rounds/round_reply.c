@@ -1,4 +1,4 @@
-/* What a read answers, from the version that was found. */
+/* Builds the reply to a leaderless read from the version that was found. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/text/glob.h"
@@ -24,14 +24,14 @@ struct read {
     const struct request *request;
     const struct leaderless_record *found;
     struct crdt_view view;
-    struct bytes text;        /* Of a string or a counter. */
+    struct bytes text;        /* The value of a string or a counter. */
     struct elements elements; /* Only for an operation on sets or hashes. */
     uint64_t now_ms;
 };
 
 /* ---- strings and keys ---- */
 
-/* Without any cell when it is a plain version. */
+/* Returns the record's CRDT value, which has no entries if the record is a plain version. */
 static struct crdt cells_in(const struct leaderless_record *found)
 {
     struct crdt crdt = {0};
@@ -41,8 +41,9 @@ static struct crdt cells_in(const struct leaderless_record *found)
     return crdt;
 }
 
-/* The newest first, which is what GET returns, with counts added. Of more than a context
- * or a reply holds, the newest that fit; once they are replaced the next read shows the others. */
+/* Replies with the context and the siblings (concurrent values), newest first. The first is what
+ * GET returns, including counter increments. If they exceed what a context or a reply holds, the
+ * newest that fit are returned; once those are replaced, the next read shows the others. */
 static void reply_siblings(struct read *read, struct buf *reply)
 {
     const struct crdt crdt = cells_in(read->found);
@@ -123,7 +124,7 @@ static void reply_ttl(struct read *read, struct buf *reply)
                              : -2);
 }
 
-/* ---- sets and hashes: each is one value, and has been read as a whole ---- */
+/* ---- sets and hashes: each is stored and read as a single value ---- */
 
 static struct elements elements_of(struct crdt_parts parts)
 {
@@ -187,7 +188,8 @@ static void reply_hstrlen(struct read *read, struct buf *reply)
     reply_integer(reply, found != NULL ? (int64_t)found->value.size : 0);
 }
 
-/* One page, whatever cursor and COUNT say, as Redis answers for small collections. */
+/* Returns everything in one page and ignores the cursor and COUNT, as Redis does for small
+ * collections. */
 static void reply_scan(struct read *read, struct buf *reply)
 {
     const struct request *request = read->request;
@@ -207,7 +209,7 @@ static void reply_scan(struct read *read, struct buf *reply)
     reply_all(elements, has_values ? LIST_NAMES | LIST_VALUES : LIST_NAMES, reply);
 }
 
-/* A field may be named any number of times. */
+/* The reply's size is checked because a field may be requested any number of times. */
 static void reply_hmget(struct read *read, struct buf *reply)
 {
     const struct request *request = read->request;
@@ -235,7 +237,7 @@ static void reply_hmget(struct read *read, struct buf *reply)
 
 struct read_op {
     void (*reply)(struct read *read, struct buf *reply);
-    enum crdt_kind kind; /* Of the value that it needs; CRDT_NOTHING = any. */
+    enum crdt_kind kind; /* The type of value required; CRDT_NOTHING = any. */
 };
 
 static const struct read_op READS[OP_FIRST_COMMAND] = {
@@ -257,7 +259,7 @@ void round_reply(const struct round *round,
 {
     struct read read = {
         .round = round, .request = &round->request->request, .found = found, .now_ms = now_ms};
-    /* keyspace_admits lets no other read in. */
+    /* keyspace_admits rejects all other reads. */
     Q_CHECK(read.request->op < OP_FIRST_COMMAND && READS[read.request->op].reply != NULL);
     const struct read_op *op = &READS[read.request->op];
     crdt_store_view(found, hlc_from_ms(now_ms), &read.view);

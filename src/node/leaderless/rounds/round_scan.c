@@ -1,9 +1,10 @@
-/* One page of SCAN in a leaderless shard, at `causal` and above.
+/* Produces one page of SCAN in a leaderless shard, at level `causal` and above.
  *
- * A read of any key finds a set of replicas that suffices for the level and covers the client's
- * token. Together they have every key that such a read would find, so each of them is asked for its
- * page, and the pages are merged. A key that only some of them list may be new or deleted: it is
- * read at the scan's level. Most often at `causal`, the replica here is enough.
+ * An initial read of a dummy key finds a set of replicas that suffices for the level and covers the
+ * client's causal token. Together they have every key that a read at that level would find, so each
+ * of them is asked for its page, and the pages are merged. A key that only some of them list is
+ * "disputed": it may be new or deleted, so it is read at the scan's level. At `causal` the local
+ * replica is usually enough.
  */
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -13,7 +14,7 @@
 #include "node/router/request/requests.h"
 #include "node/router/scan/scan_page.h"
 
-/* Keys that one page reads one by one; it ends before the next such key. */
+/* Maximum disputed keys in one page. The page is cut short when it reaches this number. */
 #define DISPUTED_MAX 64
 
 struct question {
@@ -28,7 +29,7 @@ struct round_scan {
     size_t replica_count;
     bool is_reading_keys;
     bool has_lost_replica;
-    struct buf error;           /* The reply to a read that has failed. */
+    struct buf error;           /* The error reply of a failed read. */
     struct question *questions; /* Owned. */
     size_t question_count;
     size_t open_count;
@@ -82,7 +83,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     }
 }
 
-/* Submits the next question, whose request is filled in. */
+/* Submits the next entry of scan->questions, whose request the caller has filled in. */
 static void submit_question(struct round *round)
 {
     struct round_scan *scan = round->scan;
@@ -123,7 +124,8 @@ static void ask_for_pages(struct round *round, size_t replica_count)
     }
 }
 
-/* Ends the page where it has too many keys that not all replicas list; returns their number. */
+/* Cuts the page to the requested count and to DISPUTED_MAX disputed keys. Returns the number of
+ * disputed keys. */
 static size_t truncate_page(struct round *round)
 {
     struct round_scan *scan = round->scan;

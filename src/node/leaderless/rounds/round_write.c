@@ -1,4 +1,5 @@
-/* A write: stamped, logged here, and confirmed by as many replicas as its level wants. */
+/* Coordinates a leaderless write: gives it a timestamp, logs it locally, and waits for as many
+ * replicas to confirm it as its consistency level requires. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -13,11 +14,11 @@
 #include "node/raft/log/group_commit.h"
 #include "node/router/request/requests.h"
 
-/* How long a write tries to do without a joining replica. */
+/* How long a write waits for a quorum of current replicas before it also asks a joining replica. */
 #define JOINER_SPARED_MS 300
 
-/* The record of the write, its token settled: what is stable needs no name. NULL: the key is of
- * another type, and the round over. */
+/* Builds the write's record, without the dependencies that all replicas already have. Returns NULL
+ * if the key has another type; the round has then ended. */
 static struct payload *make_record(struct round *round,
                                    struct leaderless_replica *replica,
                                    hlc_time time)
@@ -36,7 +37,8 @@ static struct payload *make_record(struct round *round,
     };
     token_drop_stable(&record.deps, shards->stable.time);
     record.has_deps = token_is_kept(&record.deps, shards->stable.time);
-    /* As a delta, a superseded copy would remove what was added to the key since. */
+    /* A superseded attempt of a retried write must not become a CRDT delta, which would remove what
+     * was added to the key since. */
     if (!round->is_superseded && crdt_store_is_due(replica, round) &&
         !crdt_store_write(round, replica, &record)) {
         return NULL;
@@ -52,7 +54,7 @@ static struct payload *make_record(struct round *round,
     return payload;
 }
 
-/* When a SET's key is to expire; 0 = never. */
+/* Returns when a SET's key expires; 0 = never. */
 static hlc_time expiry_of(struct leaderless_shards *shards, const struct request *request)
 {
     if ((request->flags & REQUEST_EXPIRES) == 0) {
@@ -70,7 +72,8 @@ static hlc_time expiry_of(struct leaderless_shards *shards, const struct request
 
 enum written { WRITTEN, NOT_YET, REFUSED };
 
-/* A `ring` node before release 0.5.0 repeats the write elsewhere after this time. */
+/* Whether the SET's deadline, request->b, has passed. A node of the `ring` dialect before release
+ * 0.5.0 repeats the write elsewhere after that time. */
 static bool is_too_late(const struct round *round)
 {
     const struct request *request = &round->request->request;
@@ -78,8 +81,8 @@ static bool is_too_late(const struct round *round)
            cluster_clock_now(round->shards->links) > (uint64_t)request->b;
 }
 
-/* Logs it under its stamp, above all that the client has seen and the key has had. NOT_YET: there
- * is no stamp to be had now. */
+/* Logs the write with a timestamp above everything that the client has seen and the key has had.
+ * Returns NOT_YET if no timestamp is available now, or if a reshard has paused writes. */
 static enum written write_once(struct round *round, struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = round->shards;
@@ -98,7 +101,7 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
         Q_MARK(LEADERLESS_NO_STAMP);
         return NOT_YET;
     }
-    /* After the stamp is taken: the process may stall at any moment. */
+    /* Checked after the timestamp is taken, because the process may stall at any moment. */
     if (is_too_late(round)) {
         round_refuse(round, "TRYAGAIN", "the write reached its replica too late; nothing was done");
         return REFUSED;
@@ -106,7 +109,8 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     if (round->copy.kind != COPY_NONE && !round_admit_copy(round, replica, time)) {
         return REFUSED;
     }
-    /* Not earlier: a node that has no stamp to give may not know the time yet. */
+    /* Computed only here, because a node that cannot issue a timestamp may not know the time
+     * yet. */
     const struct request *request = &round->request->request;
     if (round->op->takes_expiry) {
         round->expires = expiry_of(shards, request);
@@ -126,7 +130,8 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     return WRITTEN;
 }
 
-/* Checks what can be known before anything is written. False when it is over, or has to wait. */
+/* Runs the checks and the query phase, then logs the write. Returns false if the round has to wait
+ * or has ended; *over tells which. */
 static bool begin_write(struct round *round,
                         struct leaderless_replica *replica,
                         const struct holders *holders,
@@ -143,7 +148,7 @@ static bool begin_write(struct round *round,
     }
     crdt_store_begin(round);
     group_commit_note_write(round->shards->groups);
-    /* A sealed replica writes nothing, so it asks nothing either. */
+    /* A replica that is sealed for a reshard writes nothing, so it skips the query phase. */
     const enum query_phase_outcome past =
         replica->life.sealed == 0 ? round_run_query(round, replica, holders) : QUERY_PHASE_DONE;
     if (past == QUERY_PHASE_UNAVAILABLE) {
@@ -158,12 +163,13 @@ static bool begin_write(struct round *round,
     *over = written == REFUSED;
     if (written == WRITTEN) {
         round->is_begun = true;
-        round->request->maybe_executed = true; /* It can no longer be refused. */
+        round->request->maybe_executed = true; /* The request can no longer be refused. */
     }
     return written == WRITTEN;
 }
 
-/* A joining replica gets no stream, so its question carries the record, last sent at `sent_ms`. */
+/* Sends a CONFIRM request. A joining replica gets no stream of writes, so its request carries the
+ * record, which was last sent at `sent_ms`. */
 static void ask_to_confirm(struct round *round, const struct holder *holder, uint64_t sent_ms)
 {
     if (!holder->is_now) {
@@ -186,8 +192,8 @@ static void ask_to_confirm(struct round *round, const struct holder *holder, uin
     (void)leaderless_send(round->shards, holder->node, round->request->group, &message, 0);
 }
 
-/* A joining replica gets the write with its state transfer. Its link need not carry the record a
- * second time while the other replicas make the quorum. */
+/* Whether to skip a joining replica for now. It gets the write with its state transfer, so its link
+ * need not carry the record a second time while the other replicas can form the quorum. */
 static bool spares_joiner(const struct round *round, const struct holders *holders, size_t place)
 {
     const struct holder *holder = &holders->members[place];
@@ -203,8 +209,9 @@ static bool spares_joiner(const struct round *round, const struct holders *holde
                hlc_to_ms(round->write.dot.hlc) + JOINER_SPARED_MS;
 }
 
-/* The first time, replicas in force send receipts unasked, if the stream asks for them. Later the
- * stream or a receipt may have been lost, so every replica that is missing is asked. */
+/* Asks the peers to confirm the write. The first time, current replicas need no request if the
+ * stream already asks them for receipts. Later the stream or a receipt may have been lost, so every
+ * replica that has not confirmed is asked. */
 static void call_on_peers(struct round *round,
                           struct leaderless_replica *replica,
                           const struct holders *holders)

@@ -20,23 +20,24 @@
 #include <stdio.h>
 
 #define BUCKETS_MIN 1024
-/* Rounds that nothing happens to are looked at so often: half of the time after which a question is
- * asked again. */
+/* Interval at which waiting rounds are re-examined: half of the time after which a request is
+ * repeated. */
 #define LOOK_MS (READ_ROUND_RETRY_MS / 2)
-/* A connected replica may be silent for so many election timeouts before requests that need it are
- * refused. A busy disk or a full link causes shorter silences, at either end. */
+/* A connected replica may be silent for this many election timeouts before requests that need it
+ * are refused. A busy disk or a full link causes shorter silences, at either end. */
 #define STALL_TIMEOUTS 3
 
 struct rounds {
     struct list open;
     struct hash_table by_number;
-    struct hash_table by_time; /* Of their stamps, which a node never repeats. */
+    struct hash_table by_time; /* By write timestamp, which a node never repeats. */
     uint64_t last_number;
     uint64_t look_at_ms;
-    uint64_t answer_bytes; /* That open rounds hold. */
+    uint64_t answer_bytes; /* Bytes of answers held by open rounds. */
 };
 
-/* Under a memory budget no further read begins then: one MGET can open thousands of rounds. */
+/* Whether open rounds hold too much of the memory budget for another read to begin. One MGET can
+ * open thousands of rounds. */
 static bool holds_too_much(const struct leaderless_shards *shards)
 {
     const uint64_t limit = shards->ctx->shared.memory.limit;
@@ -75,7 +76,7 @@ void rounds_deinit(struct leaderless_shards *shards)
     shards->rounds = NULL;
 }
 
-/* ---- the end ---- */
+/* ---- ending a round ---- */
 
 void round_drop(struct node_request *request)
 {
@@ -95,8 +96,9 @@ void round_drop(struct node_request *request)
     heap_free(round);
 }
 
-/* Only the last seal counts. A replica with an earlier one had left the shard, or has missed maps.
- */
+/* Whether a reshard has replaced the round's shard with new shards that have all of its writes.
+ * Only the last seal (pause of writes) proves that: a replica with an earlier one had left the
+ * shard, or has missed maps. */
 static bool has_successor_taken_over(const struct round *round)
 {
     const struct node_context *ctx = round->shards->ctx;
@@ -112,7 +114,8 @@ void round_reroute(struct round *round)
     struct router *router = round->shards->router;
     struct node_request *request = round->request;
     if (round->is_write && round->is_begun) {
-        /* Everything that was written is in the new shards: so is this, or what has replaced it. */
+        /* After a reshard the new shards have every write, so they have this one or a newer one
+         * that replaced it. */
         if (has_successor_taken_over(round)) {
             round_end_write(round);
         } else {
@@ -182,7 +185,7 @@ bool round_refuse_short(struct round *round, const struct holders *holders)
     return true;
 }
 
-/* ---- the beginning ---- */
+/* ---- starting a round ---- */
 
 static enum leaderless_level level_of(const struct node_context *ctx,
                                       const struct node_request *request)
@@ -213,7 +216,7 @@ static uint64_t epoch_of(const struct round *round)
     return shard != NULL ? shard->epoch : round->epoch;
 }
 
-/* Answers that carry an earlier number are ignored from now on. */
+/* Gives the round a new number. Answers that carry an earlier number are ignored. */
 static void take_number(struct round *round)
 {
     struct rounds *rounds = round->shards->rounds;
@@ -234,7 +237,7 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
     round->shards = shards;
     round->request = request;
     take_number(round);
-    /* A SCAN reads any key, to find replicas that suffice. */
+    /* A SCAN first reads a dummy key, to find replicas that satisfy its level. */
     round->key = has_key ? asked->args[0] : bytes_of("", 1);
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
      * for it. */
@@ -265,9 +268,10 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
     return round;
 }
 
-/* True: the replica here lacks something that the client has seen, and nobody else is to be asked.
- * An origin that has left sends nothing any more: the round finds out from the other replicas
- * whether its write is lost. */
+/* Whether the round must wait because the local replica lacks writes that the client has seen, and
+ * other replicas are not to be asked (alone_until_ms). Writes of a replica that has left do not
+ * count, because they will not arrive: the round finds out from the other replicas whether they are
+ * lost. */
 static bool lacks_past(const struct round *round)
 {
     const struct leaderless_replica *replica = round_replica(round);
@@ -282,7 +286,8 @@ static bool lacks_past(const struct round *round)
     for (size_t i = 0; i < missing.count; i++) {
         const struct dot dot = missing.entries[i];
         if (holders_has_origin(&holders, dot.origin) && dot.hlc > holders.stable) {
-            leaderless_await_stable(round->shards, dot.hlc); /* Only a beat may be missing. */
+            /* A heartbeat may be all that is missing. */
+            leaderless_await_stable(round->shards, dot.hlc);
             lacks = true;
         }
     }
@@ -300,8 +305,9 @@ static bool wait_for_past(struct round *round)
     return true;
 }
 
-/* A node that has become a replica may have answered before it had the state. With that answer a
- * majority of the new replicas could miss an acknowledged write, so all are asked again. */
+/* Restarts the round's requests if the shard's replicas have changed. A new replica may have
+ * answered before it had the state. With that answer, a majority of the new replicas could miss an
+ * acknowledged write. */
 static void forget_old_answers(struct round *round)
 {
     const bool is_asking = round->is_write ? round->past_stage == QUERY_ASKING
@@ -365,8 +371,9 @@ static bool needs_round(const struct node_context *ctx, const struct node_reques
     return !op_has(op, COMMAND_OF_SHARD);
 }
 
-/* A SCAN at LEVEL_LOCAL is the question of a round to one replica (round_scan.c), which answers
- * with what it has, even while it is filled. Nobody can answer in its place. */
+/* Handles a SCAN at LEVEL_LOCAL, which round_scan.c sends to one specific replica. That replica
+ * answers with what it has, even while it is being filled. No other replica may answer in its
+ * place. */
 static void take_scan_of_replica(struct leaderless_shards *shards,
                                  struct node_request *request,
                                  struct leaderless_replica *replica)
@@ -399,7 +406,7 @@ void rounds_take(struct leaderless_shards *shards,
     }
     if (cluster_map_shard(shards->ctx->view.map, request->group) == NULL &&
         !request_is_remote(request)) {
-        request_regroup(shards->router, request); /* Its keyspace has other shards now. */
+        request_regroup(shards->router, request); /* The keyspace was resharded. */
         return;
     }
     const bool is_feed = request->request.op == OP_CHANGES;
@@ -423,7 +430,8 @@ void rounds_take(struct leaderless_shards *shards,
         forward_reply_retry(shards->router, request);
         return;
     }
-    /* After a reshard the other replicas are no readier, and a refusal would cost a retry timer. */
+    /* Just after a reshard the other replicas are not ready either, and their refusal would cost a
+     * retry delay, so wait for the local one. */
     const bool waits = replica != NULL && successor_is_activating(replica) &&
                        request->only_to == NODE_NONE && !leaderless_shards_are_stalled(shards);
     const node_id to = waits ? NODE_NONE : leaderless_choose_replica(shards, request);
@@ -437,7 +445,7 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
     struct round *round = request->round;
     const struct holders holders = leaderless_holders(shards, request->group);
     if (round->is_begun) {
-        advance_round(round); /* The rounds of core/leaderless know the same deadline. */
+        advance_round(round); /* Core's round has the same deadline, and ends now. */
     } else if (round->token.map_version > holders.map_version) {
         round_refuse(round, "TRYAGAIN",
                      "this node has an older cluster map than the client has met; nothing was "
@@ -504,7 +512,8 @@ void rounds_confirmed(struct leaderless_shards *shards,
     on_confirmation(shards, message->request, &confirm);
 }
 
-/* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
+/* Fibonacci hashing, because timestamps may differ only in their milliseconds or only in their
+ * counter. */
 static uint64_t hash_of_time(hlc_time time)
 {
     return time * UINT64_C(0x9e3779b97f4a7c15) >> 32;
@@ -554,7 +563,8 @@ static bool is_chosen(const struct round *round, const struct payload *answer)
            dot_compare(leaderless_record_dot(payload_bytes(answer)), round->read.chosen.dot) == 0;
 }
 
-/* Keeps what belongs to the version that the place is known to have. */
+/* Stores the record from `from`, if it belongs to the version that this replica is known to
+ * have. */
 static void keep_answer(struct round *round, node_id from, struct bytes bytes, bool has_value)
 {
     for (size_t i = 0; i < round->read.place_count; i++) {
@@ -572,8 +582,8 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
     }
 }
 
-/* Whether a wrong clock stamped the version. Other replicas refuse it until its time has come, so
- * no quorum can hold it, and the round asks another replica. */
+/* Whether the version's timestamp comes from a clock that is far ahead. Other replicas refuse the
+ * version until its time has come, so no quorum can hold it, and the round asks another replica. */
 static bool is_from_the_future(struct leaderless_shards *shards, const struct version *version)
 {
     return hlc_to_ms(version->dot.hlc) >
@@ -596,7 +606,7 @@ void rounds_answered(struct leaderless_shards *shards,
     struct leaderless_record record = {.is_head = true};
     if (message->record.size > 0) {
         const int err = leaderless_record_decode(message->record, &record);
-        Q_CHECK(err == Q_OK); /* The message was decoded. */
+        Q_CHECK(err == Q_OK); /* Validated when the message was decoded. */
     }
     if (round->level >= LEADERLESS_QUORUM && is_from_the_future(shards, &record.version)) {
         return;

@@ -1,9 +1,11 @@
-/* One copy of a retried write, as a request to a replica. Cluster version 5.
+/* Encodes one copy (attempt) of a retried write as a request to a replica. Needs cluster version 5.
+ * All copies of a write carry the same timestamp, the "stamp", so the write takes effect at most
+ * once.
  *
- * It is a SET without expiry or a DEL of one key, whose `a` is the time of the stamp, and whose `b`
+ * A copy is a SET without expiry or a DEL of one key. Its `a` is the time of the stamp, and its `b`
  * is minus (the stamp's origin << 8 | 128 if `needs_value` | kind). A replica that does not accept
- * the stamp writes nothing. It replies with a stamp of its own, as a bulk string and as the
- * version.
+ * the stamp writes nothing. It replies with a stamp of its own, both as a bulk string and as the
+ * reply's version.
  */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_WRITE_COPY_H
 #define Q_NODE_LEADERLESS_ROUNDS_WRITE_COPY_H
@@ -17,10 +19,10 @@
 
 enum copy_kind {
     COPY_NONE,     /* An ordinary write. */
-    COPY_QUERY,    /* Only asks for a stamp, above the versions that the level finds. */
-    COPY_PROPOSED, /* The only copy so far. Its stamp is accepted only above those versions. */
+    COPY_QUERY,    /* Only asks for a stamp above the key's versions that the level finds. */
+    COPY_PROPOSED, /* The only copy so far. Its stamp must be above the key's versions. */
     COPY_REPEATED, /* Another copy may have the proposed stamp, so a newer version wins. */
-    COPY_ORDERED   /* The stamp is from a replica's reply, so a newer version is concurrent. */
+    COPY_ORDERED   /* The stamp came from a replica's reply, so a newer version is concurrent. */
 };
 
 struct write_copy {

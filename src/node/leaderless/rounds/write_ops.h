@@ -1,4 +1,4 @@
-/* The writes that a leaderless keyspace has, and their properties. */
+/* The table of write operations that leaderless keyspaces support, and their properties. */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_WRITE_OPS_H
 #define Q_NODE_LEADERLESS_ROUNDS_WRITE_OPS_H
 
@@ -6,18 +6,19 @@
 #include "db/op.h"
 
 struct write_op {
-    /* It changes a part of a value of this kind, and replies with a number; else CRDT_NOTHING. */
+    /* The kind of CRDT value whose parts the operation changes, replying with a number;
+     * CRDT_NOTHING for other operations. */
     enum crdt_kind changes;
     uint8_t value_arg; /* The argument that holds the value; 0 = none. */
-    bool deletes;      /* Without a value it deletes the key. */
-    bool overwrites;   /* It replaces any string without reading it. */
+    bool deletes;      /* Deletes the key if no value is given. */
+    bool overwrites;   /* Replaces any string without reading it. */
     bool takes_expiry;
-    bool has_context; /* Its second argument names the siblings that it replaces. */
-    bool merges;      /* It adds to a value that merges. */
+    bool has_context; /* The second argument names the siblings (concurrent values) to replace. */
+    bool merges;      /* Adds to a CRDT value. */
     bool removes_elements;
 };
 
-/* All false for an operation that is no such write. */
+/* Returns the properties of `op`; all zero if it is not a leaderless write. */
 const struct write_op *write_op_of(enum op op);
 
 #endif

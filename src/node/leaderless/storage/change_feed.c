@@ -11,8 +11,8 @@
 #include "node/links/peers.h"
 #include "node/router/request/requests.h"
 
-/* A source that owes an answer for so long is given up; well above what a question may wait there.
- */
+/* A source that has owed an answer for this long is given up. This is well above the time that a
+ * request may wait there for changes. */
 #define SOURCE_PATIENCE_MS 2000
 
 void leaderless_feed_init(struct leaderless_replica *replica)
@@ -31,7 +31,7 @@ void leaderless_feed_deinit(struct leaderless_replica *replica)
     changes_clear(replica->shards->groups, &replica->feed.changes);
 }
 
-/* ---- remembering ---- */
+/* ---- recording ---- */
 
 static bool is_watched(const struct leaderless_replica *replica)
 {
@@ -44,7 +44,7 @@ static void add_change(struct leaderless_replica *replica, struct recent_change 
     changes_add(replica->shards->groups, &replica->feed.changes, &change);
 }
 
-/* Infers a write's operation from its cells; OP_NOTHING when there are none. */
+/* Infers a write's operation from the CRDT entries that it wrote; OP_NOTHING if there are none. */
 static enum op op_of(const struct crdt *crdt, struct dot write)
 {
     enum op op = OP_NOTHING;
@@ -64,7 +64,7 @@ static enum op op_of(const struct crdt *crdt, struct dot write)
         case CRDT_ENTRY_COVER: break;
         }
         if (op == OP_SET) {
-            break; /* Its other cells are what it has replaced. */
+            break; /* The write's other entries only mark what it replaced. */
         }
     }
     return op;
@@ -79,7 +79,7 @@ void leaderless_feed_note(struct leaderless_replica *replica,
         return;
     }
     if (after->stamp.hlc != 0 && dot_compare(before->stamp, after->stamp) == 0) {
-        return; /* Another copy of the same write. */
+        return; /* Another attempt of the same retried write. */
     }
     if (!news->is_merged && expired_values_emptied_at(news) != 0) {
         return; /* The expiry is reported when the key is purged. */
@@ -89,7 +89,7 @@ void leaderless_feed_note(struct leaderless_replica *replica,
     struct crdt crdt = {0};
     const bool is_sound = !news->is_merged || crdt_read(news->value, &crdt);
     Q_CHECK(is_sound);
-    /* The whole value of another replica may bring writes of several origins. */
+    /* A whole CRDT value from another replica may bring the writes of several replicas. */
     for (size_t i = 0; i < crdt.seen.count; i++) {
         change.version = crdt.seen.entries[i];
         if (dot_compare(change.version, news->version.dot) != 0 &&

@@ -1,4 +1,5 @@
-/* A replica's recent changes, for clients that watch keys (docs/decisions/0034).
+/* The feed of a leaderless replica's recent changes, for clients that watch keys
+ * (docs/decisions/0034).
  *
  * A watcher needs a position to resume from, but replicas have no common order of writes. So each
  * replica numbers the changes of its own state, and a position names that replica as its source.
@@ -19,27 +20,28 @@ struct node_request;
 
 struct leaderless_feed {
     struct changes changes; /* Has no source before the first watcher. */
-    struct list waiting;    /* Requests, for the next change. */
+    struct list waiting;    /* Requests that wait for the next change. */
 };
 
 void leaderless_feed_init(struct leaderless_replica *replica);
-/* Waiting requests end at their deadline. */
+/* Frees the feed, and refuses the waiting requests with TRYAGAIN. */
 void leaderless_feed_deinit(struct leaderless_replica *replica);
 
-/* The key was `before`, has taken in `news`, and is `after`. V does not cover the entry yet. */
+/* Records that applying `news` changed its key from `before` to `after`. Must be called before the
+ * version vector covers that write. */
 void leaderless_feed_note(struct leaderless_replica *replica,
                           const struct version *before,
                           const struct leaderless_record *news,
                           const struct version *after);
-/* For stored_purge.tell; the context is the replica. */
+/* Callback for stored_purge.tell; `context` is the replica. */
 void leaderless_feed_note_purged(void *context, const struct leaderless_record *record);
 /* Answers the waiting requests for which there are changes. */
 void leaderless_feed_wake(struct leaderless_replica *replica);
 
-/* Sends OP_CHANGES on to its source. False: that is here, or of no use; any replica is to answer.
- */
+/* Forwards an OP_CHANGES request to its source. Returns false if the source is this node or cannot
+ * be used; any replica may then answer. */
 bool leaderless_feed_forward(struct leaderless_shards *shards, struct node_request *request);
-/* Answers OP_CHANGES, at once or when there is something. */
+/* Answers an OP_CHANGES request, at once or when there is a change. */
 void leaderless_feed_read(struct leaderless_replica *replica, struct node_request *request);
 
 #endif

@@ -23,8 +23,8 @@ static size_t copy_truncated(uint8_t *to, size_t room, struct bytes from)
     return from.size;
 }
 
-/* Whether a SET or DEL of another origin arrives for the first time, and finds a later one of this
- * node whose client had not seen it. */
+/* Whether a SET or DEL accepted by another replica arrives for the first time, and loses to a later
+ * one accepted here whose client had not seen it. */
 static bool is_conflict(const struct leaderless_replica *replica,
                         const struct leaderless_record *stored,
                         const struct leaderless_record *arrived)

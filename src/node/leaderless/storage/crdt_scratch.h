@@ -11,7 +11,7 @@ struct crdt_store {
     struct buf news;
     struct buf merged;
     struct buf delta;
-    /* The most bytes of tombstones in one value, and when that value was written. */
+    /* The largest size of tombstones in one value, and when that value was written. */
     size_t tombstones_size;
     hlc_time tombstones_time;
 };
@@ -32,7 +32,7 @@ static inline struct bytes written_bytes(struct buf *buf, const struct writer *w
 static inline struct crdt read_sound(struct bytes bytes)
 {
     struct crdt crdt;
-    const bool is_sound = crdt_read(bytes, &crdt); /* Looked at when it came in. */
+    const bool is_sound = crdt_read(bytes, &crdt); /* Validated on arrival. */
     Q_CHECK(is_sound);
     return crdt;
 }

@@ -33,8 +33,8 @@ struct crdt crdt_scratch_decode(const struct leaderless_record *record, struct b
     return read_sound(written_bytes(scratch, &w));
 }
 
-/* Nothing older than this can come any more. While the log is read again the state is older than
- * what the node knows to be stable. */
+/* Returns a time such that no older write can arrive any more. This is the stable time, limited by
+ * the version vector, because during log replay the state lags behind the stable time. */
 static hlc_time settled_time(const struct leaderless_replica *replica)
 {
     const struct vector *applied = leaderless_replica_vector(replica);
@@ -56,9 +56,9 @@ struct crdt crdt_scratch_merge(struct leaderless_replica *replica,
     return read_sound(written_bytes(out, &w));
 }
 
-/* ---- in the state ---- */
+/* ---- stored values ---- */
 
-/* Merges the dependencies of both versions that are not yet stable. */
+/* Merges the causal dependencies of both versions, without those that all replicas have. */
 static void merge_tokens(const struct leaderless_replica *replica,
                          const struct leaderless_record *before,
                          const struct leaderless_record *news,

@@ -12,59 +12,61 @@
 
 struct round;
 
-/* Memory for merging, which holds nothing between two calls. The caller owns the result. */
+/* Allocates scratch memory for merging. The caller owns the result. */
 struct crdt_store *crdt_store_new(void);
 void crdt_store_free(struct crdt_store *merging);
 
-/* Puts what both make together in the place of `before`, which may be nothing. Either may be a
- * plain version. True if `news` has changed the value or the writes that it names. */
+/* Merges `news` into `before`, which may be absent, and stores the result. Either may be a plain
+ * (non-CRDT) version. Returns true if `news` changed the value or the set of writes that it
+ * includes. */
 bool crdt_store_store(struct leaderless_replica *replica,
                       const struct leaderless_record *before,
                       const struct leaderless_record *news);
-/* The most bytes of tombstones that are not stable yet in any one value here. */
+/* Returns the largest size, in any one local value, of tombstones that not all replicas have
+ * yet. */
 size_t crdt_store_tombstones_size(const struct leaderless_shards *shards);
-/* The key's newest dot, as a confirmation reports it (write_round_newest). */
+/* Returns the id of the key's newest write, as a confirmation reports it (write_round_newest). */
 struct dot crdt_store_newest(const struct leaderless_replica *replica,
                              const struct leaderless_record *record);
 
-/* The shard has merged values, in the state or in the log. */
+/* Whether the shard has CRDT values, stored or in the log. */
 bool crdt_store_is_used(const struct leaderless_replica *replica);
-/* The record's newest write is a SET or DEL, of which the last writer wins. */
+/* Whether the record's newest write is a SET or DEL, for which the last writer wins. */
 bool crdt_store_newest_is_set_or_del(const struct leaderless_record *record);
-/* As crdt_has_parts: of a record, and of what the state has of a key. */
+/* Apply crdt_has_parts to a record, and to the stored value of a key. */
 bool crdt_store_record_has_parts(const struct leaderless_record *record);
 bool crdt_store_has_parts(struct leaderless_replica *replica, struct bytes key);
-/* The version that the state has of a key; zeroed when there is none. */
+/* Timestamp and size of a key's stored version; zero if there is none. */
 struct crdt_stored {
     hlc_time time;
-    size_t size; /* Of the value. */
+    size_t size; /* Size of the value. */
 };
 struct crdt_stored crdt_stored_of(struct leaderless_replica *replica, struct bytes key);
-/* The version of the round's key once the log is applied. Of a merged value, dot and stamp are
- * those of its last SET or DEL. `out_is_same`: that write did what the round asks for. False if the
- * storage failed. */
+/* Predicts the version of the round's key once the log is applied. For a CRDT value, `dot` and
+ * `stamp` are those of its last SET or DEL. *out_is_same tells whether that write equals the
+ * round's. Returns false if the storage failed. */
 bool crdt_store_predict_version(struct leaderless_replica *replica,
                                 const struct round *round,
                                 struct version *out_version,
                                 bool *out_is_same);
-/* Another replica's record, or its head with a key, has a write that neither the state nor the log
- * has. */
+/* Whether another replica's record has a write that is neither stored nor logged here. The record
+ * may be a head (without value) if its key is set. */
 bool crdt_has_unseen_write(struct leaderless_replica *replica,
                            const struct leaderless_record *record);
 
-/* Finds what a new write's timestamp must exceed, and whether the write is an addition. */
+/* Finds what a new write's timestamp must exceed, and whether the write adds to a CRDT value. */
 void crdt_store_begin(struct round *round);
-/* The write merges, or the shard or the client's past has such values: its write has to be made by
- * crdt_store_write. */
+/* Whether the round's write must be built by crdt_store_write: it adds to a CRDT value, or the
+ * shard or the client's causal dependencies include CRDT values. */
 bool crdt_store_is_due(const struct leaderless_replica *replica, const struct round *round);
-/* Turns `record`, with its version filled in, into the delta of the round's write; its value is
- * borrowed until the next call here. False when the key is of another type or the like: the round
- * is over. */
+/* Turns `record`, whose version is filled in, into the delta of the round's write. Its value is
+ * valid until the next call to this module. Returns false if the write is refused, as for a wrong
+ * type; the round has then ended. */
 bool crdt_store_write(struct round *round,
                       struct leaderless_replica *replica,
                       struct leaderless_record *record);
 
-/* What a read shows at `now`, also of a plain version. */
+/* Computes what a read of the record shows at `now`. Also works for a plain version. */
 void crdt_store_view(const struct leaderless_record *record,
                      hlc_time now,
                      struct crdt_view *out_view);

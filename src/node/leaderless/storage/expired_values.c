@@ -1,3 +1,5 @@
+/* Replaces expired strings with "empty copies", versions that have no value, to free disk space
+ * before the keys can be purged (expired_values.h). */
 #include "node/leaderless/storage/expired_values.h"
 
 #include "base/err.h"
@@ -10,12 +12,13 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/time/clock_driver.h"
 
-/* The first replica waits so long after an expiry, and each other one that much longer, so that one
- * copy is enough as a rule. It exceeds the time by which a write may be ahead of a clock. */
+/* The first replica waits this long after an expiry, and each further replica this much longer, so
+ * that usually only one writes a copy. The delay exceeds the time by which a write may be ahead of
+ * a clock. */
 #define DELAY_MS 2000
 /* A copy of a smaller value would free next to nothing. */
 #define VALUE_SIZE_MIN 32
-/* What one tick may read. */
+/* Limits on what one tick may read. */
 #define READ_KEYS_MAX 256
 #define READ_SIZE_MAX ((size_t)1 << 20)
 
@@ -26,7 +29,7 @@ struct batch {
     size_t read_size;
 };
 
-/* The record's string as a plain version. Returns the size of its value. */
+/* Gets the record's string as a plain version. Returns the size of its value. */
 static size_t string_of(const struct leaderless_record *record, struct version *out_version)
 {
     if (!record->is_merged) {
@@ -34,7 +37,7 @@ static size_t string_of(const struct leaderless_record *record, struct version *
         return record->value.size;
     }
     struct crdt crdt;
-    const bool is_sound = crdt_read(record->value, &crdt); /* Decoding has checked them. */
+    const bool is_sound = crdt_read(record->value, &crdt); /* Validated by decoding. */
     Q_CHECK(is_sound);
     struct reader r = reader_of(crdt.bytes);
     struct crdt_entry first;
@@ -46,7 +49,8 @@ static size_t string_of(const struct leaderless_record *record, struct version *
     return first.text.size;
 }
 
-/* `version` is that of the string in `expired`. False if the copy cannot be logged now. */
+/* Logs an empty copy of the string in `expired`, whose version is `version`. Returns false if the
+ * copy cannot be logged now. */
 static bool write_copy(struct leaderless_replica *replica,
                        const struct leaderless_record *expired,
                        struct version version)
@@ -121,7 +125,7 @@ void expired_values_tick(struct leaderless_replica *replica)
         leaderless_replica_is_backlogged(replica)) {
         return;
     }
-    /* Earlier keys are being purged. */
+    /* Keys that expired before the stable time are purged anyway. */
     const uint64_t from_ms = max_u64(meta->expiring_from_ms, hlc_to_ms(shards->stable.time) + 1);
     const uint64_t until_ms = minus_u64(leaderless_clock_earliest_ms(shards), delay_ms(replica));
     struct batch batch = {.replica = replica, .until = hlc_from_ms(until_ms)};
@@ -162,7 +166,7 @@ bool expired_values_is_obsolete(struct leaderless_replica *replica, struct bytes
         return true;
     }
     struct version held;
-    (void)string_of(&stored.record, &held); /* Its size is of no interest. */
+    (void)string_of(&stored.record, &held); /* The size is not needed. */
     stored_release(&replica->machine, &stored);
     return dot_compare(version_stamp(&held), copy.version.stamp) != 0;
 }
@@ -170,7 +174,7 @@ bool expired_values_is_obsolete(struct leaderless_replica *replica, struct bytes
 struct dot expired_values_version(const struct leaderless_record *record)
 {
     struct version string;
-    (void)string_of(record, &string); /* Its size is of no interest. */
+    (void)string_of(record, &string); /* The size is not needed. */
     const bool is_newest = dot_compare(string.dot, record->version.dot) == 0;
     return is_newest && version_is_empty_copy(&string) ? string.stamp : record->version.dot;
 }

@@ -24,7 +24,9 @@
 /* How often a stalled engine is tried again. */
 #define STALLED_POLL_MS 2
 
-/* An operation comes once, whatever a vector of the state says; what else comes may be repeated. */
+/* Merges the entry into a CRDT value. A write from a stream is merged only if the replica's version
+ * vector does not cover it, whatever the value's own vector says. Merging other entries again is
+ * harmless. */
 static void merge_entry(struct leaderless_replica *replica,
                         struct leaderless_entry *entry,
                         const struct leaderless_record *before,
@@ -44,7 +46,8 @@ static void merge_entry(struct leaderless_replica *replica,
     }
 }
 
-/* Decides by that, and by what the key is by now. */
+/* Applies the entry's record to its key: merges it, overwrites the stored version, or loses against
+ * it. */
 static int store_entry(struct leaderless_replica *replica, struct leaderless_entry *entry)
 {
     struct leaderless_record record;
@@ -91,7 +94,8 @@ static int apply_entry(struct leaderless_replica *replica, raft_index index)
     return Q_OK;
 }
 
-/* Applies the entry to V and the lists of stranded writes during log replay. */
+/* Applies the entry to the version vector, the streams and the lists of stranded writes
+ * (stranded.h) during log replay. */
 static void recover_entry(struct leaderless_replica *replica, raft_index index)
 {
     const struct leaderless_entry *entry = leaderless_entry_at(replica, index);
@@ -117,7 +121,7 @@ static void recover_entry(struct leaderless_replica *replica, raft_index index)
 
 int leaderless_log_apply_recovered(struct leaderless_replica *replica)
 {
-    /* `quorate recover` needs only V, and may not write to the engine. */
+    /* `quorate recover` needs only the version vector, and must not write to the engine. */
     const raft_index applied =
         replica->ctx->options.is_in_jar ? replica->last : replica->machine.meta.applied_index;
     int err = Q_OK;
@@ -131,7 +135,8 @@ int leaderless_log_apply_recovered(struct leaderless_replica *replica)
             err = machine_commit(&replica->machine);
         }
     }
-    /* Also if no key has changed: an entry stays in the log until the engine has its index. */
+    /* Commit even if no key has changed: an entry stays in the log until the engine has its
+     * index. */
     if (err == Q_OK && replica->last > applied) {
         err = machine_commit(&replica->machine);
     }
@@ -147,7 +152,8 @@ static bool is_durable(const struct leaderless_replica *replica, raft_index inde
            leaderless_entry_at(replica, index)->ticket <= wal_durable(replica->ctx->wal);
 }
 
-/* V is raised entry by entry: what comes behind in the same batch is judged by it. */
+/* Advances the version vector after each entry, because later entries of the same batch are checked
+ * against it. */
 static void raise_vector(struct leaderless_replica *replica, const struct leaderless_entry *entry)
 {
     if (entry->kind == LEADERLESS_ENTRY_WRITE) {
@@ -157,14 +163,16 @@ static void raise_vector(struct leaderless_replica *replica, const struct leader
         const struct vector to = replica_log_decode_jump(entry);
         leaderless_jump(&replica->core, &to);
         life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
-        /* A new origin must stamp above every replica's floor, which may exceed the stable time. */
+        /* A new replica's timestamps must exceed the floor (the time covered for all origins) of
+         * every replica's version vector, which may be above the stable time. */
         for (size_t i = 0; i < to.count; i++) {
             hlc_observe(&replica->shards->clock.stamps.hlc, to.entries[i].hlc);
         }
     }
 }
 
-/* Each entry reads its key's version first: the cache misses of the next few overlap. */
+/* Prefetches the keys of the next entries. Applying an entry first reads its key, and this overlaps
+ * the cache misses. */
 static void prefetch_entries(const struct leaderless_replica *replica,
                              raft_index first,
                              struct placed_key keys[PREFETCH_REQUESTS_MAX])
@@ -256,7 +264,8 @@ static bool awaits_flush(struct leaderless_replica *replica)
            replica->first <= replica->machine.meta.applied_index;
 }
 
-/* The last entry of the next part of a state transfer. Writes from streams do not count. */
+/* Returns the last entry of the next part of a state transfer to apply. Writes from streams do not
+ * count towards the part's limits. */
 static raft_index end_of_part(const struct leaderless_replica *replica, uint64_t waited_ms)
 {
     const struct transfer_part max = transfer_next_part(replica, waited_ms);

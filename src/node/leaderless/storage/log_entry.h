@@ -1,4 +1,5 @@
-/* The entries of a replica's log (shards.h), as they are kept in memory. */
+/* The entries and the state record of a leaderless replica's log (shards.h), as they are kept in
+ * memory. */
 #ifndef Q_NODE_LEADERLESS_STORAGE_LOG_ENTRY_H
 #define Q_NODE_LEADERLESS_STORAGE_LOG_ENTRY_H
 
@@ -8,59 +9,64 @@
 #include "node/leaderless/repair/scan_position.h"
 #include "store/wal/wal.h"
 
-/* What an entry of a replica's log is; the numbers are those in the log, and none of Raft's. */
+/* The kinds of log entries. The numbers are stored in the WAL, and differ from those of Raft
+ * entries. */
 enum leaderless_entry_kind {
-    LEADERLESS_ENTRY_WRITE = 64,  /* An operation of some origin, in its order: a record. */
-    LEADERLESS_ENTRY_REPAIR = 65, /* A record from outside a stream; V is left alone. */
-    LEADERLESS_ENTRY_JUMP = 66,   /* All versions of another replica have come: its V. */
-    LEADERLESS_ENTRY_RESTORE = 67 /* What the key should be, whatever V says: a record (scrub.h). */
+    /* A record from the ordered stream of the replica that wrote it. */
+    LEADERLESS_ENTRY_WRITE = 64,
+    /* A record from outside a stream; the version vector is unchanged. */
+    LEADERLESS_ENTRY_REPAIR = 65,
+    LEADERLESS_ENTRY_JUMP = 66,   /* The version vector adopted at the end of a state transfer. */
+    LEADERLESS_ENTRY_RESTORE = 67 /* A record that overwrites its key unconditionally (scrub.h). */
 };
 static inline bool leaderless_entry_is_known(unsigned kind)
 {
     return kind >= LEADERLESS_ENTRY_WRITE && kind <= LEADERLESS_ENTRY_RESTORE;
 }
 
-/* The coordinator that waits for an entry. For a peer's write only `node` is set: the origin wants
- * a receipt. */
+/* The coordinator that waits for an entry. For a peer's write only `node` is set: that peer wants a
+ * confirmation. */
 struct leaderless_return {
     node_id node;     /* NODE_NONE = none waits. */
-    uint64_t request; /* Its name for what it asked. */
-    uint32_t number;  /* Of a question; 0 = a write is to be confirmed. */
+    uint64_t request; /* The coordinator's id for its request. */
+    uint32_t number;  /* Sequence number of a read request; 0 = confirm a write. */
 };
 
 struct leaderless_entry {
-    struct payload *payload; /* One reference. */
-    wal_lsn ticket;          /* Durable then. */
+    struct payload *payload; /* Holds one reference. */
+    wal_lsn ticket;          /* The log position at which the entry is durable. */
     enum leaderless_entry_kind kind;
-    uint32_t key_tag; /* A hash of its key, once a search has passed it; else 0. */
-    struct dot dot;   /* Of its record. */
+    uint32_t key_tag; /* Hash of the key, cached by the first search; else 0. */
+    struct dot dot;   /* The id of the record's write. */
     struct leaderless_return answer_to;
-    /* What the key was when it was applied. */
+    /* The following fields are set when the entry is applied. `newest` is the key's newest write
+     * then. */
     struct dot newest;
-    bool has_replaced; /* A value that was there. */
-    bool was_merged;   /* With the value that was there: the key may have parts. */
-    bool has_changed;  /* The key is not as it was. */
+    bool has_replaced; /* The key had a value. */
+    bool was_merged;   /* The entry was merged into a CRDT value. */
+    bool has_changed;  /* The entry changed the key. */
 };
 
-/* What the log's STATE record of a replica says. */
+/* The contents of a replica's STATE record in the WAL. */
 struct leaderless_state {
-    raft_index released;         /* Entries up to here are gone, ... */
-    struct vector gone;          /* ... and these are the last operations among them. */
-    bool is_new;                 /* No complete state, unless a JUMP follows. */
-    bool is_retired;             /* The replica has gone; its rows may be there still. */
-    bool skips_stranded_scan;    /* As stranded_are_in_log; from cluster version 4. */
-    bool needs_resync;           /* As in struct replica_life. */
-    uint64_t filled;             /* As in struct replica_life. */
-    struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */
+    raft_index released;      /* Entries up to this index have been dropped. */
+    struct vector gone;       /* The last write of each replica among the dropped entries. */
+    bool is_new;              /* The replica has no complete state, unless a JUMP follows. */
+    bool is_retired;          /* The replica was removed; its rows may still exist. */
+    bool skips_stranded_scan; /* The result of stranded_are_in_log; from cluster version 4. */
+    bool needs_resync;        /* As in struct replica_life. */
+    uint64_t filled;          /* As in struct replica_life. */
+    /* Position of an unfinished state transfer; from cluster version 4. */
+    struct scan_position resume;
 };
 #define LEADERLESS_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)
 void leaderless_state_write(struct writer *w, const struct leaderless_state *state);
-/* False when the bytes are none, as those of Raft groups are. */
+/* Returns false if the bytes are not a leaderless state, such as those of a Raft group. */
 bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state);
 
-/* What the log holds of a replica at start. */
+/* What the WAL holds of a replica at startup. */
 struct leaderless_log_found {
-    const struct leaderless_state *state; /* NULL: it knows none. */
+    const struct leaderless_state *state; /* NULL if the WAL has no STATE record. */
     const struct raft_entry *entries;
     size_t count;
     uint64_t first; /* Index of entries[0]. */

@@ -8,11 +8,11 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/time/clock_driver.h"
 
-/* So many of the newest entries are searched for a repair that is sent again. */
+/* Number of the newest log entries that are searched for a duplicate of a repair. */
 #define REPEAT_SEARCH_MAX 256
 
-/* A round repeats its repair until it is answered. When the first one still waits for the disk,
- * that entry answers the latest question instead. */
+/* A coordinator repeats its read repair until it is answered. If the same repair is still waiting
+ * in the log, makes that entry answer the latest request and returns true. */
 static bool join_pending_repair(struct leaderless_replica *replica,
                                 struct bytes record,
                                 const struct leaderless_return *answer_to)

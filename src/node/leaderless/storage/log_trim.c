@@ -11,12 +11,13 @@
 
 /* Minimum interval between engine flushes that are requested so that entries can be dropped. */
 #define FLUSH_MS 1000
-/* The same while the logs take over half of their memory budget. */
+/* Replaces FLUSH_MS while the logs take over half of their memory budget. */
 #define FLUSH_URGENT_MS 20
-/* A log may grow to this multiple of its usual size for the receiver of a state transfer. */
+/* A log may grow to this multiple of its usual size to keep writes for a state transfer that it
+ * serves. */
 #define TRANSFER_KEEPS 3
 
-/* No stream has it any more. */
+/* Whether no stream refers to the entry any more. */
 static bool is_free(struct leaderless_replica *replica, const struct leaderless_entry *entry)
 {
     return entry->kind != LEADERLESS_ENTRY_WRITE ||
@@ -82,7 +83,8 @@ static void flush(struct leaderless_shards *shards)
     }
 }
 
-/* A receiver that pauses for its disk and misses a write has all scanned keys read again. */
+/* Whether to keep the entry for a running state transfer. If its receiver pauses for its disk and
+ * misses a write, all scanned keys must be read again. */
 static bool is_kept_for_transfer(struct leaderless_replica *replica,
                                  const struct leaderless_entry *entry,
                                  uint64_t keep)
@@ -93,7 +95,7 @@ static bool is_kept_for_transfer(struct leaderless_replica *replica,
 }
 
 /* Drops entries from the front: those in no stream, and all up to `wanted` or beyond `keep` bytes.
- * Keeps those that recovery would need. */
+ * Keeps those whose effects the engine has not flushed. */
 static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft_index wanted)
 {
     uint64_t persisted = 0;

@@ -11,14 +11,14 @@
 #include "node/leaderless/repair/transfer.h"
 
 #define RING_FIRST   16
-#define STATE_FORMAT 0x83 /* Group states (replica.c) begin with small numbers. */
+#define STATE_FORMAT 0x83 /* Raft groups' STATE records begin with small numbers. */
 /* Minimum interval between two reports of dropped entries to the log on disk. */
 #define RELEASE_MS 1000
-/* The flag of a STATE that ends with the position of a transfer. */
+/* Flag of a STATE record that ends with the position of a state transfer. */
 #define STATE_HAS_RESUME 8
 /* The flag for leaderless_state.skips_stranded_scan. */
 #define STATE_STRANDED_IN_LOG 16
-/* The unsynced or unapplied bytes of a replica at which it stops asking for pages. */
+/* A replica with this many unsynced or unapplied bytes stops requesting pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
 
 /* ---- the STATE record ---- */
@@ -277,7 +277,8 @@ bool leaderless_replica_is_backlogged(const struct leaderless_replica *replica)
     if (log_is_behind(ctx) || leaderless_shards_are_stalled(replica->shards)) {
         return true;
     }
-    /* Pages must not fill the budget, because the streams of all replicas would be cut for them. */
+    /* Pages must not fill the memory budget, because the streams of all replicas would be trimmed
+     * to make room. */
     if (replica_log_memory_exceeds(ctx, 75) &&
         replica->bytes > replica_log_keep_share(replica, log_memory_keep(ctx))) {
         return true;

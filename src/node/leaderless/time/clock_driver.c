@@ -1,3 +1,9 @@
+/* Drives the clock that timestamps leaderless writes, logs its record, and paces heartbeats
+ * (clock_driver.h).
+ *
+ * The "ceiling" is a logged upper bound on the timestamps issued. The "lead" is how far leaderless
+ * time is ahead of real time. The stable time is the time up to which all replicas have all writes.
+ */
 #include "node/leaderless/time/clock_driver.h"
 
 #include "base/check.h"
@@ -11,16 +17,18 @@
 #include "node/links/peers.h"
 
 #define STATE_FORMAT 0x82
-/* With the lead, from cluster version 2 on. */
+/* The format that includes the lead, from cluster version 2 on. */
 #define STATE_FORMAT_LEAD 0x83
 #define STATE_SIZE_MAX    34
-/* After the last write times are given out for so long without being asked for. */
+/* For this long after the last write, the ceiling is kept ahead so that timestamps are available at
+ * once. */
 #define WANTED_MS 5000
-/* The interval of heartbeats and reports: after recent writes or during a move, and while only an
- * absent replica lacks writes. */
+/* The interval of heartbeats and reports. PACE_MS applies after recent writes or during a move, and
+ * PACE_SLOW_MS while only an absent replica lacks writes. */
 #define PACE_MS      50
 #define PACE_SLOW_MS 1000
-/* A time that is queued for longer is overtaken. Well below ORIGIN_CLOCK_DRIFT_MS. */
+/* Interval at which the time is also sent on the control channel, to overtake queued messages. Well
+ * below ORIGIN_CLOCK_DRIFT_MS. */
 #define SEND_AHEAD_MS 200
 
 /* ---- leaderless time ---- */
@@ -35,7 +43,7 @@ static int64_t wall_offset_ms(const struct node_context *ctx)
     return (int64_t)ctx->env->wall_ms(ctx->env->context) - (int64_t)monotonic_ms(ctx);
 }
 
-/* The part of a view that describes the peers. It borrows `samples`. */
+/* Fills in the part of a median_view that describes the peers. The result borrows `samples`. */
 static struct median_view view_of_peers(const struct leaderless_shards *shards,
                                         struct median_sample samples[CLUSTER_NODES_MAX])
 {
@@ -54,8 +62,8 @@ static struct median_view view_of_peers(const struct leaderless_shards *shards,
     return view;
 }
 
-/* The nodes whose time is awaited, this one included. A node that resumes alone has already waited
- * for those that are not connected. */
+/* Counts the nodes whose time the clock waits for, this one included. With resume_alone, a running
+ * node has already waited for those that are not connected. */
 static size_t count_awaited(const struct leaderless_shards *shards)
 {
     const struct stable *stable = &shards->stable;
@@ -73,7 +81,7 @@ static void log_wall_error(struct leaderless_shards *shards, int64_t off_ms)
     const bool is_off = off_ms > ORIGIN_CLOCK_DRIFT_MS || off_ms < -ORIGIN_CLOCK_DRIFT_MS;
     Q_MARK_IF(LEADERLESS_CLOCK_OFF, is_off);
     if (node_has_version(shards->ctx, CLUSTER_VERSION_2)) {
-        return; /* cluster_clock.c logs it, for all engines. */
+        return; /* cluster_clock.c logs this instead. */
     }
     if (is_off && !shards->is_wall_off) {
         log_event(LOG_WARN, "clock_off", "ms_ahead_of_the_cluster=%lld", (long long)off_ms);
@@ -103,7 +111,8 @@ static void carry_out(struct leaderless_shards *shards, struct median_effects ef
 Q_NOINLINE static void adjust_clock(struct leaderless_shards *shards)
 {
     struct median_clock *clock = &shards->clock;
-    /* This comes first, because reading cluster time can change its vote. */
+    /* This comes first, because reading cluster time can change which peers' clocks are
+     * outvoted. */
     const uint64_t cluster_ms = cluster_clock_now(shards->links);
     const uint64_t exact_now_ms = monotonic_ms(shards->ctx);
     struct median_sample samples[CLUSTER_NODES_MAX];
@@ -210,12 +219,13 @@ void leaderless_shards_are_busy(struct leaderless_shards *shards)
     shards->busy_until_ms = shards->ctx->now_ms + WANTED_MS;
     shards->wanted_until_ms = shards->ctx->now_ms + WANTED_MS;
     if (shards->beat_at_ms > shards->ctx->now_ms + PACE_MS) {
-        shards->beat_at_ms = shards->ctx->now_ms + PACE_MS; /* It was set at the slow pace. */
+        /* Shorten a wait set at the slow pace. */
+        shards->beat_at_ms = shards->ctx->now_ms + PACE_MS;
     }
 }
 
-/* Such a peer's writes are refused here. It waits for the others only while it hears their time, so
- * they must keep reporting even if they have nothing else to say. */
+/* Whether a peer's clock is so far ahead that its writes are refused here. That peer waits for the
+ * other nodes only while it hears their time, so they must keep reporting even when idle. */
 static bool has_peer_ahead(const struct leaderless_shards *shards)
 {
     for (size_t i = 0; i < links_peer_count(shards->links); i++) {
@@ -232,7 +242,7 @@ uint32_t leaderless_shards_pace_ms(const struct leaderless_shards *shards)
     if (shards->count > 0 && !median_clock_may_stamp(&shards->clock)) {
         return PACE_MS;
     }
-    /* A deletion is forgotten a millisecond later. */
+    /* A tombstone is purged one millisecond after its timestamp. */
     const bool is_clean = hlc_to_ms(shards->newest) + 1 < hlc_to_ms(shards->cleaned);
     const bool is_due =
         shards->clean_at_ms != 0 && shards->clean_at_ms <= leaderless_clock_peek_ms(shards);

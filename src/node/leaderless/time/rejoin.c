@@ -14,7 +14,7 @@ void leaderless_shards_rejoin(struct leaderless_shards *shards, node_id peer)
         struct leaderless *core = &LIST_ITEM(link, struct leaderless_replica, link)->core;
         for (size_t i = 0; i < core->peer_count; i++) {
             if (core->peers[i].node == peer) {
-                /* As after a restart of this node. */
+                /* Forget the peer's progress, as after a restart of this node. */
                 core->peers[i] = (struct leaderless_peer){.node = peer};
             }
         }

@@ -1,12 +1,12 @@
-/* Makes a directory a member of the recovered cluster.
+/* Applies a disaster recovery plan to one data directory, making it a member of the recovered
+ * cluster.
  *
- *   order written -> log and state changed -> map -> identity -> order removed
+ *   write order file -> change log and state -> write map -> write identity -> remove order file
  *
- * The order (a file with the plan's hash) is there from before the first change until after the
- * last, and no node starts while it is: so a crash in between cannot be noticed but by applying the
- * plan again. Each step can be done twice. All records of the log are one batch, there as a whole
- * or not at all; the map goes from the old cluster to the new one only when they are durable, and
- * says at a second try that they are.
+ * The order file holds the plan's hash. It exists from before the first change until after the
+ * last, and no node starts while it exists. So after a crash in between, the only way on is to
+ * apply the plan again. Each step is idempotent. All log records are written in one atomic batch.
+ * The new map is stored only when they are durable, so at a second try it proves that they are.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -35,11 +35,11 @@ static const struct whole_file order_kind = {.path = RECOVER_ORDER_PATH,
                                              .version = 1,
                                              .body_max = 8};
 
-/* What is being done to which directory. */
+/* The state of applying a plan to one directory. */
 struct recover_job {
     const struct recover_disk *disk;
     const struct recover_plan *plan;
-    const struct recover_survey *survey; /* Of this directory. */
+    const struct recover_survey *survey; /* The plan's survey (inventory) of this directory. */
     struct identity identity;
     bool has_begun; /* An earlier try was interrupted. */
     char *error;
@@ -54,7 +54,7 @@ static int set_error(const struct recover_job *rescue, const char *what, int err
     return err;
 }
 
-/* ---- the order ---- */
+/* ---- the order file ---- */
 
 static int load_order(struct recover_job *rescue)
 {
@@ -90,7 +90,7 @@ static int store_order(const struct recover_job *rescue)
     return whole_file_store(&order_kind, rescue->disk->files, bytes_of(body, sizeof body));
 }
 
-/* ---- what is kept ---- */
+/* ---- copies of the old identity and map ---- */
 
 static int read_whole(struct files *files, const char *path, struct buf *out)
 {
@@ -114,7 +114,7 @@ static int read_whole(struct files *files, const char *path, struct buf *out)
 static int write_whole(struct files *files, const char *path, struct bytes contents)
 {
     struct file *file = NULL;
-    int err = files->remove(files->context, path); /* Of an earlier try. */
+    int err = files->remove(files->context, path); /* Left by an earlier try. */
     if (err == Q_OK || err == Q_ENOTFOUND) {
         err = files->open(files->context, path, true, &file);
     }
@@ -140,7 +140,7 @@ static int keep_copy(struct files *files, const char *directory, const char *pat
         err = write_whole(files, kept, buf_bytes(&contents));
     }
     buf_deinit(&contents);
-    return err == Q_ENOTFOUND ? Q_OK : err; /* A founder has no map of its own at first. */
+    return err == Q_ENOTFOUND ? Q_OK : err; /* A founding node has no map file at first. */
 }
 
 static int keep_copies(const struct recover_job *rescue)
@@ -164,7 +164,7 @@ static int keep_copies(const struct recover_job *rescue)
 
 /* ---- the log ---- */
 
-/* The directory is what the plan was made from. */
+/* Whether the directory still matches the survey from which the plan was made. */
 static bool is_as_surveyed(const struct node *node, const struct recover_survey *survey)
 {
     bool is_same = groups_replica_count(node->groups) == survey->row_count;
@@ -183,7 +183,7 @@ static bool is_as_surveyed(const struct node *node, const struct recover_survey 
     return is_same && leaderless_shards_count(node->leaderless) == survey->leaderless_count;
 }
 
-/* From here on this replica votes alone. */
+/* Appends a Raft configuration in which this replica is the only voter. */
 static void make_sole_voter(struct replica *replica, raft_term term)
 {
     const struct raft *raft = &replica->raft;
@@ -201,13 +201,13 @@ static void make_sole_voter(struct replica *replica, raft_term term)
                                     .kind = RAFT_ENTRY_CONFIG,
                                     .payload = bytes_of(payload, writer_size(&w))};
     (void)wal_append_entry(replica->ctx->wal, &entry);
-    replica->fence.at = 0; /* There is no better state to replace this one by. */
+    replica->fence.at = 0; /* Lift any quarantine: there is no better state to replace this one. */
     (void)replica_save_state(replica, (struct raft_hard_state){.term = term});
 }
 
-/* Retires whatever this directory has of the group. If the log goes on elsewhere, a later replica
- * here votes only for a log that has the source's new term. That replaces any earlier promise,
- * which the source's shorter log might never reach. */
+/* Retires this directory's replica of the group. If the group's log continues at another node (the
+ * source), a later replica here may vote only for a log that has the source's new term. This
+ * replaces any earlier such promise, which the source's shorter log might never fulfil. */
 static void discard_group(struct node_context *ctx, const struct recover_group *group)
 {
     const bool goes_on = group->fate == RECOVER_FORCED && group->group != CLUSTER_GROUP_ROOT;
@@ -221,8 +221,8 @@ static void discard_group(struct node_context *ctx, const struct recover_group *
     (void)wal_append_reset(ctx->wal, group->group);
 }
 
-/* Whether this directory drops what it has of the group: the group begins anew, or goes on from a
- * log that a retired replica here, or a quarantined one, may be ahead of. */
+/* Whether this directory drops its replica of the group. It does if the group starts anew, or
+ * continues from a log that a retired or quarantined replica here may be ahead of. */
 static bool is_discarded(const struct recover_job *rescue, const struct recover_group *group)
 {
     const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
@@ -247,8 +247,9 @@ static bool is_discarded(const struct recover_job *rescue, const struct recover_
     return false;
 }
 
-/* The replicas that are left have to compare what they have of those that are not. Where none has
- * ever had everything, what one has is the whole now. */
+/* Makes a surviving leaderless replica resynchronize with the other survivors, which may hold
+ * different writes of the lost replicas. If no survivor had a complete state, this replica's state
+ * now counts as complete. */
 static void keep_leaderless_copy(const struct recover_job *rescue,
                                  const struct recover_group *group,
                                  const struct groups *groups)
@@ -310,8 +311,9 @@ static int salvage_sources(const struct recover_job *rescue, const struct groups
     return err;
 }
 
-/* After the log: rows without a record that ends them would be taken for a lost log. The removal of
- * a staged snapshot is made durable first, or the next start could install it in their place. */
+/* Deletes the discarded groups' rows. This must follow the log change, because rows without a
+ * record that retires them would look like a lost log. The removal of a staged snapshot is made
+ * durable first, or the next start could install it in their place. */
 static int delete_rows(const struct recover_job *rescue, struct node_context *ctx)
 {
     int err = snapshot_sync_names(ctx);
@@ -369,7 +371,8 @@ static int change_groups(const struct recover_job *rescue)
 
 /* ---- map and identity ---- */
 
-/* The stored map is the new cluster's: the log was changed before it was written. */
+/* Whether the stored map is the new cluster's, which proves that the log has already been
+ * changed. */
 static bool has_new_map(const struct recover_job *rescue)
 {
     struct view view;
@@ -398,12 +401,12 @@ static int change_files(struct recover_job *rescue)
     }
     struct identity *identity = &rescue->identity;
     identity->cluster_id = rescue->plan->map->cluster_id;
-    memset(&identity->map, 0, sizeof identity->map); /* It has founded another one. */
+    memset(&identity->map, 0, sizeof identity->map); /* That founding map was the old cluster's. */
     err = identity_store(files, identity);
     return err == Q_OK ? Q_OK : set_error(rescue, "writing the file " IDENTITY_PATH, err);
 }
 
-/* NULL when the plan does not know the directory. */
+/* Returns the plan's survey of this directory, or NULL if it has none. */
 static const struct recover_survey *find_survey(const struct recover_job *rescue)
 {
     for (size_t i = 0; i < rescue->plan->survey_count; i++) {

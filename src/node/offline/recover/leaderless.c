@@ -1,5 +1,6 @@
-/* Leaderless shards in a rescue. There is no log that is the best: whoever has a copy goes on with
- * it, and gives the others what they lack. What only lost disks had is gone. */
+/* Plans the disaster recovery of leaderless shards. No replica has a single best log, so every
+ * surviving replica continues, and gives the others the writes they lack. Writes that only the lost
+ * disks had are gone. */
 #include "node/offline/recover/leaderless.h"
 
 #include "base/mark.h"
@@ -28,7 +29,8 @@ static const struct recover_leaderless *copy_at(const struct recover_plan *plan,
     return NULL;
 }
 
-/* It has had everything, or has it as a replica of a shard that has just taken over. */
+/* Whether the replica has a complete state, or was completely filled by a reshard that has just
+ * finished. */
 static bool is_whole(const struct recover_plan *plan, const struct recover_leaderless *copy)
 {
     const struct cluster_shard *shard = cluster_map_shard(plan->old_map, copy->group);
@@ -36,7 +38,8 @@ static bool is_whole(const struct recover_plan *plan, const struct recover_leade
     return copy->is_whole || (copy->filled != 0 && copy->filled == keyspace->filled);
 }
 
-/* Those of the set who have all that there was once, in its order. Returns how many. */
+/* Adds to group->leaderless the members of `set` that survive with a complete state, in order.
+ * Returns their number. */
 static size_t add_whole(const struct recover_plan *plan,
                         const struct cluster_members *set,
                         struct recover_group *group)
@@ -56,7 +59,7 @@ static size_t add_whole(const struct recover_plan *plan,
     return count;
 }
 
-/* A copy that had not been given everything yet is better than none. */
+/* Chooses the incomplete replica with the longest log, which is better than none. */
 static void add_best_part(const struct recover_plan *plan, struct recover_group *group)
 {
     const struct recover_leaderless *best = NULL;

@@ -1,3 +1,6 @@
+/* Finds the old cluster's last map in a disaster recovery, and derives the new cluster's map. A
+ * survey is the inventory of one surviving data directory. A group's `source` is the survivor from
+ * whose replica it continues. */
 #include "node/offline/recover/map.h"
 
 #include "base/check.h"
@@ -7,7 +10,7 @@
 #include "core/cluster/processes.h"
 #include "db/map_buf.h"
 
-/* ---- the old one ---- */
+/* ---- the old map ---- */
 
 static const struct cluster_map *newest_seen(const struct recover_survey *surveys, size_t count)
 {
@@ -20,7 +23,7 @@ static const struct cluster_map *newest_seen(const struct recover_survey *survey
     return newest;
 }
 
-/* What the best log of group 0 leads to; NULL when there is none. */
+/* Returns the map that results from the best log of group 0; NULL if there is none. */
 static const struct cluster_map *newest_logged(const struct recover_survey *surveys, size_t count)
 {
     const struct recover_row *best = NULL;
@@ -36,8 +39,8 @@ static const struct cluster_map *newest_logged(const struct recover_survey *surv
     return map;
 }
 
-/* `later` is `map` and changes of it, not another history: what changed since, put into the one,
- * gives the other. */
+/* Whether `later` descends from `map` and not from another history: applying its changes since
+ * map->version to `map` must give `later`. */
 static bool leads_to(const struct cluster_map *map, const struct cluster_map *later)
 {
     struct cluster_map *merged = map_new();
@@ -67,7 +70,7 @@ struct cluster_map *recover_last_map(const struct recover_survey *surveys, size_
     return map;
 }
 
-/* ---- the new one ---- */
+/* ---- the new map ---- */
 
 static const struct recover_survey *survey_of(const struct recover_plan *plan, node_id id)
 {
@@ -87,8 +90,8 @@ static void add_member(const struct recover_plan *plan, struct cluster_members *
     }
 }
 
-/* Those that vote by the log of the source and are there, in the old order: the first one is
- * preferred as leader. */
+/* Returns the surviving voters of the source's Raft configuration. The old order is kept, because
+ * the first replica is the preferred leader. */
 static struct cluster_members voters_left(const struct recover_plan *plan,
                                           const struct recover_group *group,
                                           const struct cluster_shard *shard)
@@ -111,7 +114,7 @@ static struct cluster_members voters_left(const struct recover_plan *plan,
     return members;
 }
 
-/* The source, and all that can follow it with what they have. */
+/* Returns the source, and all survivors whose log is not ahead of the source's. */
 static struct cluster_members followers_of(const struct recover_plan *plan,
                                            const struct recover_group *group)
 {
@@ -138,8 +141,9 @@ static bool all_are_left(const struct recover_plan *plan, const struct cluster_m
     return true;
 }
 
-/* Of two copies in one process, as a move between its cells leaves them, one is a replica; the
- * other passes on what only it has, and goes. */
+/* Makes the surviving leaderless replicas the shard's members. A move between two nodes of one
+ * process (--cells) can leave two in that process. The second is marked abandoned: it passes on the
+ * writes that only it has, and leaves. */
 static void place_copies(const struct recover_plan *plan,
                          const struct cluster_members *copies,
                          struct cluster_shard *shard)
@@ -163,13 +167,13 @@ static void place_shard(const struct recover_plan *plan,
     const bool is_root = group->group == CLUSTER_GROUP_ROOT;
     if (!is_root && group->fate == RECOVER_WHOLE && all_are_left(plan, &shard->replicas) &&
         all_are_left(plan, &shard->target) && all_are_left(plan, &shard->abandoned)) {
-        return; /* Nothing has happened to it. */
+        return; /* The shard has lost no replica. */
     }
     shard->abandoned = (struct cluster_members){0};
     if (group->is_leaderless && group->fate != RECOVER_EMPTY) {
         place_copies(plan, &group->leaderless, shard);
     } else if (is_root || group->fate == RECOVER_EMPTY) {
-        /* No replica of before counts any more: the group begins with this one. */
+        /* No earlier replica counts any more: the group starts anew at the source. */
         shard->replicas = source;
         shard->target = source;
         shard->first = source;
@@ -192,7 +196,7 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
             map_edit_let_go(map, CLUSTER_GONE_NODE, node->id);
             continue;
         }
-        /* Whoever was to leave is needed now; it can be told to leave again. */
+        /* Cancel pending removals: every survivor is needed, and can be removed again later. */
         if (node->state != CLUSTER_NODE_JOINING) {
             node->state = CLUSTER_NODE_NORMAL;
         }
@@ -202,7 +206,8 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
     }
 }
 
-/* Those of leaderless keyspaces: what their successors have fetched may be from lost nodes only. */
+/* Cancels the reshards of leaderless keyspaces, because their new shards may hold writes that were
+ * fetched only from lost nodes. */
 static void cancel_reshards(struct cluster_map *map)
 {
     for (size_t i = map->keyspace_count; i > 0; i--) {

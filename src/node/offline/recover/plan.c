@@ -1,4 +1,5 @@
-/* Who can go on, and from what: decided from surveys alone. */
+/* Makes a disaster recovery plan: decides which groups can continue, and from which replica. The
+ * only input is the surveys, the inventories of the surviving data directories. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -21,8 +22,8 @@ int recover_compare_logs(const struct recover_row *a, const struct recover_row *
 
 /* ---- groups ---- */
 
-/* Would the survivors make it their leader? As Raft decides: each voter gives its vote to whoever's
- * log is not behind its own, and a quorum is one of the candidate's configuration. */
+/* Whether the survivors could elect `candidate` under Raft's rules: each voter votes for a log that
+ * is not behind its own, and the quorum is that of the candidate's configuration. */
 static bool can_lead(const struct recover_plan *plan, const struct recover_row *candidate)
 {
     struct raft_tally votes[REPLICAS_MAX];
@@ -41,7 +42,8 @@ static bool can_lead(const struct recover_plan *plan, const struct recover_row *
            raft_configuration_agreed(&candidate->members, votes, count) > 0;
 }
 
-/* A state that is known to be wrong is no source as long as there is another. */
+/* Whether `row` is a better source than `than`. A quarantined replica, whose state is known to be
+ * wrong, is chosen only if there is no other. */
 static bool is_better(const struct recover_row *row, const struct recover_row *than)
 {
     if (row->is_fenced != than->is_fenced) {
@@ -78,10 +80,10 @@ static void plan_group(const struct recover_plan *plan, struct recover_group *gr
     if (best != NULL) {
         group->fate = best_leads ? RECOVER_WHOLE : RECOVER_FORCED;
     } else {
-        /* Dealt out: all of them at one node would be much to move later. */
+        /* Spread the empty groups over the survivors, to avoid moving many of them later. */
         group->source = plan->surveys[group->group % plan->survey_count].self;
         if (group->group == CLUSTER_GROUP_ROOT) {
-            group->fate = RECOVER_FORCED; /* Every node knows a map. */
+            group->fate = RECOVER_FORCED; /* Every node has a copy of the map. */
         }
     }
     if (best_leads) {
@@ -159,7 +161,8 @@ static int expect_one_cluster(const struct recover_plan *plan, char *error, size
     return Q_OK;
 }
 
-/* The same surveys give the same cluster, and others another one. */
+/* Derives the new cluster's id from the surveys, so that equal surveys give the same cluster and
+ * different ones do not. */
 static uint64_t new_cluster_id(const struct recover_plan *plan)
 {
     struct buf bytes = {0};

@@ -1,4 +1,5 @@
-/* What a directory holds, and its bytes for a report: docs/formats/recover.md. */
+/* Takes the survey of a data directory for disaster recovery, which lists its replicas and maps,
+ * and encodes it for a report (docs/formats/recover.md). */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -19,9 +20,9 @@
 #define SURVEY_FORMAT_REMOVED 4
 /* format u8, node u32, nonce, cluster id */
 #define HEAD_SIZE 21
-/* group u32, six u64, fenced u8, members */
+/* group u32, six u64, flags u8, members */
 #define ROW_SIZE_MAX (53 + RAFT_CONFIGURATION_SIZE_MAX)
-/* group u32, whole u8, last index u64, its time u64 */
+/* A leaderless replica: group u32, is_whole u8, filled u64, last index u64, last time u64 */
 #define COPY_SIZE 29
 
 static struct cluster_map *copy_map(const struct cluster_map *map)
@@ -31,9 +32,10 @@ static struct cluster_map *copy_map(const struct cluster_map *map)
     return copy;
 }
 
-/* ---- looking ---- */
+/* ---- taking a survey ---- */
 
-/* When the entry was written; of the last one in the state if the log does not hold it. */
+/* Returns when the entry was written, or the time of the last applied entry if the log does not
+ * hold it. */
 static uint64_t time_of(const struct replica *replica, raft_index index)
 {
     const struct raft_log *log = &replica->raft.log;
@@ -41,7 +43,8 @@ static uint64_t time_of(const struct replica *replica, raft_index index)
     return hlc_to_ms(is_held ? raft_log_at(log, index)->hlc : replica->machine.meta.shard_time);
 }
 
-/* What was applied is committed, and mostly the log says of more that it is. */
+/* Returns the highest index known to be committed: the applied index, or the commit index noted in
+ * the log, which is usually higher. */
 static raft_index committed_of(const struct replica *replica)
 {
     const raft_index applied = replica->machine.meta.applied_index;
@@ -103,8 +106,8 @@ static void survey_leaderless_replicas(const struct leaderless_shards *leaderles
     }
 }
 
-/* The map after all entries of group 0's log. They are applied here and nowhere else: nothing of it
- * is written into the engine. */
+/* Returns the map after all entries of group 0's log, or NULL. The entries are applied only in
+ * memory; nothing is written to the engine. */
 static struct cluster_map *replay_root(struct groups *groups)
 {
     struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
@@ -188,7 +191,7 @@ const struct recover_row *recover_survey_row(const struct recover_survey *survey
     return NULL;
 }
 
-/* ---- bytes ---- */
+/* ---- encoding ---- */
 
 static void write_row(const struct recover_row *row, struct buf *out)
 {
@@ -233,7 +236,7 @@ static void write_map(const struct cluster_map *map, struct buf *out)
     buf_deinit(&bytes);
 }
 
-/* NULL when it is empty, and r->failed when it is no map. */
+/* Returns NULL for an empty field. Sets r->failed if the bytes are not a map. */
 static struct cluster_map *read_map(struct reader *r)
 {
     const struct bytes in = read_sized(r);

@@ -1,4 +1,5 @@
-/* The records of a replayed shard, made by the code that serves cuts. */
+/* Exports the records of a shard replayed from archived logs, using the code that serves backup
+ * snapshots. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/slot.h"
@@ -10,7 +11,8 @@ struct exported_shard {
     const struct replay_shard *shard;
 };
 
-/* A source keeps its frozen keys for a while after their target has begun to change them. */
+/* Whether this shard exports the key. During a slot migration, the source keeps its frozen keys for
+ * a while after the target has begun to change them. */
 static bool owns_key(const void *context, struct bytes key)
 {
     const struct exported_shard *exported = context;

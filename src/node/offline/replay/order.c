@@ -1,4 +1,5 @@
-/* The dependencies between the logs of different shards.
+/* The dependencies between the logs of different shards, which a replay of archived logs must
+ * respect. They come from transactions across shards, and from slot migrations in a reshard.
  *
  *   entry                     waits for
  *   DECIDE                    the grant of the locks in each other shard
@@ -8,7 +9,8 @@
  *   HAND_OVER                 the last STAGE or TAKE of the slots that it passes
  *
  * Each of these held in the cluster before the entry was proposed, so there is no cycle. They are
- * tested on the state of the other shard, which also covers what the base holds.
+ * tested on the state of the other shard, which also covers the base backup that the replay starts
+ * from.
  */
 #include "base/err.h"
 #include "core/cluster/slot.h"
@@ -26,8 +28,9 @@ struct replay_shard *replay_find(const struct replay *replay, group_id group)
 
 /* ---- transactions ---- */
 
-/* The attempt's row if it holds the grant with that stamp. A pause is left out: it writes nothing,
- * and may include a shard whose last entries a reshard has removed. */
+/* Returns the transaction attempt's lock row if it holds the locks granted at `stamp`; else NULL. A
+ * pause of writes (LOCK_WRITES) is ignored: it writes nothing, and may include a shard whose last
+ * entries a reshard has removed. */
 static const struct lock_owner *holder_of(const struct replay_shard *shard,
                                           struct attempt_id id,
                                           hlc_time stamp)
@@ -37,7 +40,7 @@ static const struct lock_owner *holder_of(const struct replay_shard *shard,
     return holds && owner->head.scope != LOCK_WRITES ? owner : NULL;
 }
 
-/* NULL if the DECIDE or COMMIT will write nothing. */
+/* Returns the lock row that a DECIDE or COMMIT acts on; NULL if the entry will write nothing. */
 static const struct lock_owner *writer_of_outcome(const struct replay_shard *shard,
                                                   const struct request *outcome)
 {
@@ -46,7 +49,8 @@ static const struct lock_owner *writer_of_outcome(const struct replay_shard *sha
     return holder_of(shard, id, read_u64(&r));
 }
 
-/* Staged pages precede the last grant, because their coordinator renews its locks after them. */
+/* Waiting for each shard's last grant also covers the transaction's staged pages of writes, because
+ * the coordinator renews its locks after them. */
 static bool may_decide(const struct replay *replay,
                        const struct replay_shard *home,
                        const struct request *decide)
@@ -105,7 +109,8 @@ static bool may_forget(const struct replay *replay,
 
 /* ---- reshards ---- */
 
-/* The shard that had this index in a reshard. NULL = it was removed before the base. */
+/* Returns the shard that had `index` in reshard `job`; NULL if it was removed before the base
+ * backup. */
 static const struct replay_shard *find_in_reshard(const struct replay *replay,
                                                   keyspace_id keyspace,
                                                   uint64_t job,
@@ -198,7 +203,7 @@ static bool may_take(const struct replay *replay,
     }
     if (own->tables != NULL && job == migration_job(own) &&
         (head.giver >= own->tables->before.shard_count || head.end <= own->received[head.giver])) {
-        return true; /* A repeat. */
+        return true; /* A repeated part. */
     }
     const struct replay_shard *source = find_in_reshard(replay, target->keyspace, job, head.giver);
     if (source == NULL || migration_job(&source->machine.ownership) > job) {
@@ -216,7 +221,7 @@ static bool may_move_slots(const struct replay *replay,
     struct reader plan = reader_of(request->args[0]);
     const uint64_t job = read_u64(&plan);
     if (job > replay->map_version) {
-        return false; /* Its new shards are not known yet. */
+        return false; /* The reshard's new shards are not in the map yet. */
     }
     if (request->op != OP_HAND_OVER) {
         return may_take(replay, shard, request, job);
@@ -232,7 +237,7 @@ bool replay_may_apply(const struct replay *replay,
                       const struct raft_entry *entry)
 {
     if (shard != replay->root && shard->keyspace == KEYSPACE_NONE) {
-        return false; /* Group 0 has yet to create it. */
+        return false; /* Group 0 has yet to create the shard. */
     }
     const enum op op = request_peek_op(entry->payload);
     const bool moves_slots = op == OP_HAND_OVER || op_takes_keys(op);

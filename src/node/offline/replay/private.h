@@ -1,4 +1,4 @@
-/* What the files of a replay share. */
+/* Declarations shared by the files that replay archived logs onto a base backup (replay.h). */
 #ifndef Q_NODE_OFFLINE_REPLAY_PRIVATE_H
 #define Q_NODE_OFFLINE_REPLAY_PRIVATE_H
 
@@ -16,29 +16,29 @@ struct replay_shard {
     struct list waiting_link; /* In replay->waiting while its queue has entries. */
     struct machine machine;
     struct replay_queue queue;
-    hlc_time last_stamp; /* Of the last entry that was added. */
-    /* Entries up to this one are within the time limit, whatever their stamps say: a rewind has
-     * shown that the clock was ahead. */
+    hlc_time last_stamp; /* Timestamp of the last entry that was added. */
+    /* Entries up to this index count as within the time limit, whatever their timestamps say,
+     * because an OP_CLOCK entry here has set the shard's clock back into the limit. */
     raft_index rewind_index;
     uint64_t command_count;
-    struct pending_stop *stops; /* Owned; descending, so that the last is the next. */
+    struct pending_stop *stops; /* Owned. Sorted descending, so the next stop is last. */
     size_t stop_count;
-    /* From the first map that had it. */
-    keyspace_id keyspace; /* KEYSPACE_NONE until then. */
+    /* The next three fields come from the first map that had the shard. */
+    keyspace_id keyspace; /* KEYSPACE_NONE until a map has the shard. */
     uint16_t index;
-    uint64_t since_version; /* 0 = the base has it. */
-    bool is_ignored;        /* Its keyspace is not wanted, or dropped. */
+    uint64_t since_version; /* That map's version; 0 = the base backup has the shard. */
+    bool is_ignored;        /* The keyspace is leaderless, not wanted, or dropped. */
 };
 
 struct replay {
     struct replay_options options;
     struct replay_shard **shards; /* Owned. */
     size_t shard_count;
-    struct replay_shard *root; /* NULL until it is loaded. */
+    struct replay_shard *root; /* Group 0; NULL until it is loaded. */
     struct hash_table by_group;
     struct list waiting;
-    uint64_t map_version; /* The last one whose shards were noted. */
-    size_t added_size;    /* Since the queues were last worked off. */
+    uint64_t map_version; /* The last map version whose shards were noted. */
+    size_t added_size;    /* Bytes added since the queues were last applied. */
     uint64_t held_back_ms;
     struct machine_shared shared;
     struct machine_scratch scratch;
@@ -49,19 +49,19 @@ struct replay {
 
 /* ---- order.c ---- */
 
-/* NULL = neither a map nor an entry has named it. */
+/* Returns the shard of `group`; NULL if neither a map nor an entry has named it. */
 struct replay_shard *replay_find(const struct replay *replay, group_id group);
-/* Whether all that the shard's next entry depends on in other shards is applied. */
+/* Whether everything in other shards that the shard's next entry depends on has been applied. */
 bool replay_may_apply(const struct replay *replay,
                       const struct replay_shard *shard,
                       const struct raft_entry *entry);
-/* The end of the slots that the shard with index `target` has from `source`, in the reshard that
- * the source is in. */
+/* Returns the slot below which the shard with index `target` has received its keys from `source`,
+ * in the source's current reshard. */
 uint16_t replay_slots_received(const struct replay *replay,
                                const struct replay_shard *source,
                                uint16_t target);
 /* Whether the other shards agree on the slots that this one has given and received. Only the base
- * can break that, because a reshard goes on while its shards are cut. */
+ * backup can break that, because a reshard continues while its shards' snapshots are taken. */
 bool replay_moves_agree(const struct replay *replay, const struct replay_shard *shard);
 
 #endif

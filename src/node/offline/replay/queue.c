@@ -5,8 +5,9 @@
 #include "db/machine/keys.h"
 
 #define SPILL_GROUP UINT32_MAX
-#define HEAD_SIZE   17 /* Term, stamp and kind. */
-/* An engine copies each row several times, so an entry is spilled in parts. The last is smaller. */
+#define HEAD_SIZE   17 /* Term, timestamp and kind. */
+/* An engine copies each row several times, so an entry is spilled in parts. The last part is always
+ * smaller than this. */
 #define PART_SIZE ((size_t)64 * 1024)
 #define PART_BITS 16 /* Enough for an entry of 4 GiB. */
 
@@ -48,7 +49,7 @@ static int spill_entry(const struct replay_queue *queue)
     return err;
 }
 
-/* Counts the parts of a spilled entry, and appends them to `out` unless that is NULL. Those after
+/* Counts the parts of a spilled entry, and appends them to `out` unless that is NULL. Parts after
  * the first are read with an iterator, because lookups would fill the engine's caches with them. */
 static int read_spilled(const struct replay_queue *queue,
                         raft_index index,

@@ -1,5 +1,6 @@
-/* The entries of one shard that a replay has not applied yet. The oldest may be spilled to the
- * engine, under a group id that no shard has. Functions return Q_OK or the engine's error. */
+/* A queue of one shard's log entries that a replay has not applied yet. The oldest may be spilled
+ * to the engine, under a group id that no shard has. Functions return Q_OK or the engine's
+ * error. */
 #ifndef Q_NODE_OFFLINE_REPLAY_QUEUE_H
 #define Q_NODE_OFFLINE_REPLAY_QUEUE_H
 
@@ -16,7 +17,7 @@ struct replay_queue {
     struct buf memory;
 };
 
-/* It is empty, and its first entry will have that index. */
+/* Returns an empty queue whose first entry will have index `first`. */
 struct replay_queue replay_queue_of(struct engine *engine, group_id group, raft_index first);
 void replay_queue_deinit(struct replay_queue *queue);
 
@@ -26,7 +27,7 @@ static inline bool replay_queue_is_empty(const struct replay_queue *queue)
 }
 
 void replay_queue_append(struct replay_queue *queue, const struct raft_entry *entry);
-/* The first entry. It is borrowed until the queue or `room` changes. */
+/* Gets the first entry, which is valid until the queue or `room` changes. */
 int replay_queue_peek(const struct replay_queue *queue,
                       struct buf *room,
                       struct raft_entry *out_entry);

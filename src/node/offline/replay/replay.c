@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* The queues are worked off whenever this share of their memory has been added. */
+/* The queues are applied whenever queue_size_max / WORK_SHARE bytes have been added. */
 #define WORK_SHARE     8
 #define BATCH_SIZE_MAX ((size_t)256 * 1024)
 #define ARGS_SIZE      (REQUEST_ARGS_MAX * sizeof(struct bytes))
@@ -53,7 +53,8 @@ static int find_or_load(struct replay *replay, group_id group, struct replay_sha
     return Q_OK;
 }
 
-/* A shard's first members are in no entry, but are part of the state that checksums cover. */
+/* Sets a shard's initial members. They are in no log entry, but are part of the state that
+ * checksums cover. */
 static void set_founders(struct machine *machine, const struct cluster_members *founders)
 {
     struct raft_configuration members = {.voter_count = founders->count};
@@ -108,7 +109,8 @@ static int load_root(struct replay *replay)
     return err == Q_OK ? follow_map(replay) : err;
 }
 
-/* The log may begin before the base, with entries of shards that were removed by then. */
+/* Whether to skip the shard's entries. The log may begin before the base backup, with entries of
+ * shards that were removed by then. */
 static bool is_ignored(const struct replay *replay, const struct replay_shard *shard)
 {
     return shard->is_ignored || (shard->keyspace == KEYSPACE_NONE && shard != replay->root &&
@@ -152,7 +154,7 @@ static int pass_stops(struct replay *replay,
     return err;
 }
 
-/* Q_EAGAIN if the first entry of the queue must wait. */
+/* Applies the first entry of the shard's queue. Returns Q_EAGAIN if it must wait. */
 static int apply_first(struct replay *replay, struct replay_shard *shard)
 {
     struct raft_entry entry;
@@ -165,7 +167,7 @@ static int apply_first(struct replay *replay, struct replay_shard *shard)
         return Q_EAGAIN;
     }
     if (!replay_may_apply(replay, shard, &entry)) {
-        /* Entries that are no commands may have the time of a clock that is not set yet. */
+        /* Entries other than commands may carry the time of a clock that is not set yet. */
         if (entry.kind == RAFT_ENTRY_COMMAND && time_ms < replay->held_back_ms) {
             replay->held_back_ms = time_ms;
         }
@@ -250,9 +252,10 @@ static bool rewinds_into_limit(const struct replay *replay, const struct raft_en
            (uint64_t)request.a <= replay->options.until_ms;
 }
 
-/* ---- the end ---- */
+/* ---- completing decided transactions ---- */
 
-/* Applies the COMMIT that the home's leader would send. It does nothing where one was applied. */
+/* Applies the COMMIT that the leader of the transaction's deciding (home) shard would send. Does
+ * nothing if the COMMIT was already applied. */
 static int deliver_commit(struct replay *replay,
                           struct attempt_id id,
                           const struct delivery *delivery)

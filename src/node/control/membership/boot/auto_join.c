@@ -9,13 +9,14 @@
 #include "node/control/state.h"
 #include "node/links/nonmembers.h"
 
-/* While every listed address is a member's. Otherwise notices are as frequent as hellos, because a
- * new node must get one within its founding wait. */
+/* Interval of checks while every listed address belongs to a member. Otherwise notices are as
+ * frequent as hellos, because a new node must get one before it starts founding. */
 #define CHECK_EVERY_MS 500
 /* Leaves links for other nonmembers. The receivers pass the notice on to the rest of the list. */
 #define ANNOUNCED_MAX (NONMEMBERS_MAX / 2)
 
-/* The list that the founders have. A node outside it has the addresses as its contacts. */
+/* Reads the address list that the founders share. A node outside that list has the addresses as its
+ * contacts. */
 static int read_shared_list(const struct node_options *options, struct cluster_list *out_list)
 {
     const bool is_listed = options->contact_count == 0;
@@ -31,9 +32,9 @@ static int read_shared_list(const struct node_options *options, struct cluster_l
     return cluster_list_sort(out_list);
 }
 
-/* The notice carries the hash of the list, so a node that was started with another list ignores
- * it: the address of a removed founder can be reused for a different cluster. Returns the number of
- * notices. */
+/* Announces the cluster to listed addresses that are not members, and returns the number of
+ * notices. A notice carries the hash of the list, so a node that was started with another list
+ * ignores it: the address of a removed founder can be reused for a different cluster. */
 static size_t announce_cluster(struct control *control, const struct cluster_list *list)
 {
     const struct node_context *ctx = control->ctx;
@@ -41,7 +42,7 @@ static size_t announce_cluster(struct control *control, const struct cluster_lis
                                     .list_hash = cluster_list_hash(list),
                                     .cluster = {.cluster_id = node_cluster_id(ctx)}};
     const int err = cluster_address_set(&notice.sender, bytes_of_text(ctx->options.self));
-    Q_CHECK(err == Q_OK); /* node_start has checked it. */
+    Q_CHECK(err == Q_OK); /* node_start has checked the address. */
     notice.cluster.member = notice.sender;
     uint8_t body[CLUSTER_NOTICE_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
@@ -73,7 +74,8 @@ void auto_join_tick(struct control *control)
 
 uint64_t auto_join_deadline(const struct control *control)
 {
-    /* The profiles that found anew also join by their lists, but each node has its own. */
+    /* Dialect profiles with founds_anew also join by their lists, but do not share one list, so
+     * they announce nothing. */
     const struct node_options *options = &control->ctx->options;
     const bool announces = control->ctx->booted && options->joins_formed && !options->founds_anew &&
                            options->first_cell == 0;

@@ -1,8 +1,8 @@
 /* --auto-join: keeps the empty nodes of a shared --cluster list from founding a second cluster.
  *
- * A recovery or a removal takes listed addresses out of the cluster map, and members then no longer
- * dial them. If no listed node is a member, empty nodes there would hear of no cluster. So members
- * announce their cluster to those addresses, and a removed node remembers it.
+ * A disaster recovery or a removal takes listed addresses out of the cluster map, and members then
+ * no longer dial them. If no listed node is a member, empty nodes there would hear of no cluster.
+ * So members announce their cluster to those addresses, and a removed node remembers it.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_BOOT_AUTO_JOIN_H
 #define Q_NODE_CONTROL_MEMBERSHIP_BOOT_AUTO_JOIN_H

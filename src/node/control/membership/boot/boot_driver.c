@@ -1,4 +1,5 @@
-/* Runs core/cluster/boot: identity file, hellos, and the moment the cluster is known. */
+/* Drives the bootstrap protocol (core/cluster/boot): stores the identity file, sends hellos, and
+ * starts the replicas once the cluster is known. */
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
@@ -70,8 +71,9 @@ static int load_identity(struct node_context *ctx, char *error, size_t error_siz
     return err;
 }
 
-/* A founder that has moved is, for the machine that founds clusters, still where it was. At an
- * address that was another founder's, it is refused. */
+/* Returns the address to use in the bootstrap protocol. A founder that has moved keeps its original
+ * address there. If it has moved to another founder's address, that address is returned, and
+ * boot_init refuses it. */
 static struct cluster_address founding_address(const struct node_context *ctx,
                                                const struct cluster_address *self)
 {
@@ -136,13 +138,13 @@ static int start_boot(struct control *control, char *error, size_t error_size)
         return err;
     }
     const int address_err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(address_err == Q_OK); /* check_options has looked at it. */
+    Q_CHECK(address_err == Q_OK); /* check_options has validated the address. */
     config.self = founding_address(control->ctx, &self);
     err = boot_init(&control->membership->boot, &config, control->ctx->now_ms, error, error_size);
     if (err != Q_OK) {
         return err;
     }
-    /* A disk with a map wins over the list. */
+    /* A stored map overrides the list. */
     control->membership->has_boot = true;
     control->ctx->list = control->membership->boot.config.list;
     control->ctx->self = control->membership->boot.self;
@@ -208,7 +210,7 @@ int boot_driver_start(struct control *control, char *error, size_t error_size)
     member_reports_start(control);
     const bool has_cluster = control->ctx->identity.cluster_id != 0;
     if (has_cluster && control->ctx->identity.map.version == 0) {
-        return Q_OK; /* It has joined: the map says all there is to know. */
+        return Q_OK; /* The node joined after the founding, so it needs no bootstrap. */
     }
     if (!has_cluster &&
         (control->ctx->options.contact_count > 0 || control->ctx->options.await_invite)) {
@@ -259,7 +261,7 @@ static void send_hello(struct control *control, node_id to, bool asks)
     }
 }
 
-/* To whoever said hello: perhaps nobody that is a peer, and it should hear why. */
+/* Replies to a hello. The sender may not be a peer, but should still learn why it is refused. */
 static void reply_hello(struct control *control, const struct cluster_address *address)
 {
     const node_id to = peers_id_at(control->links, address);
@@ -297,13 +299,13 @@ static void store_map(struct control *control)
     }
     if (!cluster_list_equal(&control->ctx->list, &identity->map.list)) {
         if (!cluster_list_same_settings(&control->ctx->list, &identity->map.list)) {
-            /* Requests have been dealt out by the numbers of this start. */
+            /* Waiting requests were already routed by this start's settings. */
             node_fail(control->ctx, Q_EINVAL,
                       "the cluster was formed with other shards or replication than this node was "
                       "started with; they are stored now, start this node again");
             return;
         }
-        /* The numbers were those of another list: whoever had one here is somebody else now. */
+        /* The adopted map has a different list, so the node ids have changed: rebuild the peers. */
         control->ctx->list = identity->map.list;
         control->ctx->self = identity->self;
         peers_deinit(control->links);
@@ -397,8 +399,8 @@ static void report_connections(struct control *control)
     }
 }
 
-/* A member that joined has no genesis to show, but may be the only survivor that an empty node can
- * reach. */
+/* Answers a hello with a notice. A member that joined after the founding has no genesis map to
+ * send, but may be the only survivor that an empty node can reach. */
 static void answer_as_member(struct control *control, struct bytes hello)
 {
     struct cluster_address sender;

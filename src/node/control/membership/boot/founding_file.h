@@ -1,8 +1,8 @@
-/* What a directory must remember until it belongs to a cluster; docs/formats/identity.md.
+/* The files that a data directory keeps until it belongs to a cluster (docs/formats/identity.md).
  *
- * `founding` (only with --bootstrap majority) is its vote on map 1. `known-cluster` says that it
- * has heard of an existing cluster, and `known-members` lists that cluster's addresses. All are
- * removed when the node has a map.
+ * `founding` (only with --bootstrap majority) holds its vote on the first cluster map.
+ * `known-cluster` says that it has heard of an existing cluster, and `known-members` lists that
+ * cluster's addresses. All are removed when the node has a map.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_BOOT_FOUNDING_FILE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_BOOT_FOUNDING_FILE_H
@@ -20,13 +20,13 @@
 #define KNOWN_MEMBERS_PATH     "known-members"
 #define KNOWN_MEMBERS_PATH_NEW "known-members.new"
 
-/* The vote of the directory with that nonce about that list: all zero when there is none. Q_OK;
- * Q_EINVAL: it is of another directory, or about another list; Q_ECORRUPT; Q_EIO. */
+/* Loads the vote, or all zeros if there is none. Returns Q_OK, Q_ECORRUPT, Q_EIO, or Q_EINVAL if
+ * the vote belongs to another nonce or list. */
 int founding_file_load(struct files *files,
                        uint64_t nonce,
                        const struct cluster_list *list,
                        struct founding_vote *out_vote);
-/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old vote stays. */
+/* Durable when it returns Q_OK. With Q_EIO or Q_ENOSPC, the old vote stays. */
 int founding_file_store(struct files *files,
                         uint64_t nonce,
                         const struct cluster_list *list,
@@ -47,9 +47,10 @@ int founding_file_load_members(struct files *files, struct known_members *out_kn
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
 int founding_file_store_members(struct files *files, const struct known_members *known);
 
-/* Best effort: `known-members` stays, so a restart can find the cluster empty again. */
+/* Removes `known-cluster`, best effort. If that fails, `known-members` is still there, so a restart
+ * can find the cluster empty again. */
 void founding_file_remove_known(struct files *files);
-/* Best effort: no such file is read once the identity names a cluster. */
+/* Removes all three files, best effort: none is read once the identity names a cluster. */
 void founding_file_remove_all(struct files *files);
 
 #endif

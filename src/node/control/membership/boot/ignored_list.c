@@ -5,7 +5,7 @@
 #include "node/control/state.h"
 #include "node/links/peers.h"
 
-/* No member runs there, and no founder did. */
+/* Whether the address belongs to neither a current member nor a founder. */
 static bool is_nonmember(const struct control *control, const struct cluster_address *address)
 {
     const struct bytes text = cluster_address_bytes(address);
@@ -34,7 +34,8 @@ static bool has_own_list_ignored(const struct control *control,
 enum ignored_list node_ignored_list(const struct control *control,
                                     struct cluster_address *out_nonmember)
 {
-    /* In a profile whose nodes join by their lists, a nonmember is a node that has not come yet. */
+    /* In a dialect profile whose nodes join by their lists, a nonmember is just a node that has not
+     * joined yet. */
     const bool joins_formed = control->ctx->options.joins_formed;
     if (!control->ctx->booted || control->ctx->options.first_cell != 0 ||
         (joins_formed && control->policy != NULL)) {

@@ -1,6 +1,6 @@
-/* A stored cluster takes precedence over --cluster. This finds the cases in which somebody
- * evidently expects the list to form a cluster all the same. A list that is merely out of date is
- * not one. */
+/* Detects that --cluster is being ignored against the operator's intent. A stored cluster takes
+ * precedence over that list, but sometimes the list is evidently meant to form a new cluster. A
+ * list that is merely out of date is not reported. */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_BOOT_IGNORED_LIST_H
 #define Q_NODE_CONTROL_MEMBERSHIP_BOOT_IGNORED_LIST_H
 
@@ -14,7 +14,8 @@ enum ignored_list {
     IGNORED_LIST_OTHER /* A nonmember lists this node, and wants to found a cluster with it. */
 };
 
-/* `out_nonmember` is such an address, unless the result is IGNORED_LIST_NONE. */
+/* Unless the result is IGNORED_LIST_NONE, sets `out_nonmember` to the address of one such
+ * nonmember. */
 enum ignored_list node_ignored_list(const struct control *control,
                                     struct cluster_address *out_nonmember);
 

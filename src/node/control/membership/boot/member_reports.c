@@ -9,7 +9,8 @@
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 
-/* Per round of hellos. More would evict each other's links before these have connected. */
+/* Limit per round of hellos. More questions would evict each other's temporary links before these
+ * have connected. */
 #define UNLISTED_QUESTIONS_MAX 4
 
 static bool is_enabled(const struct node_context *ctx)
@@ -21,7 +22,7 @@ static struct cluster_address own_address(const struct node_context *ctx)
 {
     struct cluster_address self;
     const int err = cluster_address_set(&self, bytes_of_text(ctx->options.self));
-    Q_CHECK(err == Q_OK); /* boot_driver_start has checked it. */
+    Q_CHECK(err == Q_OK); /* boot_driver_start has checked the address. */
     return self;
 }
 
@@ -41,7 +42,8 @@ static void write_as_member(const struct node_context *ctx,
     } else if (ctx->identity.map.version > 0) {
         known.addresses = ctx->identity.map.list;
     }
-    (void)known_members_add_address(&known, &report.sender); /* It is new if the node has moved. */
+    /* The address is new if the node has moved. */
+    (void)known_members_add_address(&known, &report.sender);
     report.kind = MEMBERS_OF_MEMBER;
     members_report_write(w, &report, &known);
 }

@@ -1,4 +1,5 @@
-/* Sends and receives the reports that core/cluster/boot/empty_check.h decides on.
+/* Sends and receives the reports of member addresses with which core/cluster/boot/empty_check.h
+ * decides whether a former cluster is empty.
  *
  * A member may stop right after it has told an empty node of its cluster. If the node had to ask
  * for the members then, it could never learn them. So a report precedes each claim, notice and
@@ -16,9 +17,9 @@
 void member_reports_start(struct control *control);
 /* Reports what this node knows. With `asks`, a node without a cluster wants an answer. */
 void member_reports_send(struct control *control, const struct cluster_address *to, bool asks);
-/* Asks some of the known members that get no hellos. */
+/* Asks some of the known members that are outside the list, and so get no hellos. */
 void member_reports_ask_unlisted(struct control *control);
-/* Takes a HELLO body. False when it is not a report. */
+/* Handles a HELLO body. Returns false if it is not a report. */
 bool member_reports_receive(struct control *control, struct bytes body);
 /* Stores the known members if they have changed and the node knows of an existing cluster. A
  * failure stops the node. */

@@ -1,3 +1,5 @@
+/* Handles join requests at a member, and invitations by the operator (join_handler.h). Variables
+ * call a pending join request a `wish`. A nonce identifies a node's data directory. */
 #include "node/control/membership/join/join_handler.h"
 
 #include "base/check.h"
@@ -24,17 +26,17 @@
 
 #include <stdio.h>
 
-/* What a data directory wants. */
+/* A pending or recently refused request of one data directory. */
 struct pending_join {
     struct control *control; /* Borrowed. */
-    uint64_t nonce;          /* 0 = the place is free. */
+    uint64_t nonce;          /* 0 = this entry is free. */
     struct cluster_address address;
     struct map_change change;
     bool is_under_way;
     bool replaces_leaver; /* The change replaces a removing member only to get its address. */
     bool was_retried;
-    uint64_t until_ms;  /* Not under way: it was refused, and that is repeated till then. */
-    uint64_t probed_ms; /* When the member at its address was asked whether it is there. */
+    uint64_t until_ms;  /* After a refusal: the refusal is repeated until then. */
+    uint64_t probed_ms; /* When the member at the same address was probed. */
     struct join_answer answer;
 };
 
@@ -51,8 +53,8 @@ void join_handler_init(struct control *control)
 
 /* ---- invitations ---- */
 
-/* Whoever starts at the address later would take a question that still waits there for an
- * invitation, and join although nobody wants it any more, or wants it in another one's place. */
+/* Cancels the queued PEER_WHO. A node that started at the address later would take it for an
+ * invitation, and join although that is no longer wanted, or wanted as a replacement. */
 static void stop_asking(struct node_invitation *invitation)
 {
     struct cluster_address address;
@@ -142,7 +144,8 @@ static void ask_who(struct control *control, const struct node_invitation *invit
     nonmembers_send(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
-/* The invited node goes by another address than the operator has typed, a name for example. */
+/* Handles an invited node whose own address differs from the one that the operator typed, such as a
+ * host name. */
 static void follow_alias(struct control *control, const struct join_request *asked)
 {
     struct node_invitation *invitation = invitation_at(control, &asked->alias);
@@ -152,7 +155,8 @@ static void follow_alias(struct control *control, const struct join_request *ask
     }
 }
 
-/* Whoever has the address and is neither leaving nor the one to be replaced. */
+/* Returns the member that fulfils the invitation: it has the address, is not leaving, and replaces
+ * the right node. */
 static const struct cluster_node *newcomer_at(const struct node_context *ctx,
                                               const struct node_invitation *invitation)
 {
@@ -168,7 +172,8 @@ static const struct cluster_node *newcomer_at(const struct node_context *ctx,
     return NULL;
 }
 
-/* The member may have lost its data directory, and an empty node may wait at its address. */
+/* Waits for the member that already has the address to answer. It may have lost its data directory,
+ * so that an empty node waits there. */
 static void await_answer(struct control *control, struct node_invitation *invitation, node_id id)
 {
     const uint64_t now_ms = control->ctx->now_ms;
@@ -186,7 +191,8 @@ static void await_answer(struct control *control, struct node_invitation *invita
         invitation->ask_at_ms = now_ms + INVITE_ASK_EVERY_MS;
         liveness_probe(control->groups, id);
         if (cluster_map_node(control->ctx->view.map, id)->state == CLUSTER_NODE_JOINING) {
-            /* It may have restarted before it got the map, and then has nobody to ask for it. */
+            /* The member may have restarted before it got the map, and then knows nobody to ask for
+             * it. */
             ask_who(control, invitation);
         }
     }
@@ -216,7 +222,7 @@ static void tick_invitation(struct control *control, struct node_invitation *inv
     }
 }
 
-/* ---- wishes ---- */
+/* ---- join requests ---- */
 
 static void send_answer(struct pending_join *wish)
 {
@@ -247,7 +253,7 @@ static void changed(struct map_change *change)
     struct pending_join *wish = change->owner;
     wish->is_under_way = false;
     if (change->result == Q_OK || change->result == Q_ESTALE) {
-        wish->nonce = 0; /* It asks again, and is then looked at by the newer map. */
+        wish->nonce = 0; /* The node asks again, and the newer map then decides. */
         return;
     }
     if (change->result == Q_EINVAL && wish->replaces_leaver && !wish->was_retried) {
@@ -260,7 +266,7 @@ static void changed(struct map_change *change)
     refuse_join(wish, change->result, change->text);
 }
 
-/* The place of that directory, or a free one; NULL when there is none. */
+/* Returns the entry for that directory, allocating a free one if needed; NULL if all are in use. */
 static struct pending_join *get_wish(struct control *control, const struct cluster_node *asked)
 {
     struct pending_join *found = NULL;
@@ -279,7 +285,7 @@ static struct pending_join *get_wish(struct control *control, const struct clust
     return found;
 }
 
-/* True when that directory has a place now, and nothing is said of it already. */
+/* Returns true, with its entry, if the request can be handled now. Repeats a recent refusal. */
 static bool open_join(struct control *control,
                       const struct cluster_node *asked,
                       struct pending_join **out_wish)
@@ -306,21 +312,24 @@ static void propose_change(struct pending_join *wish, const struct cluster_comma
     router_change_map(wish->control->router, &wish->change, command, 0);
 }
 
-/* Silence means more where everybody is asked for signs of life all the time. */
+/* How recently a member must have been heard to count as alive. Shorter if silent peers are pinged
+ * periodically. */
 static uint32_t alive_ms(const struct node_context *ctx)
 {
     return ctx->options.watch_ms > 0 ? JOIN_HANDLER_WATCHED_MS : HOSTING_ALIVE_MS;
 }
 
-/* Is the member whose address it has certainly not there? Not heard of is not enough: in a large
- * cluster two nodes may have nothing to say to each other for a while. */
+/* Whether member `id`, whose address the joining node has, is certainly gone. Silence alone is not
+ * enough, because in a large cluster two nodes may exchange nothing for a while. So the member is
+ * probed. */
 static bool is_vacant(struct control *control, struct pending_join *wish, node_id id)
 {
     const uint64_t silent_ms = links_silent_ms(control->links, id);
     const bool is_recent = silent_ms < alive_ms(control->ctx);
     const bool has_answered =
         wish->probed_ms != 0 && silent_ms < control->ctx->now_ms - wish->probed_ms;
-    /* A node that learns of its removal restarts empty at once, so it waits out the silence. */
+    /* A node that learns of its removal restarts empty at once, so its old self was heard recently.
+     * That request waits instead of being refused. */
     if (is_recent && (has_answered || !wish->replaces_leaver)) {
         char text[JOIN_TEXT_MAX];
         (void)snprintf(text, sizeof text,
@@ -339,8 +348,8 @@ static bool is_vacant(struct control *control, struct pending_join *wish, node_i
     return !is_recent && control->ctx->now_ms - wish->probed_ms >= JOIN_HANDLER_PROBE_MS;
 }
 
-/* The member with that address: of one that is being replaced there and the one that does it, the
- * latter. */
+/* Returns the member at that address. If one member is replacing another there, returns the newer
+ * one. */
 static const struct cluster_node *holder_of(const struct cluster_map *map,
                                             const struct cluster_address *address)
 {
@@ -353,7 +362,8 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
     return holder;
 }
 
-/* The listed node at that address was absent at the founding, and this is its first directory. */
+/* Whether the member at that address is a placeholder for a node that was absent at the founding,
+ * so that this directory can take it over. */
 static bool may_take_seat(const struct node_context *ctx,
                           const struct cluster_node *holder,
                           const struct join_request *asked)
@@ -371,11 +381,11 @@ static void on_displaced(struct map_change *change)
         return;
     }
     wish->is_under_way = false;
-    wish->nonce = 0; /* It asks again. */
+    wish->nonce = 0; /* The node asks again. */
 }
 
-/* An empty node at a member's address takes its place as soon as it has answered a probe there.
- * False: the member itself answers, or this cluster does not go by probes. */
+/* An empty node at a member's address replaces that member as soon as it has answered a probe
+ * there. Returns false if the member itself answers, or the cluster has no such policy. */
 static bool displace_member(struct pending_join *wish,
                             const struct cluster_node *holder,
                             const struct join_request *asked)
@@ -387,7 +397,7 @@ static bool displace_member(struct pending_join *wish,
         return false;
     }
     if (verdict == DISPLACEMENT_PENDING) {
-        wish->nonce = 0; /* It asks again. */
+        wish->nonce = 0; /* The node asks again. */
         return true;
     }
     if (policy_waiting_text(control)[0] != '\0') {
@@ -418,7 +428,7 @@ static void turn_away_late_guest(struct pending_join *wish)
     wish->nonce = 0;
 }
 
-/* A node that is no member wants to be one. */
+/* Handles the join request of a non-member. */
 static void let_in(struct control *control, const struct join_request *asked)
 {
     struct pending_join *wish = NULL;
@@ -460,7 +470,7 @@ static void let_in(struct control *control, const struct join_request *asked)
     }
     const bool is_early = control->ctx->options.joins_need_users && map->user_count == 0;
     if (old == NULL && (is_early || (invitation == NULL && control->ctx->options.invited_only))) {
-        wish->nonce = 0; /* It goes on asking, and may be let in later. */
+        wish->nonce = 0; /* The node keeps asking, and may be admitted later. */
         return;
     }
     if (old == NULL || old != holder || is_vacant(control, wish, old->id)) {
@@ -468,7 +478,7 @@ static void let_in(struct control *control, const struct join_request *asked)
     }
 }
 
-/* A member has another address or zone. */
+/* Updates the address or zone of a member. */
 static void move_member(struct control *control,
                         const struct cluster_node *member,
                         const struct join_request *asked)
@@ -490,7 +500,7 @@ static bool is_at_its_place(const struct cluster_node *member, const struct clus
            strcmp(member->zone.text, asked->zone.text) == 0;
 }
 
-/* It repeats its wish until it has got this. */
+/* Sends a new member its id and the map. It repeats its join request until it gets them. */
 static void send_invitation(struct control *control, const struct cluster_node *member)
 {
     struct buf *out = links_send_begin(control->links, member->id, PEER_INVITE);
@@ -506,7 +516,7 @@ static void send_invitation(struct control *control, const struct cluster_node *
     links_send_end(control->links, member->id);
 }
 
-/* One that has left the cluster, and was not there to hear it. */
+/* Sends the map to a node that was removed while it was away, so that it learns of that. */
 static void bid_farewell(struct control *control, const struct join_request *asked)
 {
     struct buf map = {0};
@@ -538,8 +548,9 @@ static bool has_left(const struct cluster_map *map, node_id from)
            cluster_node_is_lost(cluster_map_node(map, from));
 }
 
-/* The sender was admitted and removed before its invitation arrived. The map tells it so, and it
- * restarts with a new nonce. Nodes of other clusters get a refusal that an operator acts on. */
+/* Whether the sender was admitted and removed before its invitation arrived. The map tells it so,
+ * and it restarts with a new nonce. Without starts_over, it gets a refusal that an operator acts
+ * on. */
 static bool must_rejoin(const struct node_context *ctx, const struct join_request *asked)
 {
     return ctx->options.starts_over && node_has_version(ctx, CLUSTER_VERSION_5) &&
@@ -558,7 +569,7 @@ void join_handler_receive(struct control *control,
         header->cluster_version >= CLUSTER_VERSION_5) {
         joining_refer(control, cluster_id, &asked.node.peer);
     }
-    /* Whoever wants to be let in belongs to no cluster yet, and has no number. */
+    /* A node that asks to join belongs to no cluster yet, and has no id. */
     const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(control->ctx)
                                              : cluster_id == 0 && from == NODE_NONE;
     if (r->failed || !control->ctx->booted || !is_in_place) {

@@ -14,20 +14,21 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-/* Wishes under way or refused a moment ago; others have to wait. */
+/* Most join requests that are in progress or recently refused; further ones must wait. */
 #define JOIN_HANDLER_WISHES_MAX 8
-/* A refusal is repeated so long. */
+/* A refusal is repeated for this long, without a new proposal. */
 #define JOIN_HANDLER_REFUSAL_MS 3000
-/* Likewise, where it would have been heard at least every node_options.watch_ms. */
+/* With node_options.watch_ms, a member that was heard within this time counts as alive. */
 #define JOIN_HANDLER_WATCHED_MS 1000
-/* So long is waited for a sign of life of one that was asked for it. */
+/* How long to wait for a member's answer to a probe. */
 #define JOIN_HANDLER_PROBE_MS UINT64_C(1000)
-/* A change that waits for a group 0 that is being rebuilt is given up, and asked for again. */
+/* A DISPLACE command times out after this long, as while group 0 is being rebuilt. The node then
+ * asks again. */
 #define JOIN_HANDLER_DISPLACE_MS 1000
 
 struct join_handler;
 
-/* PEER_JOIN, from whomever. */
+/* Handles a PEER_JOIN from any sender. */
 void join_handler_receive(struct control *control,
                           node_id from,
                           uint64_t cluster_id,
@@ -36,7 +37,7 @@ void join_handler_receive(struct control *control,
 void join_handler_init(struct control *control);
 void join_handler_tick(struct control *control);
 uint64_t join_handler_deadline(const struct control *control);
-/* What is under way goes on without this node; invitations are answered. */
+/* Fails pending invitations, and stops waiting for proposed changes, which may still be applied. */
 void join_handler_stop(struct control *control);
 
 #endif

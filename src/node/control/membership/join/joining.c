@@ -21,24 +21,26 @@
 
 #include <stdio.h>
 
-/* So many addresses of the options are tried at a time; nonmembers are few. */
+/* Most addresses from the options that are tried at a time, because there are few links for
+ * nonmembers. */
 #define LISTED_KNOCKS_MAX 4
 /* Limits the traffic if the stored removals of several nodes name each other. */
 #define REFER_EVERY_MS 200
 
-/* ---- who asks ---- */
+/* ---- the join request ---- */
 
 static void own_join_request(const struct node_context *ctx, struct join_request *out_wish)
 {
-    /* Who comes with an empty directory to an address that the map knows takes that member's place,
-     * if nobody answers there any more: whether it was told to join or to form a cluster. */
+    /* With `lost_disk`, an empty directory at an address that the map knows replaces that member,
+     * if it no longer answers. That holds whether the node was told to join or to found a
+     * cluster. */
     *out_wish = (struct join_request){.is_member = ctx->booted,
                                       .lost_disk = ctx->options.rejoin && !ctx->booted};
     out_wish->node.nonce = ctx->identity.nonce;
     out_wish->node.first_cell = ctx->options.first_cell;
     const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(ctx->options.self));
     const int zone_err = cluster_name_set(&out_wish->node.zone, bytes_of_text(ctx->options.zone));
-    Q_CHECK(err == Q_OK && zone_err == Q_OK); /* node_start has looked at them. */
+    Q_CHECK(err == Q_OK && zone_err == Q_OK); /* node_start has validated both. */
     const struct cluster_node *self =
         ctx->booted ? cluster_map_node(ctx->view.map, ctx->self) : NULL;
     if (self != NULL && ctx->options.zone[0] == '\0') {
@@ -46,7 +48,7 @@ static void own_join_request(const struct node_context *ctx, struct join_request
     }
 }
 
-/* The body of a JOIN; returns its size. */
+/* Writes the body of a PEER_JOIN, and returns its size. */
 static size_t write_join_request(const struct join_request *wish, uint8_t body[JOIN_SIZE_MAX])
 {
     struct writer w = writer_of(body, JOIN_SIZE_MAX);
@@ -68,7 +70,7 @@ static void send_join_request(struct control *control,
     nonmembers_send(control->links, to, PEER_JOIN, bytes_of(body, write_join_request(&wish, body)));
 }
 
-/* ---- without a number ---- */
+/* ---- before the node has an id ---- */
 
 static void begin_asking(struct control *control)
 {
@@ -159,7 +161,8 @@ static void ask_contact(struct control *control)
     if (control->ctx->now_ms < joining->ask_at_ms) {
         return;
     }
-    /* A late founder only waits for one change of the map, and its shard may wait for it. */
+    /* A founder that is late asks more often: it needs only one map change, and a shard may be
+     * waiting for it. */
     const bool may_be_late = joining->has_lost_disk && control->ctx->options.boots_by_majority;
     joining->ask_at_ms =
         control->ctx->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
@@ -203,7 +206,7 @@ void joining_text(const struct control *control, char *out, size_t size)
         return;
     }
     write_state(control, out, size);
-    /* A rebuild has advice of its own, and needs no offline recovery. */
+    /* A rebuild of the map has its own advice, and needs no offline recovery. */
     if (control->membership->has_boot && boot_knows_existing(&control->membership->boot) &&
         strstr(out, MAP_REBUILD_WAITS) == NULL) {
         const size_t used = strlen(out);
@@ -317,7 +320,7 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
     if (control->ctx->booted) {
         const bool is_peer = peers_id_at(control->links, &member) != NODE_NONE;
         if (is_peer && alias.text[0] != '\0') {
-            send_join_request(control, &member, &alias); /* It is a member already. */
+            send_join_request(control, &member, &alias); /* This node is already a member. */
         } else if (!is_peer && (cluster_id == 0 || cluster_id == node_cluster_id(control->ctx))) {
             joining_ask_as_member(control, &member);
         }
@@ -336,7 +339,7 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
         !(control->ctx->options.await_invite || joining->has_lost_disk)) {
         return;
     }
-    joining->contacts.addresses[0] = member; /* Whoever asked last: an operator tries again. */
+    joining->contacts.addresses[0] = member; /* The latest inviter wins: an operator may retry. */
     joining->contacts.count = 1;
     joining->alias = alias;
     joining->ask_at_ms = control->ctx->now_ms;
@@ -349,8 +352,8 @@ bool node_is_outside(const struct control *control)
 
 /* ---- invited ---- */
 
-/* The map that came, if it is one, of that cluster, and knows this directory by that number. NULL
- * when not; the caller frees it. */
+/* Decodes the invitation's map, which the caller frees. Returns NULL unless it is valid, belongs to
+ * `cluster_id`, and lists this directory under the invited id. */
 static struct cluster_map *read_map(const struct node_context *ctx,
                                     uint64_t cluster_id,
                                     const struct join_invitation *invitation)
@@ -366,7 +369,8 @@ static struct cluster_map *read_map(const struct node_context *ctx,
     return map;
 }
 
-/* The map first: an identity without a map would be of a cluster that nobody can find. */
+/* The map is stored first, because an identity without a map would name a cluster that the node
+ * cannot find. */
 static int store_membership(struct node_context *ctx)
 {
     const int err = view_store(&ctx->view, ctx->files);
@@ -375,13 +379,13 @@ static int store_membership(struct node_context *ctx)
 
 static void adopt_map(struct control *control, node_id id, const struct cluster_map *map)
 {
-    /* What waits here waits with groups that were a guess. */
+    /* Waiting requests were routed to guessed groups. */
     groups_forget_guess(control);
     view_replace(&control->ctx->view, map);
     control->ctx->self = id;
     control->ctx->identity.self = id;
     control->ctx->identity.cluster_id = map->cluster_id;
-    control->membership->has_boot = false; /* It takes part by the map alone. */
+    control->membership->has_boot = false; /* The bootstrap protocol is no longer needed. */
     const int err = store_membership(control->ctx);
     if (err != Q_OK) {
         node_fail(control->ctx, err, "storing the invitation into the cluster failed");
@@ -414,7 +418,7 @@ void joining_invited(struct control *control, uint64_t cluster_id, struct reader
     }
 }
 
-/* ---- a member ---- */
+/* ---- as a member ---- */
 
 static const struct cluster_node *own_entry(const struct node_context *ctx)
 {
@@ -427,7 +431,7 @@ static void on_report_done(struct map_change *change)
     joining->is_reporting = false;
 }
 
-/* Says that this node is ready to be given replicas. */
+/* Reports to group 0 that this node is ready to be given replicas. */
 static void report_ready(struct control *control)
 {
     struct joining *joining = &control->membership->joining;
@@ -455,7 +459,7 @@ static bool is_silent(const struct node_context *ctx, const struct peer *peer)
     return ctx->now_ms - heard_at_ms >= JOIN_SILENCE_MS;
 }
 
-/* The map says something else of this node than it was started with. */
+/* Whether the map's address or zone for this node differs from its options. */
 static bool is_misplaced(const struct node_context *ctx)
 {
     const struct cluster_node *self = own_entry(ctx);
@@ -464,8 +468,9 @@ static bool is_misplaced(const struct node_context *ctx)
                             (has_zone && strcmp(self->zone.text, ctx->options.zone) != 0));
 }
 
-/* A member that is connected and says nothing may know that this node has left. Not only when all
- * are silent: several that left at once go on hearing each other. */
+/* Chooses the next peer to send a PEER_JOIN, round-robin. A connected but silent member may know
+ * that this node has left. Any such peer is asked, even if others are heard: several nodes that
+ * left together keep hearing each other. */
 static node_id next_to_contact(const struct control *control)
 {
     const bool tells_all = is_misplaced(control->ctx);
@@ -484,7 +489,8 @@ static node_id next_to_contact(const struct control *control)
     return first;
 }
 
-/* The others may have moved too. Then only --cluster or --join says where they are. */
+/* If this node has moved, the others may have moved too. Then only --cluster or --join says where
+ * they are. */
 static void contact_listed(struct control *control)
 {
     const struct node_options *options = &control->ctx->options;
@@ -530,7 +536,7 @@ static void contact_members(struct control *control)
     links_send_end(control->links, to);
     const struct peer *peer = links_peer(control->links, to);
     if (control->ctx->options.starts_over && is_silent(control->ctx, peer)) {
-        /* The peer may have rejoined under a new number, and then drops frames for its old one. */
+        /* The peer may have rejoined under a new id, and then drops frames for its old one. */
         send_join_request(control, &peer->address, NULL);
     }
 }

@@ -7,10 +7,12 @@
  *
  * A member sends the same message when the map has the wrong address or zone for it. It also sends
  * it to connected peers that have been silent for JOIN_SILENCE_MS: if it was removed while it was
- * away, they say so, and it stops. A peer that has been removed too refers it to a later member.
+ * away, they say so, and it stops. A peer that was itself removed refers it to a member that it
+ * knows.
  *
- * A node that has moved also tells the addresses of its options, where the others may be now.
- * Whoever hears it dials it at once (peers_redirect), so that a majority can change the map.
+ * A node that has moved also sends the message to the addresses in its options, where the others
+ * may be now. A member that receives it dials the new address at once (peers_redirect), so that a
+ * majority can change the map.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_JOIN_JOINING_H
 #define Q_NODE_CONTROL_MEMBERSHIP_JOIN_JOINING_H
@@ -21,14 +23,15 @@
 
 #define JOIN_ASK_EVERY_MS 500
 #define JOIN_SILENCE_MS   3000
-/* An answer is shown so long after it came last. */
+/* An answer is shown for this long after it last arrived. */
 #define JOIN_ANSWER_KEEP_MS   5000
 #define JOIN_REFERRAL_KEEP_MS 3000
 
-/* Of a node without a cluster that was told to join one. Q_OK; Q_EINVAL with a text. */
+/* For a node without a cluster that was told to join one. Returns Q_OK, or Q_EINVAL with a
+ * message. */
 int joining_start(struct control *control, char *error, size_t error_size);
-/* Of a node that was to form a cluster: that member knows its address by another data directory.
- * Where it is allowed to (node_options.rejoin) it joins as a new node. */
+/* For a node that was started to found a cluster: `member` knows its address by another data
+ * directory. If node_options.rejoin allows, it joins as a new node. */
 void joining_lost_disk(struct control *control, const struct cluster_address *member);
 /* If the node wants to join, it asks that member once, besides its contacts. */
 void joining_ask_member(struct control *control, const struct cluster_address *member);
@@ -39,15 +42,16 @@ void joining_cancel(struct control *control);
 void joining_tick(struct control *control);
 uint64_t joining_deadline(const struct control *control);
 void joining_stop(struct control *control);
-/* A message that is about joining, from whomever. */
+/* Handle the messages about joining, from any sender. */
 void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
 void joining_answered(struct control *control, struct reader *r);
 /* `cluster_id` is the sender's. With 0, the message is a referral and not an invitation. */
 void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r);
 /* This node has started again empty after its removal from that cluster. */
 bool joining_was_removed_from(const struct control *control, uint64_t cluster_id);
-/* A node at `asker` takes this one for a member of `cluster_id`. If this node was removed from that
- * cluster, it names one member of its stored removal in a PEER_WHO. */
+/* Call when the node at `asker` takes this node for a member of `cluster_id`. If this node was
+ * removed from that cluster, it replies with a PEER_WHO that names a member from its stored
+ * removal. */
 void joining_refer(struct control *control,
                    uint64_t cluster_id,
                    const struct cluster_address *asker);
@@ -62,9 +66,9 @@ const struct cluster_address *joining_referral(const struct control *control);
 bool joining_is_former_member(const struct control *control,
                               uint64_t nonce,
                               const struct cluster_address *sender);
-/* What it waits for, terminated; empty when it is not joining. */
+/* Writes what the node is waiting for, as a terminated string; empty when it is not joining. */
 void joining_text(const struct control *control, char *out, size_t size);
-/* A cluster has formed that does not know this directory, and has not let it in so far. */
+/* Whether a cluster exists that does not know this directory, and has not admitted it yet. */
 bool node_is_outside(const struct control *control);
 
 #endif
