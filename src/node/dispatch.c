@@ -47,7 +47,7 @@
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/request/requests.h"
 
-/* Takes note of the sender's incarnation. False: the message is from an earlier one. */
+/* Records the sender's incarnation. Returns false if the message is from an earlier incarnation. */
 static bool note_incarnation(struct node *node, node_id from, const struct peer_header *header)
 {
     struct peer *peer = links_peer(node->links, from);
@@ -179,8 +179,8 @@ static void receive_by_type(struct node *node,
     case PEER_SET_ASIDE:
     case PEER_PROBE:
     case PEER_PROBE_ANSWER:
-    case PEER_WHO: return;     /* receive_from_anybody. */
-    case PEER_VERSION: return; /* upgrade_admits. */
+    case PEER_WHO: return;     /* Handled by receive_from_anybody. */
+    case PEER_VERSION: return; /* Handled by upgrade_admits. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node->groups, from, header->type, r); return;
     case PEER_RESUME: rollback_driver_receive_question(node->groups, from, header, r); return;
@@ -190,7 +190,7 @@ static void receive_by_type(struct node *node,
     case PEER_FORWARD_CHECK: forward_check_receive(node->router, from, header, r); return;
     case PEER_PIECE: large_replies_receive(node->router, from, header->via, r); return;
     case PEER_OUTCOMES: outcome_lookup_receive(node->router, from, header, r); return;
-    case PEER_RELAY: return; /* receive_relayed. */
+    case PEER_RELAY: return; /* Handled by receive_relayed. */
     case PEER_BROADCAST: broadcasts_receive(node->links, from, header, r); return;
     case PEER_BROADCAST_ACK: broadcasts_acknowledged(node->links, from, header, r); return;
     case PEER_WAIT:
@@ -246,8 +246,9 @@ static void receive_relayed(struct node *node, node_id relay, struct reader *r)
     }
 }
 
-/* Handles the messages that non-members may send. Their bodies identify the sender, because its id
- * and incarnation mean nothing here. Returns false for any other message. */
+/* Handles the messages that non-members may send. Their bodies identify the sender, because a
+ * non-member's id and incarnation mean nothing in this cluster. Returns false for any other
+ * message. */
 static bool receive_from_anybody(struct node *node,
                                  node_id from,
                                  uint64_t cluster_id,

@@ -1,7 +1,8 @@
-/* The world as a node sees it. The server supplies one, the simulator another.
+/* The node's interface to the outside world: clocks, peers, files and the storage engine. The
+ * server supplies one implementation, the simulator another.
  *
- * Whatever is not behind this table is not tested under faults, so the table stays small. All calls
- * come from the node's own thread, and return at once.
+ * The simulator cannot inject faults into the code that implements this interface, so the interface
+ * stays small. All calls come from the node's own thread, and return at once.
  */
 #ifndef Q_NODE_ENV_H
 #define Q_NODE_ENV_H
@@ -17,22 +18,22 @@ struct wal_scan;
 
 /* A block to be read into the engine's cache, or a slice of a bulk scan. The node owns it. */
 struct fetch {
-    struct list link; /* For the fetcher, from `start` to router_fetched. */
+    struct list link; /* For the fetcher's use, from `start` until router_fetched. */
     struct engine_miss miss;
-    size_t ahead;    /* Bytes of the following rows that are wanted too. */
+    size_t ahead;    /* Bytes of the rows after `miss` to read ahead. */
     bool has_failed; /* Set by the fetcher. */
-    /* Of a slice (node/background/bulk_scan.h); else NULL. The fetcher calls it instead of reading
-     * `miss`. */
+    /* Set only for a slice of a bulk scan (node/background/bulk_scan.h). The fetcher then calls
+     * `run` instead of reading `miss`. */
     void (*run)(struct fetch *fetch);
-    bool is_early; /* The slice could not wait for the pacer. */
+    bool is_early; /* The slice began before the pacer (rate limiter) allowed it. */
     bool may_rest; /* The slice should leave its core to other threads, half of the time. */
-    /* Set by the fetcher. */
-    void (*rest)(struct fetch *fetch); /* `run` calls it often, and may sleep there. May be NULL. */
+    /* The fetcher sets the remaining fields. */
+    void (*rest)(struct fetch *fetch); /* Called often by `run`; may sleep. May be NULL. */
     uint64_t rested_us;
     bool is_running;
     uint64_t cpu_us;
-    uint64_t disk_us;    /* The time for which it waited for the disk. */
-    uint64_t file_bytes; /* Read from data files. */
+    uint64_t disk_us;    /* Time spent waiting for the disk. */
+    uint64_t file_bytes; /* Bytes read from data files. */
 };
 
 /* Reads the disk away from the node's thread (node/router/read/async_read.h). */
@@ -40,14 +41,14 @@ struct fetcher {
     void *context;
     /* Whether the disk is slow enough that reads should be tried without I/O first. */
     bool (*is_slow)(void *context);
-    /* Between these two, reads of the engine may fail with Q_EAGAIN instead of waiting for the
-     * disk; iterators do not outlive them. True when one has: `out_miss` is borrowed until the next
-     * try. */
+    /* Between begin_try and end_try, engine reads may fail with Q_EAGAIN instead of waiting for the
+     * disk; iterators must be freed before end_try. end_try returns true if a read failed that way:
+     * `out_miss` is then borrowed until the next try. */
     void (*begin_try)(void *context);
     bool (*end_try)(void *context, struct engine_miss *out_miss);
     /* Starts the fetch, and calls router_fetched when it has ended. */
     void (*start)(void *context, struct fetch *fetch);
-    /* Takes a started slice back, without router_fetched. Waits for `run` if that has begun. */
+    /* Cancels a started slice, without calling router_fetched. Waits for `run` if it has begun. */
     void (*cancel)(void *context, struct fetch *fetch);
 };
 
@@ -70,16 +71,18 @@ struct env {
      * peer cannot take it now (not connected, queue full): the message is lost, as in any network.
      */
     struct buf *(*peer_begin)(void *context, node_id to);
-    /* As peer_begin, on a connection of its own (node/links/channels.h). May be NULL. */
+    /* Like peer_begin, on the separate control connection (node/links/channels.h). May be NULL. */
     struct buf *(*peer_begin_control)(void *context, node_id to);
     void (*peer_end)(void *context, node_id to);
-    /* wal_job_begin succeeded: have the job written and synced, then call node_log_done. */
+    /* Called after wal_job_begin has succeeded. The host writes and syncs the log job, then calls
+     * node_log_done. */
     void (*log_start)(void *context);
-    /* Have wal_scan_run called, then log_sender_read_done. One read runs at a time. May be NULL:
-     * then no log is retained, and a follower that lacks more than is in memory gets a snapshot. */
+    /* Asks the host to call wal_scan_run, and then log_sender_read_done. One read runs at a time.
+     * May be NULL: then no log is retained, and a follower that needs entries no longer in memory
+     * gets a snapshot. */
     void (*log_read_start)(void *context, struct wal_scan *scan);
-    /* Messages and a job that would wait for the end of the turn leave now. It may call
-     * node_peer_changed. */
+    /* Sends the queued messages and starts the log job now, instead of at the end of the turn. May
+     * call node_peer_changed. */
     void (*flush)(void *context);
 };
 

@@ -1,3 +1,5 @@
+/* Forwards each event of a node's lower parts (links, groups) to the higher parts that handle
+ * it. */
 #include "node/events.h"
 
 #include "node/context/context.h"

@@ -11,7 +11,8 @@
 #include "node/router/read/async_read.h"
 #include "node/router/request/requests.h"
 
-/* After a wait of this length, requests are given more time. */
+/* Once requests have waited this long for memory, the node announces a stall, which extends request
+ * deadlines. */
 #define BUSY_MS 100
 
 void node_memory_turn(struct node *node)
@@ -26,7 +27,8 @@ void node_memory_turn(struct node *node)
         bulk_scans_memory(ctx->scans) + memory_of_snapshots(node->groups);
     ledger->accounts[LEDGER_BULK].is_draining = backup_snapshots_follow_ledger(node->control);
     ledger->accounts[LEDGER_LOG].used = ctx->log_memory;
-    /* The log is cut before a tick, so it shrinks one tick after the flush or the compaction. */
+    /* The log is truncated before a ledger tick, so it shrinks one tick after the flush or the
+     * compaction. */
     ledger->accounts[LEDGER_LOG].is_draining = ledger->accounts[LEDGER_WRITE_CACHE].is_draining ||
                                                ledger->accounts[LEDGER_COMPACTION].is_draining;
     ledger->accounts[LEDGER_REQUESTS].used =

@@ -67,7 +67,7 @@ void node_free(struct node *node)
     leaderless_shards_stop(node->leaderless);
 
     control_free(node->control);
-    links_free(node->links); /* Peers are in lists of the parts that follow. */
+    links_free(node->links); /* First: peers are linked into lists of the parts freed below. */
     leaderless_shards_free(node->leaderless);
     router_free(node->router);
     groups_free(node->groups);

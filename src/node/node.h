@@ -38,9 +38,9 @@ struct node {
     struct control *control;
 };
 
-/* Opens the log, recovers, and starts as follower. `env` stays the caller's and is used until
- * node_free. On failure `error` says what and what to do. Q_OK, Q_ECORRUPT, Q_EIO, Q_ENOSPC,
- * Q_EINVAL (wrong cluster). */
+/* Opens and replays the log, and starts the replicas as followers. `env` is borrowed until
+ * node_free. On failure `error` has the cause and the remedy. Returns Q_OK, Q_ECORRUPT, Q_EIO,
+ * Q_ENOSPC or Q_EINVAL (wrong cluster). */
 int node_start(const struct node_options *options,
                const struct env *env,
                struct node **out_node,

@@ -55,7 +55,8 @@ void node_load(const struct node *node, struct node_load *out_load)
     }
 }
 
-/* The group of the first shard of keyspace 0. A rebuild of the map may change it. */
+/* Returns the group of the first shard of keyspace 0. A rebuild of the cluster map may change
+ * it. */
 static group_id first_group(const struct node_context *ctx)
 {
     const struct cluster_map *map = ctx->view.map;

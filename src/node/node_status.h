@@ -1,4 +1,4 @@
-/* What can be seen of a node from outside: for status pages, metrics and the simulator. */
+/* Read-only reports of a node's state, for status pages, metrics and the simulator. */
 #ifndef Q_NODE_NODE_STATUS_H
 #define Q_NODE_NODE_STATUS_H
 
@@ -15,13 +15,14 @@ struct node_peer_status {
     node_id id;
     char address[NODE_ADDRESS_SIZE_MAX];
     bool connected;
-    bool heard;             /* Within the last election timeout. */
-    bool is_learner;        /* Has a replica of the first group, without a vote. */
+    bool heard;             /* Heard from within the last election timeout. */
+    bool is_learner;        /* Is a non-voting member of the first shard's Raft group. */
     raft_index match_index; /* Known only at the leader. */
     raft_index next_index;  /* Known only at the leader. */
 };
 
-/* What the node knows of the time of day (node/links/cluster_clock.h). */
+/* The state of cluster time, the time of day that the nodes agree on
+ * (node/links/cluster_clock.h). */
 struct node_clock_status {
     uint64_t now_ms;             /* Cluster time. */
     uint32_t sample_count;       /* Clocks sampled; 0 before cluster version 2. */
@@ -29,13 +30,13 @@ struct node_clock_status {
     bool is_confirmed;           /* A majority of all processes agrees with cluster time. */
     bool has_leaderless;         /* The next two fields are valid. */
     int64_t leaderless_ahead_ms; /* Time of the leaderless shards minus cluster time. */
-    uint64_t leaderless_lead_ms; /* How far leaderless versions are ahead of that time. */
+    uint64_t leaderless_lead_ms; /* Lead of leaderless timestamps over those shards' time. */
 };
 void node_clock_status(const struct node *node, struct node_clock_status *out_status);
 
 struct node_status {
     node_id self;
-    bool booted; /* Knows its cluster. */
+    bool booted; /* The node knows its cluster. */
     uint64_t cluster_id;
     node_id leader;
     enum raft_role role;
@@ -45,21 +46,21 @@ struct node_status {
     raft_index last_index;
     raft_index first_index;
     hlc_time shard_time;
-    size_t waiting;        /* Requests in flight here. */
-    uint64_t forwarded;    /* Requests sent on to the leader since start. */
-    uint64_t elections;    /* Role changes to candidate since start. */
-    uint64_t expired_keys; /* Removed by its Raft replicas since start, because they had expired. */
-    uint64_t stored_keys;  /* In the Raft replicas that keep a key count. */
-    uint64_t messages_dropped; /* Of pub/sub: not passed to a peer that did not answer. */
+    size_t waiting;            /* Requests in flight here. */
+    uint64_t forwarded;        /* Requests forwarded to a leader since start. */
+    uint64_t elections;        /* Role changes to candidate since start. */
+    uint64_t expired_keys;     /* Expired keys removed by local Raft replicas since start. */
+    uint64_t stored_keys;      /* Keys in the local Raft replicas that keep a key count. */
+    uint64_t messages_dropped; /* Pub/sub messages dropped because a peer did not answer. */
     /* Reads confirmed as leader since start, by method. */
     uint64_t lease_reads;
     uint64_t read_index_reads;
     size_t checksums_pending; /* Checksum steps that are running or queued. */
-    /* Since start, of all groups that it led (docs/internals/checksums.md): */
+    /* Totals since start, over all groups that this node led (docs/internals/checksums.md): */
     uint64_t checksums;            /* Checksum entries proposed. */
     uint64_t divergences;          /* Replicas found to differ from a majority. */
     uint64_t splits;               /* Checksum mismatches without a majority. */
-    uint64_t fences;               /* How often a replica of this node was fenced since start. */
+    uint64_t fences;               /* Quarantines of diverged local replicas since start. */
     uint64_t key_count_mismatches; /* Copies that failed for their number of keys. */
     struct node_clock_status clock;
     struct wal_stats wal;
@@ -73,17 +74,17 @@ void node_status(const struct node *node, struct node_status *out_status);
 struct node_load {
     size_t requests;
     size_t request_bytes;
-    size_t gated_messages; /* Messages of Raft that wait for a save. */
+    size_t gated_messages; /* Raft messages that wait for a log sync. */
     size_t gated_bytes;
-    size_t payloads;    /* Of log entries. */
+    size_t payloads;    /* Payloads of log entries in memory. */
     bool is_installing; /* A snapshot is being installed. */
     uint64_t id_rows;
     uint64_t id_bytes;
     uint64_t expiring_keys;
 };
 void node_load(const struct node *node, struct node_load *out_load);
-/* The node's clock for the expiry of a group's keys, in ms since 1970: what its next entry would be
- * stamped, were it leader. 0 when it has no replica of it. */
+/* Returns the time by which the group's keys expire, in ms since 1970: the timestamp that this node
+ * would give the next entry as leader. Returns 0 if the node has no replica of the group. */
 uint64_t node_clock_ms(const struct node *node, group_id group);
 
 #endif

@@ -1,7 +1,8 @@
-/* The parts of a node, from the lowest up (docs/internals/node.md).
+/* Declares the parts that a node consists of, from the lowest up (docs/internals/node.md).
  *
  * Each part owns its state and has pointers only to the parts below it. A function takes the part
- * that it works on, or the context alone if it needs no more. */
+ * that it works on, or the context alone if it needs no more.
+ */
 #ifndef Q_NODE_PARTS_H
 #define Q_NODE_PARTS_H
 
@@ -11,7 +12,7 @@ struct groups;            /* Raft shards. */
 struct router;            /* Requests, from admission to reply. */
 struct leaderless_shards; /* Leaderless shards. */
 struct control;           /* The cluster map, membership, rebalancing, backup and recovery. */
-struct node;              /* All of them (node/node.h). */
+struct node;              /* Holds all of the parts (node/node.h). */
 
 struct peer;
 

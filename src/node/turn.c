@@ -1,4 +1,4 @@
-/* One turn of the node's loop, and when the next one is due. */
+/* Runs one turn (event loop iteration) of a node, and computes when the next one is due. */
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/log.h"
@@ -61,7 +61,7 @@
 #include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/scripting.h"
 
-/* The map has just been stored: the groups can start, from an empty log. */
+/* Starts the groups from an empty log, once the first cluster map has been stored. */
 static void start_groups(struct node *node)
 {
     struct startup *recovery = startup_empty();
@@ -80,7 +80,7 @@ static void start_groups(struct node *node)
 /* Periodic work, in the order in which it runs. Each row has a part, its function that does the
  * work, and its function that says when the work is next due. */
 
-/* These run with or without a cluster, first in a turn. */
+/* Tasks that run first in a turn, with or without a cluster. */
 #define MEMBERSHIP_TASKS(X)                                                                        \
     X(control, boot_driver_tick, boot_driver_deadline)                                             \
     X(control, set_aside_tick, set_aside_deadline)                                                 \
@@ -89,7 +89,7 @@ static void start_groups(struct node *node)
     X(control, join_handler_tick, join_handler_deadline)                                           \
     X(links, nonmembers_tick, nonmembers_deadline)
 
-/* These run once the node has its cluster. */
+/* Tasks that run once the node knows its cluster. */
 #define MEMBER_TASKS(X)                                                                            \
     X(links, cluster_clock_tick, cluster_clock_deadline)                                           \
     X(groups, rollback_driver_tick, rollback_driver_deadline)                                      \
@@ -127,7 +127,7 @@ static void start_groups(struct node *node)
     X(leaderless, hints_turn, hints_deadline)                                                      \
     X(links, broadcasts_turn, broadcasts_deadline)
 
-/* Requests may wait for a cluster, so these always run. */
+/* Tasks that always run, because requests may be waiting for a cluster to form. */
 #define REQUEST_TASKS(X)                                                                           \
     X(router, map_change_turn, map_change_deadline)                                                \
     X(control, policy_turn, policy_deadline)                                                       \
@@ -140,7 +140,8 @@ static void start_groups(struct node *node)
 #define RUN(part, work, deadline)           work(node->part);
 #define NOTE_DEADLINE(part, work, deadline) at_ms = min_u64(at_ms, deadline(node->part));
 
-/* A job takes the result of one slice and has the next one started within the same turn. */
+/* Bulk scans finish before the tasks and start after them, so that a background job can take the
+ * result of one slice and start the next within one turn. */
 static void run_member_tasks(struct node *node)
 {
     bulk_scans_finish(node->ctx->scans);
@@ -180,7 +181,8 @@ static void give_head_start(struct node *node)
     }
 }
 
-/* When a leader next has an entry of its own to propose. */
+/* Returns when a leader next has an internal entry to propose: a time tick or a layout migration
+ * step. */
 static uint64_t proposal_deadline(struct router *router, struct replica *replica)
 {
     const uint64_t expiring_ms = time_tick_deadline(router, replica);
@@ -188,8 +190,8 @@ static uint64_t proposal_deadline(struct router *router, struct replica *replica
     return min_u64(expiring_ms, maintenance_ms);
 }
 
-/* Whether a replica is touched. Once all have had their turn, the entries that they proposed
- * meanwhile may be due, which touches their leaders again. */
+/* Returns whether any replica is "touched", that is, queued because it has work. When the queue is
+ * empty, batched appends that are due are released, which queues their leaders again. */
 static bool find_work(struct node *node)
 {
     if (!schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
@@ -204,7 +206,7 @@ static void collect_output(struct node *node)
 {
     bool in_time = true;
     while (schedule_has_work(node->groups) && epoch_fence_holds_raft(node->control)) {
-        (void)schedule_take(node->groups); /* All are touched again when the hold ends. */
+        (void)schedule_take(node->groups); /* All replicas are touched again when Raft resumes. */
     }
     while (in_time && node->ctx->failure == Q_OK && find_work(node)) {
         struct replica *replica = schedule_take(node->groups);

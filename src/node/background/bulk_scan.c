@@ -8,11 +8,12 @@
 
 /* Bounds the threads and the memory of slices, and the results that one turn handles. */
 #define RUNNING_MAX 4
-/* What a slice reserves from the memory ledger, for its rows and their encoding. */
+/* Bytes that a slice reserves from the memory ledger, for its rows and their encoding. */
 #define SLICE_MEMORY ((uint64_t)1024 * 1024)
 /* Bounds the calls of `begin` in one turn. */
 #define BEGINS_MAX 8
-/* Rows that compress well or are left out still count by this part, for their CPU time. */
+/* A slice is charged at least 1/READ_SIZE_PART of the bytes that it read, because rows that
+ * compress well or are skipped still cost CPU time. */
 #define READ_SIZE_PART 4
 
 enum slice_state { SLICE_IDLE, SLICE_QUEUED, SLICE_READING, SLICE_READ };
@@ -28,7 +29,7 @@ struct bulk_scan {
     enum slice_state state;
     bool is_pinned;
     uint64_t reserved;
-    /* Of the present slice. */
+    /* The remaining fields describe the current slice. */
     uint64_t begins_by_ms;
     size_t size_max;
     size_t output_size; /* SIZE_MAX = it was not set. */
@@ -59,8 +60,9 @@ static void make_idle(struct bulk_scan *scan)
     }
 }
 
-/* One slice may always run, so that every job ends. What jobs keep between slices does not count,
- * because a sort takes the whole limit, and clients wait for some of the other slices. */
+/* One slice may always run, so that every job ends. Memory that jobs keep between slices does not
+ * count: a job that sorts can take the whole limit, and clients wait for the slices of some other
+ * jobs. */
 static bool has_room(const struct bulk_scans *scans)
 {
     return scans->running_count == 0 ||
@@ -120,8 +122,9 @@ static void begin_slice(struct bulk_scans *scans, struct bulk_scan *scan)
     }
 }
 
-/* An early slice is free of the shares that all jobs have in common. Otherwise a steady series of
- * such slices could keep the other jobs waiting for ever. */
+/* An early slice (one that could not wait for the pacer) is not charged to the CPU and disk shares
+ * that all jobs have in common. Otherwise a steady series of such slices could keep the other jobs
+ * waiting for ever. */
 static void charge_slice(struct bulk_scan *scan)
 {
     const uint64_t read_size = scan->view.read_size;

@@ -7,44 +7,47 @@
 #include "node/context/context.h"
 
 #define SLICE_SIZE_MIN ((uint64_t)128 * 1024)
-/* A job that has fallen behind its rate makes up for at most so many bytes. */
+/* A job that has fallen behind its rate makes up for at most this many bytes. */
 #define CREDIT_SIZE_MAX ((uint64_t)512 * 1024)
 
 /* The share of one core for all slices together, until BUSY_MS after a request or a sync. */
 #define BUSY_CPU_PERCENT 50
 #define BUSY_MS          100
-/* Bounds the rest after a stall of the disk, or a long freeze. */
+/* Bounds the rest after a disk stall, or after a reshard has frozen keys for long. */
 #define REST_US_MAX ((uint64_t)2000 * 1000)
 
 /* A node counts as serving clients for this long after a request. */
 #define CLIENTS_MS 250
-/* The share of the event loop for incoming pages meanwhile. */
+/* The share of the event loop for applying the pages of a state transfer while the node serves
+ * clients. */
 #define INTAKE_CPU_PERCENT 33
-/* The smallest steps of a reshard are at least the first time apart, and at most the second. A low
- * pace lengthens the second, as if a step took the third. Larger steps take longer in proportion.
- * The second leaves time for the flushes and compactions that the steps cause. */
+/* The smallest steps of a reshard are between STEP_GAP_MS_MIN and STEP_GAP_MS_MAX apart. A low
+ * `reshard-pace` raises the maximum, assuming that a step takes STEP_CPU_MS. For larger steps the
+ * maximum grows in proportion. The maximum leaves time for the flushes and compactions that the
+ * steps cause. */
 #define STEP_GAP_MS_MIN 2
 #define STEP_GAP_MS_MAX 20
 #define STEP_CPU_MS     2
-/* A step after a longer time is not late, but the first of a reshard. */
+/* A step that is later than this counts as the first of a new reshard, not as late. */
 #define LATE_MS_MAX 2000
-/* Clients alone can keep compactions behind, so rest and work alternate while that lasts. */
+/* Client writes alone can keep compactions behind, so a reshard alternates between rest and work
+ * while they are. */
 #define BEHIND_REST_MS 10000
 #define BEHIND_WORK_MS 2000
 #define BEHIND_LOOK_MS 40
 
 struct reshard_account {
     uint64_t rests_until_ms;
-    uint64_t thawed_until_ms; /* The end of a rest after a freeze, or for compactions. */
+    uint64_t thawed_until_ms; /* End of the rest after frozen keys, or for compactions. */
     uint64_t cpu_free_at_us;
-    uint64_t charged_cpu_ms; /* The value of reshard_cpu_ms that this includes. */
+    uint64_t charged_cpu_ms; /* reshard_cpu_ms when cpu_free_at_us was last updated. */
     uint64_t slices_cpu_us;
     uint64_t step_count;
     uint64_t step_ms; /* When the last step began. */
     unsigned step_halvings;
     uint64_t served_total;
     uint64_t clients_until_ms;
-    uint64_t cycle_ends_ms; /* Of the last rest for compactions, and the work after it. */
+    uint64_t cycle_ends_ms; /* End of the last cycle of resting for compactions, then working. */
 };
 
 struct pacer {
@@ -57,8 +60,8 @@ struct pacer {
     struct reshard_account reshard;
 };
 
-/* Bytes a second; 0 = no limit. All replicas verify their data at the same time, which leaves no
- * majority undisturbed, so those jobs get only a part of `background-rate`. */
+/* Returns the job's rate in bytes a second; 0 = no limit. Scrubs and checksums run on all replicas
+ * at once, which leaves no majority undisturbed, so they get only a part of `background-rate`. */
 static uint64_t rate_of(const struct pacer *pacer, const struct pace *pace)
 {
     const uint64_t rate = pacer->ctx->options.background_rate
@@ -94,8 +97,8 @@ static void use_share(uint64_t *free_at_us, uint64_t now_us, uint64_t worked_us,
     }
 }
 
-/* Includes the work for clients, so a reshard rests more on a busy node. Without a CPU clock, each
- * step counts as a millisecond. */
+/* Returns the CPU time charged to reshards. It includes the work for clients, so a reshard rests
+ * more on a busy node. Without a CPU clock, each step counts as a millisecond. */
 static uint64_t reshard_cpu_ms(const struct pacer *pacer)
 {
     const struct env *env = pacer->ctx->env;
@@ -108,7 +111,7 @@ static uint64_t reshard_percent(const struct pacer *pacer)
     return pacer->ctx->options.reshard_pace > 0 ? pacer->ctx->options.reshard_pace : 100;
 }
 
-/* Also capped by the disk allowance. */
+/* Returns `reshard-pace`, capped by the share of the disk that background work may use. */
 static uint64_t step_percent(const struct pacer *pacer)
 {
     return min_u64(reshard_percent(pacer), pacer_disk_percent(pacer, pacer->ctx->now_ms));
@@ -119,7 +122,8 @@ static bool has_clients(const struct pacer *pacer)
     return pacer->ctx->now_ms < pacer->reshard.clients_until_ms;
 }
 
-/* The longest rest after a step of that size. It keeps a reshard going on a saturated node. */
+/* Returns the longest rest after a step that was halved `halvings` times. The bound keeps a reshard
+ * going on a saturated node. */
 static uint64_t step_gap_ms_max(const struct pacer *pacer, unsigned halvings)
 {
     return max_u64(STEP_GAP_MS_MAX, STEP_CPU_MS * UINT64_C(100) / step_percent(pacer))
@@ -217,7 +221,7 @@ uint64_t pacer_begin_intake(const struct pacer *pacer)
     return env->cpu_ms != NULL ? env->cpu_ms(env->context) : 0;
 }
 
-/* Without a CPU clock, each part counts as a millisecond. */
+/* Without a CPU clock, each applied part of a page counts as a millisecond. */
 void pacer_charge_intake(struct pacer *pacer, uint64_t began)
 {
     const struct env *env = pacer->ctx->env;
@@ -279,7 +283,7 @@ unsigned pacer_reshard_halvings(const struct pacer *pacer)
     if (!pacer_spares_clients(pacer)) {
         return 0;
     }
-    /* The rest that the last step has earned does not make this one late. */
+    /* Lateness is measured from the end of the rest after the last step. */
     const struct reshard_account *account = &pacer->reshard;
     const uint64_t due_ms = max_u64(account->step_ms, account->rests_until_ms);
     unsigned halvings = RESHARD_STEP_HALVINGS_MAX;

@@ -1,7 +1,8 @@
-/* Decides when a node's background jobs may work (docs/internals/background.md).
+/* Limits the rate of a node's background jobs, to protect client latency
+ * (docs/internals/background.md).
  *
- * A job works in slices and pays for each one afterwards, with a rest. Every limit is a rate or a
- * share of the time, with a minimum above zero, so every job ends whatever the load.
+ * A job works in slices, and after each one rests in proportion to its cost. Every limit is a rate
+ * or a share of the time, with a minimum above zero, so every job ends whatever the load.
  */
 #ifndef Q_NODE_BACKGROUND_PACER_H
 #define Q_NODE_BACKGROUND_PACER_H
@@ -17,14 +18,14 @@ struct pacer;
 enum background_job {
     JOB_SNAPSHOT,
     JOB_TRANSFER,
-    JOB_SLOT_COPY, /* A reshard that takes its rests before it requests a slice. */
+    JOB_SLOT_COPY, /* A reshard's copy, which rests before it requests a slice. */
     JOB_RESHARD,
     JOB_BACKUP,
     JOB_CHECKSUM,
     JOB_SCRUB,
     JOB_COUNT,
     JOB_PRELOAD,
-    JOB_FOLLOWER /* Its pace is set by a job on another node. */
+    JOB_FOLLOWER /* A job that is paced by a job on another node. */
 };
 
 /* One job's account with the pacer. Only `job` is set at first. */
@@ -38,9 +39,9 @@ struct pace {
 
 struct slice_cost {
     uint64_t size;      /* The bytes that count against the job's rate. */
-    uint64_t cpu_us;    /* Of the worker thread. */
-    uint64_t disk_us;   /* The time for which it waited for the disk. */
-    uint64_t rested_us; /* Within the slice. It counts towards the rest for the CPU. */
+    uint64_t cpu_us;    /* CPU time of the worker thread. */
+    uint64_t disk_us;   /* Time spent waiting for the disk. */
+    uint64_t rested_us; /* Time slept within the slice; it shortens the rest for CPU use. */
 };
 
 /* `ctx` is borrowed. The caller owns the result. */
@@ -60,7 +61,7 @@ unsigned pacer_disk_percent(const struct pacer *pacer, uint64_t now_ms);
 
 /* ---- slices ---- */
 
-/* When the job's next slice may begin; possibly in the past. */
+/* Returns when the job's next slice may begin; possibly in the past. */
 uint64_t pacer_due_ms(const struct pacer *pacer, const struct pace *pace);
 /* The bytes that a slice should read now. A late slice is larger, so that a busy event loop does
  * not lower the rate. */
@@ -69,8 +70,8 @@ size_t pacer_slice_size(const struct pacer *pacer, const struct pace *pace);
 bool pacer_shares_cpu(const struct pacer *pacer, const struct pace *pace);
 /* Charges a slice that has just ended. */
 void pacer_charge(struct pacer *pacer, struct pace *pace, struct slice_cost cost);
-/* The urgency of a replica's refill that began at that value of wal_appended. Under heavy writes a
- * slow refill makes every replica keep a long log. */
+/* Returns the urgency of a lagging replica's catch-up, which began when wal_appended was
+ * `logged_at_start`. Under heavy writes a slow catch-up makes every replica keep a long log. */
 unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_start);
 
 /* ---- the receiver of a state transfer, which applies its pages in the event loop ---- */
@@ -78,36 +79,41 @@ unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_star
 /* Call before applying a part of a page, and pass the result to pacer_charge_intake afterwards. */
 uint64_t pacer_begin_intake(const struct pacer *pacer);
 void pacer_charge_intake(struct pacer *pacer, uint64_t began);
-/* When the node may ask for more pages; possibly in the past. It rests only if it has clients. */
+/* Returns when the node may ask for more pages; possibly in the past. The node rests only if it has
+ * clients. */
 uint64_t pacer_intake_due_ms(const struct pacer *pacer);
 
 /* ---- reshards, whose cost is mostly in logging and applying what they have read ---- */
 
-/* A step of a reshard handles at most so many keys, halved up to that many times. */
+/* A reshard step handles at most RESHARD_STEP_KEYS keys. The pacer may halve that number up to
+ * RESHARD_STEP_HALVINGS_MAX times. */
 #define RESHARD_STEP_KEYS         1024
 #define RESHARD_STEP_HALVINGS_MAX 3
 
-/* Records that the node serves clients, if this count of their requests has changed. */
+/* Records that the node serves clients, if `served_total`, the count of their requests, has
+ * changed. */
 void pacer_note_served(struct pacer *pacer, uint64_t served_total);
-/* The same for writes that other nodes have taken. */
+/* Records that the node serves clients, for writes that came through other nodes. */
 void pacer_note_clients(struct pacer *pacer);
 /* Whether the node serves clients, and `reshard-pace` gives them precedence. */
 bool pacer_spares_clients(const struct pacer *pacer);
-/* Whether `reshard-pace` asks for a rest now. It measures the CPU time between calls, so call it
- * before each step. */
+/* Returns whether `reshard-pace` asks for a rest now. Measures the CPU time between calls, so call
+ * it before each step. */
 bool pacer_reshard_rests(struct pacer *pacer);
-/* How often a step that begins now is halved. Clients wait behind a step, so it is small while
- * there are any. A late one is larger, so that a long link does not lower the rate. */
+/* Returns how many times to halve the size of a step that begins now. Clients wait behind a step,
+ * so steps are small while there are clients. A late step is larger, so that network latency does
+ * not lower the rate. */
 unsigned pacer_reshard_halvings(const struct pacer *pacer);
-/* Records that such a step has begun. */
+/* Records that a reshard step has begun. */
 void pacer_note_reshard_step(struct pacer *pacer);
-/* The end of the last such rest. */
+/* Returns the end of the rest that pacer_reshard_rests last computed. */
 uint64_t pacer_reshard_due_ms(const struct pacer *pacer);
-/* Starts the rest that follows after keys were frozen for `frozen_ms`. */
+/* Starts the rest that follows after a reshard has frozen keys for `frozen_ms`. */
 void pacer_note_freeze(struct pacer *pacer, uint64_t frozen_ms);
 /* Whether a reshard should wait for compactions, given whether they are behind. */
 bool pacer_awaits_compactions(struct pacer *pacer, bool are_behind);
-/* Turns that wait into a short rest, if the node has clients. Call it before each step. */
+/* Starts a short rest if the node has clients and the reshard should wait for compactions. Call it
+ * before each step. */
 void pacer_rest_for_compactions(struct pacer *pacer, bool are_behind);
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 
-/* A slice may rest after so many bytes. */
+/* A slice gets a chance to sleep each time it has read this many bytes. */
 #define REST_SIZE 4096
 
 struct engine_iterator {

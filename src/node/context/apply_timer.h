@@ -1,5 +1,5 @@
-/* How long batches of entries take to apply. Only the server lends the node a clock for that, and
- * nothing that the node does depends on it. */
+/* Measures how long batches of entries take to apply, for metrics. Only the server supplies the
+ * clock, and the node's behaviour never depends on it. */
 #ifndef Q_NODE_CONTEXT_APPLY_TIMER_H
 #define Q_NODE_CONTEXT_APPLY_TIMER_H
 

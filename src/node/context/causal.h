@@ -1,5 +1,6 @@
-/* Causal tokens as text, for clients that carry what they depend on from one connection to another
- * (core/leaderless/token.h). `cluster` is the cluster's id: others' tokens are not understood. */
+/* Converts causal tokens to and from text, so that clients can carry their causal dependencies from
+ * one connection to another (core/leaderless/token.h). `cluster` is the cluster's id; tokens of
+ * other clusters are rejected. */
 #ifndef Q_NODE_CONTEXT_CAUSAL_H
 #define Q_NODE_CONTEXT_CAUSAL_H
 
@@ -7,9 +8,10 @@
 
 #define CAUSAL_TEXT_MAX (TOKEN_TEXT_MAX + 1)
 
-/* Terminated. */
+/* Writes the token to `out` as NUL-terminated text. */
 void causal_print(uint64_t cluster, const struct token *token, char out[CAUSAL_TEXT_MAX]);
-/* From now on `token` depends on what the text does, too. False: it is no token of this cluster. */
+/* Merges the dependencies in `text` into `token`. Returns false if `text` is not a token of this
+ * cluster. */
 bool causal_take(uint64_t cluster, struct bytes text, struct token *token);
 
 #endif

@@ -1,7 +1,9 @@
-/* OP_CHANGES as both sides see it: the source that is asked for, and the page that comes back.
+/* Encodes the request and the reply of OP_CHANGES, which fetches a page of a shard's recent
+ * changes.
  *
- *   question  prefix [, source: node u32 | epoch u64]; a = first number wanted, 0 = from now on
- *   answer    [next, first, source's node, its epoch, then of each change: key, name, hlc, origin]
+ *   request  key prefix [, source: node u32 | epoch u64]; field a = first number wanted, 0 = from
+ * now reply    [next, first, source's node, its epoch, then for each change: key, name, hlc,
+ * origin]
  */
 #ifndef Q_NODE_CONTEXT_CHANGE_PAGE_H
 #define Q_NODE_CONTEXT_CHANGE_PAGE_H
@@ -11,19 +13,21 @@
 #include "base/os/buf.h"
 #include "core/leaderless/vector.h"
 
-/* Who has numbered the changes of a shard. Zeroed: its Raft log, so every replica knows the
- * numbers. Else one copy of a leaderless shard, for as long as it runs. */
+/* Identifies what assigned the sequence numbers of a shard's changes. Zeroed: the shard's Raft log,
+ * so the numbers are valid at every replica. Otherwise one replica of a leaderless shard, whose
+ * numbers are valid while that replica runs. */
 struct change_source {
     node_id node;
     uint64_t epoch; /* Drawn at random, 1 to CHANGE_EPOCH_MAX. */
 };
 
-/* Request flags of the question, which release 0.1.0 ignores. Keyspace notifications instead of
- * changes; or every key that has either, for those who only want to know when to look. */
+/* Request flags of OP_CHANGES, which release 0.1.0 ignores. CHANGES_AS_EVENTS asks for keyspace
+ * notifications instead of changes. CHANGES_OF_ANY_KIND asks for every key that has a change or a
+ * notification, for callers that only need a wake-up. */
 #define CHANGES_AS_EVENTS   1U
 #define CHANGES_OF_ANY_KIND 2U
-/* Cluster version 4: published messages instead, as a page of db/pubsub/logged_messages.h. `a` is
- * then the first stamp wanted. */
+/* From cluster version 4: asks for published messages instead of changes, as a page of
+ * db/pubsub/logged_messages.h. The request's field `a` is then the first timestamp wanted. */
 #define CHANGES_AS_MESSAGES 4U
 
 #define CHANGE_EPOCH_MAX   (UINT64_C(1) << 52)
@@ -32,12 +36,12 @@ struct change_source {
 bool change_source_is_same(struct change_source a, struct change_source b);
 /* The result borrows from `memory`. */
 struct bytes change_source_encode(struct change_source source, uint8_t memory[CHANGE_SOURCE_SIZE]);
-/* Zeroed when malformed. */
+/* Returns a zeroed source if `in` is malformed. */
 struct change_source change_source_decode(struct bytes in);
 
 struct change_event {
     struct bytes key;
-    struct bytes name; /* Of what was done: "set", "del" ... */
+    struct bytes name; /* The operation: "set", "del" ... */
     struct dot version;
 };
 
@@ -46,15 +50,15 @@ void change_event_print(const struct change_event *event, struct buf *out);
 bool change_event_read(struct reader *r, struct change_event *out_event);
 
 struct change_page {
-    uint64_t next;  /* To go on from; 0 = it has waited in vain, and the page says nothing. */
-    uint64_t first; /* What came before is forgotten. */
+    uint64_t next;  /* Number to ask for next; 0 = the wait ended without a result. */
+    uint64_t first; /* Oldest number that is still remembered. */
     struct change_source source;
     size_t count;
     struct bytes events; /* Borrowed. */
 };
 
 void change_page_print(const struct change_page *page, struct buf *reply);
-/* False when the reply is none; *out_error then is what it says. */
+/* Returns false if `reply` is not a page; *out_error is then the error text. */
 bool change_page_read(struct bytes reply, struct change_page *out_page, struct bytes *out_error);
 
 #endif

@@ -1,5 +1,8 @@
-/* What all parts of a node share: options, clock, storage, identity and the cached cluster map.
- * The context has no pointer to any part. */
+/* The state that all parts of a node share: options, clock, storage, identity and the cached
+ * cluster map.
+ *
+ * The context has no pointer to any part.
+ */
 #ifndef Q_NODE_CONTEXT_CONTEXT_H
 #define Q_NODE_CONTEXT_CONTEXT_H
 
@@ -41,30 +44,30 @@ struct node_context {
     struct prng prng;
     struct identity identity;
     uint64_t incarnation_before; /* The incarnation of the previous start. */
-    struct cluster_list list;    /* The bootstrap list, sorted; an id is its index + 1. */
+    struct cluster_list list;    /* The sorted bootstrap list; node id = index + 1. */
     node_id self;
-    struct view view;      /* The cached map; before `has_real_map`, the expected first one. */
+    struct view view;      /* The cached map; until `has_real_map`, the expected first map. */
     bool booted;           /* The map is stored and the replicas run. */
-    bool has_real_map;     /* `view` is no guess, and the data directory has its format version. */
+    bool has_real_map;     /* `view` is not a guess, and the directory's VERSION covers it. */
     bool has_joined;       /* This process has joined an existing cluster. */
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/split_brain.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
-    bool log_awaits_flush; /* Applying pauses until a flush lets the logs in memory be cut. */
+    bool log_awaits_flush; /* Applying pauses until a flush lets in-memory logs be truncated. */
     int failure;           /* Q_OK, or why the node must stop. */
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
     uint64_t log_keep_limit; /* From log_memory_limit_keep. */
-    uint64_t log_memory;     /* Of the logs of replicas and copies (log_memory.h). */
+    uint64_t log_memory;     /* Bytes of Raft and leaderless logs in memory (log_memory.h). */
     uint64_t log_due_ms;     /* When the last large write of the log should be complete. */
-    uint64_t busy_until_ms;  /* See node/raft/stall_keepalive.h. */
-    uint64_t claims_from_ms; /* Since when the ledger has had claims; 0 = it has none. */
+    uint64_t busy_until_ms;  /* End of the announced stall (node/raft/stall_keepalive.h). */
+    uint64_t claims_from_ms; /* Since when requests have waited for memory; 0 = none waits. */
     struct apply_timer apply_timer;
     struct node_counters counters;
 
     /* Scratch memory, valid within one call. */
     struct bytes *args;           /* Owned: scratch of REQUEST_ARGS_MAX, for decoding requests. */
-    struct machine_shared shared; /* `args` above, and tables of reshards. */
+    struct machine_shared shared; /* Shared by all state machines: `args`, and reshard tables. */
     struct machine_scratch machine_scratch;
     struct buf scratch;
 
@@ -81,7 +84,7 @@ void node_fail_storage(struct node_context *ctx, int err, const char *what);
 /* Checks the result of an engine read. Corruption stops the node, so that intact replicas serve the
  * data. Other errors may be transient, and are ignored. */
 void node_check_read(struct node_context *ctx, int err);
-/* The same for a read through a reader of the engine. */
+/* Like node_check_read, for a read through `reader`, a reader of the engine. */
 void node_check_read_of(struct node_context *ctx, const struct engine *reader, int err);
 
 #endif

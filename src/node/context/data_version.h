@@ -1,4 +1,5 @@
-/* The file VERSION of a data directory: the newest cluster version whose formats it may contain.
+/* Reads and raises the file VERSION of a data directory, which names the newest cluster version
+ * whose formats the directory may contain.
  *
  * A program refuses a directory whose version it does not support. The node raises the version
  * before it stores anything in a newer format, and never lowers it.
@@ -11,15 +12,15 @@
 #include "store/file.h"
 
 #define DATA_VERSION_PATH     "VERSION"
-#define DATA_VERSION_PATH_NEW "VERSION.new" /* Until it is complete. */
+#define DATA_VERSION_PATH_NEW "VERSION.new" /* The file's name while it is being written. */
 #define DATA_VERSION_FORMAT   "quorate-data %d\n"
 
-/* The version that the contents of the file name; 0 unless this program supports it. */
+/* Returns the version that the file's contents name; 0 if this program does not support it. */
 uint16_t data_version_parse(struct bytes text);
 
-/* Q_OK or Q_EIO. Whoever opens the directory has checked the file
- * (server/directory/data_directory.h), so a missing or unsupported one simply reads as version 1.
- */
+/* Returns Q_OK or Q_EIO. The file was checked when the directory was opened
+ * (server/directory/data_directory.h), so a missing or unsupported one simply reads as version
+ * 1. */
 int data_version_load(struct files *files, uint16_t *out_version);
 
 /* Makes the version at least `version`; durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */

@@ -31,8 +31,8 @@ static void write_body(struct writer *w, const struct identity *identity)
     }
 }
 
-/* The genesis, if there is one, must have this directory as that node. The address may have changed
- * since. */
+/* If there is a genesis (the cluster's founding record), it must list this directory's nonce under
+ * this node's id. Addresses are not compared, because they may have changed. */
 static bool is_consistent(const struct identity *identity)
 {
     const struct cluster_genesis *map = &identity->map;

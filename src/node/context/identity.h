@@ -1,10 +1,11 @@
-/* The identity file: who this data directory is, and which cluster it belongs to.
+/* Reads and writes the identity file, which records the node and the cluster that a data directory
+ * belongs to.
  *
- * It is written when the directory is new (with the nonce, before the first hello), when the map
- * is known, and at every start (incarnation). Each time as a whole: a new file is synced and
- * renamed over the old one, so a crash leaves the old or the new content, never a mixture. An
- * empty directory never resumes an old identity: the nonce is the proof. Format:
- * docs/formats/identity.md.
+ * The file is written when the directory is new (with the nonce, before the first hello to a peer),
+ * when the cluster map is known, and at every start (to count the incarnation). It is always
+ * replaced as a whole: a new file is synced and renamed over the old one, so a crash leaves the old
+ * or the new content, never a mixture. An emptied directory gets a new nonce, so it can never pass
+ * for the node that it was. Format: docs/formats/identity.md.
  */
 #ifndef Q_NODE_CONTEXT_IDENTITY_H
 #define Q_NODE_CONTEXT_IDENTITY_H
@@ -17,24 +18,25 @@
 #define IDENTITY_PATH_NEW "identity.new"
 
 struct identity {
-    uint64_t nonce;                 /* Drawn once per directory; not 0. */
+    uint64_t nonce;                 /* Random id, drawn once per directory; not 0. */
     uint64_t incarnation;           /* Starts of this directory, the current one included. */
-    node_id self;                   /* NODE_NONE while it belongs to no cluster. */
-    uint64_t cluster_id;            /* 0 likewise. */
+    node_id self;                   /* NODE_NONE while the node belongs to no cluster. */
+    uint64_t cluster_id;            /* 0 while the node belongs to no cluster. */
     struct cluster_address address; /* Own peer address, as the cluster knows it. */
-    struct cluster_genesis map;     /* Of a founder; version 0: not yet, or it has joined. */
+    struct cluster_genesis map; /* The founding record; version 0 = none yet, or a joined node. */
 };
 
-/* Q_OK; Q_ENOTFOUND: the directory is new; Q_ECORRUPT: damaged or of an unknown format version,
- * never to be overwritten by us; Q_EIO. */
+/* Returns Q_OK; Q_ENOTFOUND: the directory is new; Q_ECORRUPT: the file is damaged or has an
+ * unknown format version, and must not be overwritten; Q_EIO. */
 int identity_load(struct files *files, struct identity *out_identity);
 
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
 int identity_store(struct files *files, const struct identity *identity);
 
 /* identity_check.c */
-/* The map is newer, or was loaded: is this node still in it, and where? Q_OK; Q_EGONE with a text:
- * it has left the cluster; Q_EINVAL likewise: it runs in the place of another member. */
+/* Checks that this node is still in the cluster map, and records its address there. Call it after
+ * the map was loaded or has changed. Returns Q_OK; Q_EGONE: the node has left the cluster;
+ * Q_EINVAL: it runs in the place of another member. On failure `error` has the text. */
 int identity_check_map(struct node_context *ctx, char *error, size_t error_size);
 
 #endif

@@ -1,9 +1,10 @@
-/* Checks the data directory against the cluster map: is this node a member, and where? */
+/* Checks that the data directory belongs to a current member of the cluster, and runs in that
+ * member's place. */
 #include "node/context/context.h"
 
 #include <stdio.h>
 
-/* The address in the identity is the one that the map has, for what is said of this node. */
+/* Updates the address in the identity file to the one that the cluster map has for this node. */
 static int note_address(struct node_context *ctx, const struct cluster_node *self)
 {
     if (cluster_address_compare(&ctx->identity.address, &self->peer) == 0) {

@@ -44,7 +44,8 @@ bool log_is_behind(const struct node_context *ctx)
 
 size_t log_ring_shrunk(size_t capacity, size_t count)
 {
-    /* A log goes from half of its limit to the limit and back: that must not resize the ring. */
+    /* A log normally swings between half of its limit and the limit, which must not resize the
+     * ring. */
     while (capacity > RING_KEPT && count < capacity / 8) {
         capacity /= 2;
     }

@@ -1,6 +1,7 @@
-/* The memory that the logs of a node take, Raft's and the leaderless ones together.
+/* Accounts for the memory of a node's Raft logs and leaderless logs together.
  *
- * ctx->log_memory is the sum; lifecycle/log_compaction.c keeps it below options.log_memory_max.
+ * ctx->log_memory is the sum; node/control/lifecycle/log_compaction.c keeps it below
+ * options.log_memory_max.
  */
 #ifndef Q_NODE_CONTEXT_LOG_MEMORY_H
 #define Q_NODE_CONTEXT_LOG_MEMORY_H
@@ -11,8 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What an entry takes besides its payload: the headers of its allocation, and its slots in rings
- * that are partly empty. */
+/* Bytes that an entry takes besides its payload: the headers of its allocation, and its slots in
+ * ring buffers that are partly empty. */
 #define LOG_ENTRY_MEMORY ((uint64_t)160)
 
 struct log_memory_stats {
@@ -27,12 +28,14 @@ uint64_t log_memory_keep(const struct node_context *ctx);
  */
 void log_memory_limit_keep(struct node_context *ctx, uint64_t bytes);
 bool log_is_over_memory(const struct node_context *ctx);
-/* So far over the limit that slowing the senders was not enough, and entries must be refused. */
+/* Whether the logs are so far over the limit that slowing the senders was not enough, and entries
+ * must be refused. */
 bool log_is_full(const struct node_context *ctx);
-/* Too much waits for the log device to take more from others. */
+/* Whether so many bytes await a log sync that no more may be accepted from other nodes. */
 bool log_is_behind(const struct node_context *ctx);
-/* The capacity that a ring with `count` entries should shrink to; `capacity` when it should not.
- * Else every shard that was busy once would keep a ring for the whole node's log. */
+/* Returns the capacity that a ring buffer with `count` entries should shrink to; `capacity` if it
+ * should not shrink. Without shrinking, every shard that was once busy would keep a ring large
+ * enough for the whole node's log. */
 size_t log_ring_shrunk(size_t capacity, size_t count);
 
 #endif

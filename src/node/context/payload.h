@@ -1,7 +1,7 @@
-/* Shared, immutable bytes with a reference count: what log entries are made of.
+/* Shared, immutable bytes with a reference count, which hold the contents of log entries.
  *
- * An encoded request is written once into a payload and then referenced by the log, by the request
- * that waits for it, and by nobody else's copy. One thread only, so the count is plain.
+ * An encoded request is written once into a payload. The log and the waiting request then refer to
+ * the payload without copying it. Only one thread uses payloads, so the count is not atomic.
  */
 #ifndef Q_NODE_CONTEXT_PAYLOAD_H
 #define Q_NODE_CONTEXT_PAYLOAD_H
@@ -14,13 +14,14 @@ struct payload {
     uint8_t data[];
 };
 
-/* One reference, contents not initialised. The caller gives it back with payload_unref. */
+/* Returns a payload with one reference and uninitialised contents. The caller releases it with
+ * payload_unref. */
 struct payload *payload_new(size_t size);
 struct payload *payload_ref(struct payload *payload);
 /* NULL is fine. */
 void payload_unref(struct payload *payload);
 
-/* The payload whose bytes these are: they must begin where a payload's do. */
+/* Returns the payload that contains `bytes`, which must begin at the payload's first byte. */
 static inline struct payload *payload_of(struct bytes bytes)
 {
     return (struct payload *)((uintptr_t)bytes.data - offsetof(struct payload, data));

@@ -11,12 +11,12 @@ void view_init(struct view *view)
     *view = (struct view){.map = map_new()};
 }
 
-/* Both tables, and how far each shard that there was has got. */
+/* The placement tables before and after a reshard, and the progress of each old shard. */
 struct view_reshard {
-    uint64_t job; /* Version in which it began. */
+    uint64_t job; /* Map version at which the reshard began. */
     struct placement before;
     struct placement after;
-    uint16_t passed[CLUSTER_SHARDS_MAX]; /* By index in `before`. */
+    uint16_t passed[CLUSTER_SHARDS_MAX]; /* First unmigrated slot, by shard index in `before`. */
 };
 
 static void forget_placements(struct view *view)
@@ -46,10 +46,11 @@ static void build_placement(struct placement *out,
                             void *memory)
 {
     const bool fits = placement_build(out, map, keyspace, memory);
-    Q_CHECK(fits); /* A valid map has no other. */
+    Q_CHECK(fits); /* Every placement of a valid map fits. */
 }
 
-/* What shards have said themselves is newer than what the map says. */
+/* Sets each shard's progress to the further of what the map says and what the shard has reported
+ * (`known`). */
 static void note_passed(struct view_reshard *reshard,
                         const struct cluster_map *map,
                         keyspace_id id,
@@ -66,7 +67,8 @@ static void note_passed(struct view_reshard *reshard,
     }
 }
 
-/* A keyspace between two tables. `known`: the same one as it was before the map changed. */
+/* Compiles a keyspace that is being resharded. `known` is its reshard state before the map changed,
+ * or NULL. */
 static void compile_reshard(struct view_keyspace *out,
                             const struct cluster_map *map,
                             const struct cluster_keyspace *keyspace,
@@ -100,7 +102,7 @@ static const struct view_reshard *find_reshard(const struct view *view, keyspace
     return NULL;
 }
 
-/* The map has changed. */
+/* Rebuilds the placements after the map has changed. */
 static void compile_map(struct view *view)
 {
     struct view before = *view;
@@ -185,7 +187,7 @@ int view_load(struct view *view, struct files *files)
     return err == Q_ENOTFOUND ? Q_OK : err;
 }
 
-/* NULL when there is none. */
+/* Returns NULL if there is no such keyspace. */
 static const struct view_keyspace *find_keyspace(const struct view *view, keyspace_id id)
 {
     const struct cluster_keyspace *keyspace =
@@ -211,7 +213,8 @@ bool view_is_resharded(const struct view *view, keyspace_id id)
     return keyspace != NULL && keyspace->reshard != NULL;
 }
 
-/* Where a point of both tables is now; for `mod` it is not the same number in both. */
+/* Returns the group that now holds a key, given the key's positions in the old and the new table.
+ * The two positions differ for `mod` placement. */
 static group_id group_between(const struct view_reshard *reshard,
                               uint64_t point_before,
                               uint64_t point_after,

@@ -11,7 +11,7 @@
 #define HEAD_SIZE  14 /* Magic, version, size of the body. */
 #define TAIL_SIZE  8
 
-/* Q_OK and the body within `contents`, or Q_ECORRUPT. */
+/* Validates `contents`, and points `out_body` into it. Returns Q_OK or Q_ECORRUPT. */
 static int take_apart(const struct whole_file *kind,
                       struct bytes contents,
                       struct bytes *out_body,
@@ -55,7 +55,7 @@ int whole_file_load(const struct whole_file *kind,
     }
     files->close(files->context, file);
     if (result == Q_OK && got != size) {
-        result = Q_EIO; /* Taken for its end, a short read would look like damage. */
+        result = Q_EIO; /* A short read must not be mistaken for a damaged file. */
     }
     struct bytes found = {0};
     if (result == Q_OK) {
@@ -72,7 +72,7 @@ int whole_file_load(const struct whole_file *kind,
 static int write_new(struct files *files, const char *path_new, struct bytes contents)
 {
     struct file *file = NULL;
-    /* Left behind by a crash between creation and rename. */
+    /* A crash between creation and rename may have left the temporary file behind. */
     int result = files->remove(files->context, path_new);
     Q_MARK_IF(IDENTITY_LEFTOVER, result == Q_OK);
     if (result != Q_OK && result != Q_ENOTFOUND) {

@@ -1,8 +1,9 @@
-/* A small file that is always replaced as a whole.
+/* Stores small files that are always replaced as a whole.
  *
- * It is written beside the old one, synced and renamed over it, and the directory is synced: a
- * crash leaves the old or the new content, never a mixture. Layout: magic (8), format version u16,
- * sized (u32) body, XXH3-64 of all before it. Blocking; for what changes rarely.
+ * The new file is written beside the old one, synced and renamed over it, and the directory is
+ * synced: a crash leaves the old or the new content, never a mixture. Layout: magic (8), format
+ * version u16, body size u32, body, XXH3-64 of all preceding bytes. The calls block, so use them
+ * only for data that changes rarely.
  */
 #ifndef Q_NODE_CONTEXT_WHOLE_FILE_H
 #define Q_NODE_CONTEXT_WHOLE_FILE_H
@@ -12,10 +13,10 @@
 #include "store/file.h"
 
 struct whole_file {
-    const char *path;     /* Below the data directory. */
-    const char *path_new; /* Beside it, while it is written. */
+    const char *path;     /* Relative to the data directory. */
+    const char *path_new; /* Temporary path while the file is written. */
     const uint8_t *magic; /* Eight bytes. */
-    uint16_t version;     /* Written; it and all earlier ones are read. */
+    uint16_t version;     /* The version written; earlier versions are read too. */
     size_t body_max;
 };
 
@@ -35,7 +36,7 @@ int whole_file_replace(struct files *files,
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
 int whole_file_store(const struct whole_file *kind, struct files *files, struct bytes body);
 
-/* Durable when it returns Q_OK, also when there was none. Q_EIO. */
+/* Durable when it returns Q_OK, which it also does if there was no file. Q_EIO. */
 int whole_file_remove(struct files *files, const char *path);
 
 #endif

@@ -10,9 +10,9 @@
 
 #include <stdlib.h>
 
-/* A block is full then. Small ones, because the oldest is forgotten as a whole. */
+/* A block is full at this size. Blocks are small, because each is forgotten as a whole. */
 #define BLOCK_SIZE ((size_t)32 * 1024)
-/* What a block takes besides its records. */
+/* Bytes that a block takes besides its records. */
 #define BLOCK_OVERHEAD sizeof(struct change_block)
 
 /* Records: index u64 | hlc u64 | origin u32 | op u16 | flags u8 | events u32 | key size u16 | key.
@@ -22,11 +22,11 @@ enum { RECORD_GONE = 1, RECORD_ONLY_EVENT = 2 };
 
 struct change_block {
     struct list link;       /* In changes->blocks. */
-    struct list age_link;   /* In the node's. */
+    struct list age_link;   /* In change_memory.blocks. */
     struct changes *owner;  /* Borrowed. */
-    raft_index first_index; /* Of its first record. */
+    raft_index first_index; /* Entry index of the first record. */
     struct buf records;
-    size_t counted; /* Its part of the node's bytes. */
+    size_t counted; /* Bytes counted for this block in change_memory.bytes. */
 };
 
 static struct change_block *block_at(struct list *link)
@@ -51,7 +51,7 @@ static void forget_block(struct change_memory *memory, struct change_block *bloc
     heap_free(block);
 }
 
-/* Nothing is known of the entries before `first`. */
+/* Forgets all changes; recording continues at entry `first`. */
 static void reset_changes(struct change_memory *memory, struct changes *changes, raft_index first)
 {
     while (!list_is_empty(&changes->blocks)) {
@@ -67,7 +67,7 @@ void changes_clear(struct groups *groups, struct changes *changes)
     reset_changes(&groups->change_memory, changes, 1);
 }
 
-/* The oldest of the node goes, but for the one that is being written. */
+/* Frees the node's oldest blocks until the limit is met, but always keeps the newest block. */
 static void keep_within_limit(struct change_memory *memory)
 {
     while (memory->bytes > memory->bytes_max &&
@@ -82,7 +82,7 @@ static void keep_within_limit(struct change_memory *memory)
     }
 }
 
-/* The block that takes the next record, of entry `index`: an entry is in one alone. */
+/* Returns the block for the next record of entry `index`. An entry's records never span blocks. */
 static struct change_block *block_for(struct change_memory *memory,
                                       struct changes *changes,
                                       raft_index index)
@@ -151,7 +151,8 @@ void changes_note(struct replica *replica, raft_index index)
     while (machine_next_change(&replica->machine, &at, &written)) {
         /* As a rule a change and its events share a record. */
         const bool is_same_key = has_next && bytes_equal(next.key, written.key);
-        /* A transaction's writes have the stamp of its lock; what its entry purges does not. */
+        /* A transaction's writes have the timestamp of its lock; expirations in the same entry have
+         * the shard's time. */
         const bool is_purged = written.op == OP_TICK || written.op == OP_EXPIRE_FIELDS;
         change.version.hlc =
             is_purged ? replica->machine.meta.shard_time : replica->machine.entry_hlc;
@@ -177,7 +178,7 @@ void changes_note(struct replica *replica, raft_index index)
 
 /* ---- answering ---- */
 
-/* Redis' names, where it has one. */
+/* Returns the name of a change: the name of Redis's keyspace event, where there is one. */
 static const char *change_name(enum op op, bool is_gone)
 {
     if (is_gone) {
@@ -206,7 +207,7 @@ static bool next_record(struct reader *r, struct recent_change *out_change)
 }
 
 struct changes_page {
-    struct buf records; /* Of the reply. */
+    struct buf records; /* Encoded changes for the reply. */
     size_t count;
     size_t count_max;
     raft_index next;
@@ -229,7 +230,7 @@ static void take_change(const struct recent_change *change, struct changes_page 
     }
 }
 
-/* False: the page is full. */
+/* Adds the block's matching changes to the page. Returns false if the page is full. */
 static bool take_block(const struct change_block *block,
                        raft_index from,
                        struct bytes prefix,
@@ -255,7 +256,7 @@ static bool take_block(const struct change_block *block,
     return true;
 }
 
-/* Blocks that end before `from` are passed over. */
+/* Fills the page from entry `from` on, skipping the blocks that end earlier. */
 static void fill_page(const struct changes *changes,
                       raft_index from,
                       struct bytes prefix,
@@ -342,7 +343,7 @@ struct change_page changes_page(const struct changes *changes,
     struct changes_page page = {.next = from,
                                 .count_max = wanted < CHANGES_PAGE_MAX ? wanted : CHANGES_PAGE_MAX,
                                 .view = asked->flags & (CHANGES_AS_EVENTS | CHANGES_OF_ANY_KIND)};
-    /* A flush is a gap in a change feed. It has no notifications, as in Redis. */
+    /* FLUSHDB leaves a gap in a change feed. It has no notifications, as in Redis. */
     const bool has_gap = page.view != CHANGES_AS_EVENTS && changes->flushed >= changes->first;
     const raft_index first = has_gap ? changes->flushed + 1 : changes->first;
     if (from >= first && from <= changes->last) {

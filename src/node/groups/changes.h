@@ -1,21 +1,19 @@
-/* What has changed lately, for those who watch keys: each node remembers, of the shards it has a
- * replica of, which entry of the log changed which keys, and how.
+/* Remembers recent changes for clients that watch keys: for each local replica, which log entry
+ * changed which keys, and how.
  *
- * DESIGN
+ * DESIGN Watchers poll: they name the entry index that they have reached and get a page of the
+ * later changes (OP_CHANGES). Any replica can answer, because entries have the same index on all.
+ * So a slow watcher costs no memory, and one that reconnects continues from its index. When memory
+ * is full, the node's oldest changes are forgotten first; a watcher that asks for them is told the
+ * oldest index still known.
  *
- * Watchers ask: they name the entry they have come to and get a page of what changed since
- * (OP_CHANGES), from any replica, because entries have the same numbers on all. So a slow watcher
- * costs nothing but the place it has come to, and one that comes back goes on from there. What is
- * too old is forgotten, the oldest of the whole node first; whoever comes for it is told from where
- * on things are still known.
- *
- * A change is seen in what an entry writes, not in what it asks for: conditions that fail change
- * nothing, and keys whose time has come are gone with an entry, too. Values are not kept.
+ * Changes are derived from what an entry writes, not from its command: a failed condition changes
+ * nothing, and the expiry of a key is a change too. Values are not kept.
  *
  * The same records hold the keyspace notifications (db/machine/notify.h), of which an entry may
  * have several for one key.
  *
- * Copies of leaderless shards use the same memory, with numbers of their own
+ * Replicas of leaderless shards use the same memory, with sequence numbers of their own
  * (leaderless/storage/change_feed.h).
  */
 #ifndef Q_NODE_GROUPS_CHANGES_H
@@ -32,57 +30,59 @@ struct replica;
 
 /* Bytes remembered by a node. */
 #define CHANGES_BYTES_MAX ((size_t)32 * 1024 * 1024)
-/* Changes in one answer, and bytes, about: an entry is never parted. */
+/* Approximate limits on the changes and bytes in one page; an entry's changes are never split. */
 #define CHANGES_PAGE_MAX  10000
 #define CHANGES_PAGE_SIZE ((size_t)1024 * 1024)
-#define CHANGES_WAIT_PAGE 100 /* In the answer to who has waited. */
+#define CHANGES_WAIT_PAGE 100 /* Changes in a page for a request that has waited. */
 
 struct recent_change {
-    raft_index index; /* Of its entry. */
+    raft_index index; /* Index of the entry that made the change. */
     struct dot version;
     enum op op;
     bool is_gone;
-    bool is_only_event; /* Change feeds do not show it. */
+    bool is_only_event; /* Only a keyspace notification; change feeds skip it. */
     event_list events;
     struct bytes key;
 };
 
-/* Of one replica. */
+/* The remembered changes of one replica. */
 struct changes {
     struct list blocks; /* Owned: struct change_block, the oldest first. */
-    raft_index first;   /* All changes of the entries from here ... */
-    raft_index last;    /* ... to here are remembered; before it: none are. */
-    raft_index flushed; /* The last entry that removed all keys, without naming them; 0 = none. */
+    raft_index first;   /* All changes of the entries `first` to `last` are remembered. */
+    raft_index last;    /* first - 1 if no entry is remembered. */
+    raft_index flushed; /* Last entry that removed all keys without listing them; 0 = none. */
     struct change_source source;
 };
 
-/* Of a node. */
+/* The memory that the changes of all local replicas share. */
 struct change_memory {
-    struct list blocks; /* The same, of all replicas, in the order in which they were begun. */
+    struct list blocks; /* The blocks of all replicas, the oldest first. */
     size_t bytes;
     size_t bytes_max;
-    struct notifications *notifications; /* Owned: of the entry being applied. */
+    struct notifications *notifications; /* Owned: raised by the entry being applied. */
 };
 
 void changes_init(struct changes *changes);
-/* Forgets all; the next entry is the first. */
+/* Forgets all changes; the next entry has index 1. */
 void changes_clear(struct groups *groups, struct changes *changes);
 /* Remembers the only change of entry changes->last + 1. */
 void changes_add(struct groups *groups,
                  struct changes *changes,
                  const struct recent_change *change);
-/* The machine has just applied the entry, and not committed its batch. */
+/* Records the changes of entry `index`. Call it after the state machine has applied the entry, and
+ * before it commits its batch. */
 void changes_note(struct replica *replica, raft_index index);
-/* Keys that the Raft replicas here have removed since the start because they had expired. */
+/* Returns the number of expired keys that local Raft replicas have removed since the start. */
 uint64_t changes_expired_count(const struct groups *groups);
-/* Starts anew behind `applied` if the state got there without entries, as by a snapshot. */
+/* Forgets all changes and continues after `applied`, if the state reached that index without
+ * applying entries, as by a snapshot. */
 void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied);
 struct absent_key {
     struct bytes key;
     raft_index since;
 };
-/* Whether an applied entry after its `since` changed one of the keys, or too little is remembered
- * to rule that out. Reorders the keys. */
+/* Whether any of the keys was changed by an applied entry after the key's `since`, or too little is
+ * remembered to rule that out. Reorders the keys. */
 bool changes_may_have_touched(const struct replica *replica, struct absent_key *keys, size_t count);
 /* The page that OP_CHANGES asks for. It borrows from `out_events`, which the caller then owns. */
 struct change_page changes_page(const struct changes *changes,

@@ -10,11 +10,13 @@
 
 /* The time that flushes and compactions get to begin freeing space. */
 #define STUCK_AFTER_MS 3000
-/* A declined entry that stays uncommitted for this long needs this replica after all. */
+/* If a declined entry stays uncommitted for this long, the shard is assumed to need this replica
+ * for a quorum. */
 #define UNCOMMITTED_MS 1000
-/* The size of a refused snapshot stands for that of its shard until the next offer. */
+/* For this long, the size of a refused snapshot serves as the size of its shard. */
 #define OFFER_VALID_MS 30000
-/* The parts of the margin that stay free: of anything, and of all but deletions. */
+/* Of the disk's safety margin, 1/LAST_PART is never used, and 1/DELETION_PART is kept for
+ * deletions. */
 #define LAST_PART     16
 #define DELETION_PART 4
 
@@ -47,7 +49,7 @@ static void block_shard(struct groups *groups, struct route *route, uint64_t wan
     groups->disk_space->status.is_blocked = true;
 }
 
-/* The common case, which needs no look at the shard. */
+/* The fast path: the disk has room for `size` bytes, whatever the shard. */
 static bool is_ample(const struct disk_space *space, uint64_t size)
 {
     return space->status.level != DISK_EXHAUSTED && !space->status.is_blocked &&
@@ -62,7 +64,8 @@ static bool admits_data(struct groups *groups,
                         bool is_needed)
 {
     const struct disk_status *status = &groups->disk_space->status;
-    /* The backlog of other shards must not take the space that a drop has made for a snapshot. */
+    /* The backlog of other shards must not take the space that dropping a replica has freed for its
+     * snapshot. */
     const uint64_t promised = kind == ADMISSION_BACKLOG ? groups->disk_space->refill_size : 0;
     const bool has_room =
         promised > 0 ? has_room_for(status, promised) : status->level != DISK_EXHAUSTED;
@@ -131,16 +134,17 @@ Q_NOINLINE static bool takes_append(struct replica *replica,
                            (own->declined_at_ms > 0 && !is_passed &&
                             groups->ctx->now_ms >= own->declined_at_ms + UNCOMMITTED_MS);
     if (own->awaits_snapshot && raft->applied_index == 0) {
-        return false; /* A log that reaches back to the start would bring the old data again. */
+        return false; /* Replaying the log from its start would bring the dropped data back. */
     }
     if (append->entry_count == 0) {
         return !(own->is_blocked && is_exhausted && is_passed && !is_needed);
     }
     if (append->prev_index > raft->log.last_index ||
         append->prev_index + append->entry_count <= raft->commit_index) {
-        return true; /* Raft stores none of them. */
+        return true; /* Raft will store none of these entries. */
     }
-    /* Only a replica that lacks entries can be dropped. */
+    /* A replica that asks to be dropped declines entries, because only a replica that lacks entries
+     * can be dropped. */
     if ((own->asks_to_drop && !is_needed) ||
         !admits_data(groups, route, kind_of_append(replica, append, entries, is_needed), size,
                      is_needed)) {
@@ -176,7 +180,8 @@ bool disk_admission_takes_snapshot(struct groups *groups,
     if (group == CLUSTER_GROUP_ROOT || status->usage.reserve == 0) {
         return true;
     }
-    /* Before cluster version 5 no copy can be dropped, so the snapshot is the only way back. */
+    /* Before cluster version 5 no replica can be dropped, so the snapshot is the only way to catch
+     * up. */
     const bool fits =
         node_has_version(groups->ctx, CLUSTER_VERSION_5)
             ? status->room + status->retained_bytes + stored >= room_for(status, total) &&
@@ -225,7 +230,8 @@ uint64_t disk_admission_live_size(const struct groups *groups, const struct rout
     if (groups->ctx->now_ms < route->space.live_until_ms || route->space.awaits_snapshot) {
         return route->space.live_size;
     }
-    /* Fetching a leaderless shard's deletions risks nothing, so it needs no report. */
+    /* Fetching a leaderless shard's deletions is always safe, so without a report its size counts
+     * as 0. */
     return route->is_leaderless ? 0 : disk_space_shard_size(groups, route->group);
 }
 

@@ -1,11 +1,12 @@
-/* What a node accepts from its peers as its disk fills (decision 0162).
+/* Decides which data a node accepts from its peers as its disk fills (decision 0162).
  *
  * A node that used its last bytes could neither log a deletion nor compact it. So it stops adding
- * data at its floor (disk_space.h), which leaves the space for one compaction. Below the floor it
- * still takes deletions, and the writes that its shard cannot complete without it.
+ * data at its *floor* (disk_space.h), a threshold of free space that leaves room for one
+ * compaction. Below the floor it still takes deletions, and the writes for which its shard has no
+ * quorum without it.
  *
- * A replica that has declined something is blocked. Peers then report the sizes of their copies,
- * which show whether the live data would fit. If so, the node gets rid of its outdated data: see
+ * A replica that has declined data is *blocked*. Peers then report the sizes of their replicas,
+ * which show whether the live data would fit. If so, the node discards its outdated data: see
  * control/lifecycle/replica_drop.h, and transfer_free_space in leaderless/repair/transfer.h.
  */
 #ifndef Q_NODE_GROUPS_DISK_ADMISSION_H
@@ -24,13 +25,13 @@ bool disk_admission_takes(struct groups *groups,
                           group_id group,
                           enum admission_kind kind,
                           uint64_t size);
-/* The same for a Raft append. An empty one is declined if its answer would only make the leader
- * repeat declined entries. */
+/* Like disk_admission_takes, for a Raft append. An empty append is declined if the answer would
+ * only make the leader resend declined entries. */
 bool disk_admission_takes_append(struct replica *replica,
                                  const struct raft_message *append,
                                  const struct raft_entry *entries);
-/* The same for a snapshot of `total` bytes, of which `stored` are on the disk already. A total of 0
- * is not known yet. */
+/* Like disk_admission_takes, for a snapshot of `total` bytes, of which `stored` are on the disk
+ * already. A total of 0 means that the size is not known yet. */
 bool disk_admission_takes_snapshot(struct groups *groups,
                                    group_id group,
                                    uint64_t total,
@@ -47,7 +48,8 @@ uint64_t disk_admission_live_size(const struct groups *groups, const struct rout
 /* Whether replicas are blocked although the live data would fit, and compactions have not helped.
  */
 bool disk_admission_is_stuck(const struct groups *groups);
-/* Outdated data was deleted. The node is not stuck until compactions have had their time again. */
+/* Records that outdated data was deleted, which restarts the wait before disk_admission_is_stuck is
+ * true. */
 void disk_admission_note_freed(struct groups *groups);
 
 #endif

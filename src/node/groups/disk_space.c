@@ -15,24 +15,27 @@
 
 #include <stdio.h>
 
-/* A busy node measures so often: it cannot write its reserve in between. */
+/* Interval of measurements on a busy node, too short for the node to use up its reserve. */
 #define MEASURE_MS 20
-/* Of reports and sizes of shards, and of measuring on an idle node. */
+/* Interval of reports to peers, of measuring shards, and of measuring the disk of an idle node. */
 #define REPORT_MS 500
-/* Shards without a quota are measured, and reported, only in every so many reports. */
+/* Shards without a quota are measured and reported only once in this many reports. */
 #define SIZES_EVERY 10
-/* The same for the sizes that a peer is sent because it is short of space. */
+/* A peer that is short of space is sent the sizes of its shards once in this many reports. */
 #define LIVE_SIZES_EVERY 2
-/* A report counts for so long, and a replica that is silent for so long does not. */
+/* A report is valid for this long. A replica that is silent for this long does not count as having
+ * room. */
 #define REPORT_VALID_MS 5000
-/* That space is back is said so many times; after that the last warning expires. */
+/* Recovered space is reported this many times. If all those reports are lost, the last warning
+ * expires. */
 #define ALL_CLEAR_REPEATS 3
 /* A stored byte can cost three: in the log, in the engine, and in the space for compactions. So the
- * disk is measured again after this part of the space above the reserve, or of the margin. */
+ * disk is measured again after storing 1/STEP_PART of the space above the reserve, or of the margin
+ * if that is larger. */
 #define STEP_PART 16
-/* Of a replica's unapplied entries, so many are added up, and stand for the rest. */
+/* The size of a replica's unapplied entries is estimated from this many samples. */
 #define PENDING_SAMPLES 256
-/* A log is large from this part of the data on: a snapshot then costs little more than it. */
+/* A log is large from 1/LOG_PART of the data on: a snapshot then costs little more than the log. */
 #define LOG_PART 4
 
 static bool is_watched(const struct groups *groups)
@@ -60,7 +63,7 @@ static void log_level(const struct disk_status *status)
               status->level == DISK_EXHAUSTED, "delete keys, or give this node more space");
 }
 
-/* About the size of the entries after `index`. */
+/* Estimates the size of the entries after `index`. */
 static uint64_t size_after(const struct raft_log *log, raft_index index)
 {
     index = max_u64(index, log->start_index);
@@ -72,7 +75,8 @@ static uint64_t size_after(const struct raft_log *log, raft_index index)
     return min_u64(size, log->bytes);
 }
 
-/* Takes the writes into account that are accepted, but not yet in the log or not yet applied. */
+/* Computes `room` and `writable`, allowing for writes that are accepted but not yet logged or
+ * applied. */
 static void find_room(const struct groups *groups, struct disk_status *status)
 {
     const struct disk_usage *usage = &status->usage;
@@ -185,8 +189,8 @@ static void measure_keyspaces(struct groups *groups)
 
 /* ---- reports ---- */
 
-/* A peer that is short of space learns the size that its replicas would have if they were current.
- */
+/* Appends the sizes that the replicas of peer `to`, which is short of space, would have if they
+ * were up to date. */
 static void append_live_sizes(const struct groups *groups, node_id to, struct buf *out)
 {
     const struct cluster_map *map = groups->ctx->view.map;
@@ -205,7 +209,7 @@ static void append_live_sizes(const struct groups *groups, node_id to, struct bu
     }
 }
 
-/* The sizes of shards that are here and not with that peer. */
+/* Appends the sizes of the shards that have a replica here but none on peer `to`. */
 static void append_sizes(const struct groups *groups, node_id to, struct buf *out)
 {
     const struct cluster_map *map = groups->ctx->view.map;
@@ -269,16 +273,17 @@ void disk_space_receive(struct groups *groups, node_id from, struct reader *r)
     }
 }
 
-/* ---- who has room ---- */
+/* ---- which replicas have room ---- */
 
 struct census {
-    size_t with_room;     /* Replicas that are heard and above their reserve. */
-    node_id short_one;    /* One that is not; NODE_NONE = none. */
-    size_t others_taking; /* Peers that are heard and above their floor. */
+    size_t with_room;     /* Replicas that are reachable and above their reserve. */
+    node_id short_one;    /* A replica below its reserve; NODE_NONE = none. */
+    size_t others_taking; /* Peers that are reachable and above their floor. */
     bool has_majority;
 };
 
-/* A replica that is being refilled has room, but its leader cannot commit with it. */
+/* Whether replica `id` is empty, receives a snapshot or has no vote. It may have room, but its
+ * leader cannot commit with it. */
 static bool is_refilled(const struct replica *replica, node_id id)
 {
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
@@ -312,7 +317,7 @@ Q_NOINLINE static struct census take_census(const struct groups *groups,
     return census;
 }
 
-/* A leader cannot decline entries, so one that is short of space hands over. */
+/* A leader cannot decline entries, so one that is short of space transfers its leadership. */
 static void transfer_leadership(struct replica *replica)
 {
     struct groups *groups = replica->groups;
@@ -338,7 +343,7 @@ static void transfer_leadership(struct replica *replica)
     }
 }
 
-/* ---- what others call ---- */
+/* ---- public functions ---- */
 
 void node_watch_disk(struct groups *groups, const struct disk_probe *probe)
 {

@@ -1,13 +1,14 @@
-/* Free space on the disks of the cluster, and the sizes of keyspaces.
+/* Tracks free space on the disks of the cluster, and the sizes of keyspaces, so that writes are
+ * refused before a disk is full.
  *
- * DESIGN (docs/decisions/0067-full-disks-and-damage.md)
+ * DESIGN (docs/decisions/0067-full-disks-and-damage.md) A node measures its own disk and tells its
+ * peers while it is short of space. There are two thresholds of free space: the *reserve*, and the
+ * lower *floor*. A write is checked here before it is logged, so a refusal means that nothing was
+ * done. A shard has room while a majority of its replicas are above their reserve: one full disk
+ * must not stop a cluster. A replica stops adding data at its floor, and catches up when it has
+ * room again (disk_admission.h).
  *
- * A node measures its own disk and tells its peers while it is short of space. Whoever would log a
- * write first asks here whether the shard has room, so a refusal means that nothing was done. A
- * shard has room while a majority of its replicas has: one full disk must not stop a cluster. A
- * replica stops adding data at its floor, and catches up when it has room again (disk_admission.h).
- *
- * All of this is advice that expires. No replicated state depends on it.
+ * The peers' reports are advisory, and expire. No replicated state depends on them.
  */
 #ifndef Q_NODE_GROUPS_DISK_SPACE_H
 #define Q_NODE_GROUPS_DISK_SPACE_H
@@ -18,7 +19,7 @@
 
 struct request;
 
-/* Sent to peers. */
+/* These values are sent to peers. */
 enum disk_level {
     DISK_OK = 0,
     DISK_LOW = 1,      /* Below the reserve. */
@@ -27,10 +28,10 @@ enum disk_level {
 
 /* In bytes. */
 struct disk_usage {
-    uint64_t free;    /* Once everything that is in memory has been flushed. */
+    uint64_t free;    /* Free space, once everything in memory has been flushed. */
     uint64_t reserve; /* 0 = writes are never refused. */
     uint64_t floor;   /* Invariant: floor <= reserve. */
-    uint64_t data;    /* Of the engine's files. */
+    uint64_t data;    /* Size of the engine's files. */
     uint64_t unflushed;
     uint64_t compacting;     /* The part of `free` that a running compaction still occupies. */
     uint64_t margin;         /* The part of the floor that is not for compactions; 0 = not known. */
@@ -38,7 +39,7 @@ struct disk_usage {
     bool is_reclaiming;      /* A compaction that frees space is running, or is about to. */
 };
 
-/* What the owner of a node knows of its storage. */
+/* Callbacks and settings by which the host (server or simulator) describes the node's storage. */
 struct disk_probe {
     void *context;
     struct disk_usage (*measure)(void *context);
@@ -48,22 +49,22 @@ struct disk_probe {
     bool (*is_stalled)(void *context);
     /* Compactions are so far behind that more writes may soon stall. May be NULL. */
     bool (*compactions_are_behind)(void *context);
-    uint64_t log_shrink_min; /* A smaller log is left alone. */
-    uint32_t idle_after_ms;  /* With less than log_shrink_min / 4 logged in this time. */
+    uint64_t log_shrink_min; /* A smaller log is never truncated to free space. */
+    uint32_t idle_after_ms;  /* Idle = under log_shrink_min / 4 bytes logged in this time. */
 };
 
 struct disk_status {
     struct disk_usage usage;
-    uint64_t retained_bytes; /* Of the log's history, when `usage` was measured. */
+    uint64_t retained_bytes; /* Log kept for lagging replicas, when `usage` was measured. */
     uint64_t room;     /* usage.free, less what accepted writes will cost. It sets the level. */
-    uint64_t writable; /* What is free beside those writes and a running compaction. */
-    uint64_t needed;   /* The further space that it takes to be current and above the reserve. */
+    uint64_t writable; /* Free space, less accepted writes and a running compaction. */
+    uint64_t needed;   /* Further space needed to catch up and be above the reserve. */
     enum disk_level level;
-    bool is_blocked; /* Some replica is, or was dropped and is still empty (disk_admission.h). */
+    bool is_blocked; /* A replica is blocked, or dropped and still empty (disk_admission.h). */
     bool is_measured;
     bool is_idle;
-    bool is_over_quota; /* Some keyspace is. */
-    uint64_t refusals;  /* Of writes, since the start. */
+    bool is_over_quota; /* Some keyspace has reached its quota. */
+    uint64_t refusals;  /* Writes refused since the start. */
 };
 
 /* Whether the node is below its reserve, or has no room for the data of one of its replicas. */
@@ -78,14 +79,16 @@ static inline bool disk_status_can_compact(const struct disk_status *status)
     return status->room >= status->usage.floor / 4 * 3;
 }
 
-/* Without it a node takes its disk for endless, and still heeds what its peers say. */
+/* Starts measuring the disk. Without this call a node treats its disk as unlimited, but still heeds
+ * its peers' reports. */
 void node_watch_disk(struct groups *groups, const struct disk_probe *probe);
 struct disk_status node_disk_status(const struct groups *groups);
-/* Of this node or a peer, as far as is known. */
+/* Returns the disk level of this node or a peer; DISK_OK if it is not known. */
 enum disk_level node_disk_level(const struct groups *groups, node_id id);
 /* Whether some peer has been below its reserve in the last seconds. */
 bool disk_space_has_short_peer(const struct groups *groups);
-/* Bytes in one replica of each shard. Without a quota it is up to 10 s old. */
+/* Returns the bytes of a keyspace, counting one replica of each shard. For a keyspace without a
+ * quota the value is up to 10 s old. */
 uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id);
 
 void disk_space_init(struct groups *groups);
@@ -101,7 +104,8 @@ bool disk_space_is_short(const struct groups *groups,
                          uint64_t size,
                          char out_why[DISK_REFUSAL_SIZE]);
 void disk_space_count_refusal(struct groups *groups);
-/* False if all of its commands only remove or move data. `spare` is as for request_all_commands. */
+/* False if all of the request's commands only remove or move data. `spare` is scratch space for
+ * their arguments, as for request_all_commands. */
 bool disk_request_adds_data(const struct request *request, struct bytes *spare, size_t spare_count);
 /* Counts bytes that are being stored, and measures the disk early if they could change its level.
  */
@@ -110,13 +114,13 @@ void disk_space_charge(struct groups *groups, uint64_t size);
 uint64_t disk_space_step(const struct groups *groups);
 /* True when this node is below its floor, and a majority of the shard has room without it. */
 bool disk_space_defers_to_others(const struct groups *groups, group_id group);
-/* The engine's estimate of the bytes of the local replica; 0 = it has none. */
+/* The engine's estimate of the bytes of the local replica; 0 if there is no estimate. */
 uint64_t disk_space_shard_size(const struct groups *groups, group_id group);
 /* True when `size` more bytes can be stored if the space for compactions is used too. The retained
  * log counts as free, because it is dropped as the disk fills. */
 bool disk_space_fits(const struct groups *groups, uint64_t size);
-/* The log takes space that is needed, or is large beside the data of an idle node: the size to cut
- * it down to. 0 = it is fine. */
+/* Returns the size to truncate the log to, if the log takes space that is needed or is large
+ * compared with the data of an idle node. Otherwise returns 0. */
 uint64_t disk_space_log_target(const struct groups *groups);
 bool disk_is_stalled(const struct groups *groups);
 bool disk_compactions_are_behind(const struct groups *groups);

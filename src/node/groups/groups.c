@@ -1,6 +1,5 @@
-/* Which groups there are, and which of them are here: what the cluster map says
- * (node/context/view), as this node lives by it.
- */
+/* The table of groups: a route for each group in the cached cluster map (node/context/view.h), and
+ * the local replicas. */
 #include "node/groups/groups.h"
 
 #include "base/check.h"
@@ -191,7 +190,8 @@ size_t route_place(const struct groups *groups, group_id group)
 
 struct route *groups_route(const struct groups *groups, group_id group)
 {
-    /* A request asks some eight times. Until a group goes, its number is its place. */
+    /* Fast path, since a request calls this about eight times: until a group is removed, each
+     * group's id equals its index. */
     if (group < groups->route_count && groups->routes[group]->group == group) {
         return groups->routes[group];
     }
@@ -224,7 +224,7 @@ void groups_add(struct groups *groups, struct replica *replica)
     Q_CHECK(route != NULL && route->replica == NULL);
     groups->has_taken_part = node_is_active(groups);
     route->replica = replica;
-    route->announced = NODE_NONE; /* No notice updates it from now on. */
+    route->announced = NODE_NONE; /* Leader notices are ignored once there is a local replica. */
     size_t place = groups->replica_count++;
     while (place > 0 && groups->replicas[place - 1]->group > replica->group) {
         groups->replicas[place] = groups->replicas[place - 1];
@@ -235,8 +235,9 @@ void groups_add(struct groups *groups, struct replica *replica)
     replica_touch(replica);
 }
 
-/* With resume_alone the node goes on when the grace period is over. The Raft group itself stays
- * silent until a majority has answered: it could commit nothing without one. */
+/* Whether the replica no longer keeps the node from serving: it has passed the startup rollback
+ * check, or `resume_alone` is set and the grace period is over. The Raft group itself stays silent
+ * until a majority has answered the check: it could commit nothing without one. */
 static bool lets_node_take_part(const struct replica *replica)
 {
     const struct node_context *ctx = replica->ctx;

@@ -1,5 +1,9 @@
-/* The groups of the cluster as this node has them: the table of routes and replicas, which
- * replicas have work, and their snapshots. */
+/* The node's table of groups, the queue of replicas that have work, and the entry points for
+ * snapshots.
+ *
+ * Every group of the cluster has a *route* here; a group that this node replicates also has a
+ * *replica*. To *touch* a replica is to queue it for work in the next turn.
+ */
 #ifndef Q_NODE_GROUPS_GROUPS_H
 #define Q_NODE_GROUPS_GROUPS_H
 
@@ -49,7 +53,8 @@ void groups_detach_replica(struct groups *groups, struct replica *replica);
 bool groups_wants_replica(const struct node_context *ctx, group_id group);
 /* Whether an existing replica must stay: it is wanted, or the map has not released it yet. */
 bool groups_keeps_replica(const struct node_context *ctx, group_id group);
-/* Whether all local replicas have passed the rollback check. */
+/* Whether all local replicas have passed the rollback check, the startup test for an outdated data
+ * directory. */
 bool groups_are_active(const struct groups *groups);
 /* Whether any local replica has passed the rollback check, or there is none. Peers may then know of
  * this incarnation. */
@@ -61,11 +66,11 @@ int groups_delete_rows(struct node_context *ctx, group_id group);
 /* Touches the replicas whose deadline has come. */
 void schedule_tick(struct groups *groups);
 uint64_t schedule_deadline(const struct groups *groups);
-/* Some replica was touched. */
+/* Whether some replica was touched. */
 bool schedule_has_work(const struct groups *groups);
 /* Dequeues the replica that was touched first; NULL = none. */
 struct replica *schedule_take(struct groups *groups);
-/* replica_collect_output of all touched replicas. */
+/* Calls replica_collect_output for all touched replicas. */
 void schedule_collect_output(struct groups *groups);
 /* Tells the waiting replicas that a log write is durable. */
 void schedule_log_done(struct groups *groups);
@@ -88,7 +93,7 @@ raft_index snapshot_send_index(const struct replica *replica);
 /* snapshot/status.c */
 void snapshot_receive_notice(struct groups *groups, struct reader *r);
 
-/* receive_legacy.c */
+/* snapshot/receive_legacy.c */
 void snapshot_receive_chunk(struct replica *replica,
                             node_id from,
                             const struct snapshot_chunk *chunk);
@@ -99,17 +104,18 @@ void snapshots_deinit(struct groups *groups);
 void snapshot_receive_data(struct groups *groups, node_id from, struct reader *r);
 void snapshot_receive_tick(struct groups *groups);
 uint64_t snapshot_receive_deadline(const struct groups *groups);
-/* The group's rows must not be written now, even if its replica is gone. */
+/* Whether the engine is ingesting a snapshot of the group. Its rows must not be written then, even
+ * if its replica is gone. */
 bool snapshot_is_ingesting(const struct groups *groups, group_id group);
-/* The node stops. What is staged stays on disk. */
+/* Stops receiving, at shutdown. Staged snapshot files stay on disk. */
 void snapshot_receive_stop(struct groups *groups);
 /* At start: finishes an interrupted installation, or prepares to resume an interrupted stream. */
 int snapshot_recover(struct groups *groups, char *error, size_t error_size);
 
-/* install.c */
+/* snapshot/install.c */
 /* True while a snapshot of the group is being installed: its state machine is not usable. */
 bool snapshot_is_installing(const struct replica *replica);
-/* snapshot_is_installing, of any group. */
+/* Whether a snapshot of any group is being installed. */
 bool snapshot_installs_any(const struct groups *groups);
 /* Syncs the directory of staged snapshots. */
 int snapshot_sync_names(struct node_context *ctx);

@@ -11,7 +11,7 @@
 /* A batch is full at either limit. */
 #define BATCH_SIZE      ((size_t)256 * 1024)
 #define BATCH_COUNT_MAX 4096
-/* The wait for an acknowledgement doubles from the first to the second. */
+/* The wait for an acknowledgement doubles from RESEND_FIRST_MS up to RESEND_MAX_MS. */
 #define RESEND_FIRST_MS 250
 #define RESEND_MAX_MS   1000
 #define BUFFER_KEEP     ((size_t)64 * 1024)
@@ -24,22 +24,22 @@ struct message {
     uint8_t data[];
 };
 
-/* Both directions between this node and one peer. */
+/* The state of broadcasts in both directions between this node and one peer. */
 struct exchange {
     node_id id;
     uint32_t resend_ms;
-    uint64_t incarnation; /* The newest that is known of the peer; 0 = none. */
-    /* Sending. The numbers are those of the last message that was ... */
-    uint64_t acknowledged; /* ... acknowledged or dropped, */
-    uint64_t excused;      /* ... no longer waited for, */
-    uint64_t sent;         /* ... in the batch in flight, if above `acknowledged`. */
+    uint64_t incarnation; /* The peer's newest known incarnation; 0 = none. */
+    /* Sending. */
+    uint64_t acknowledged; /* Last message that was acknowledged or dropped. */
+    uint64_t excused;      /* Last message for which the peer is no longer waited for. */
+    uint64_t sent;         /* Last message of the batch in flight, if above `acknowledged`. */
     uint64_t sent_at_ms;
     uint64_t resend_at_ms;
-    uint64_t silent_at_ms; /* When it is excused, unless it answers; 0 = it owes nothing. */
+    uint64_t silent_at_ms; /* When waiting for the peer ends; 0 = no answer is due. */
     /* Receiving. */
     uint64_t delivered;
-    uint64_t answered_first; /* The last batch, and ... */
-    struct buf answers;      /* ... its acknowledgement, in case it comes again. */
+    uint64_t answered_first; /* First message of the last batch received. */
+    struct buf answers;      /* The answers to that batch, in case it is resent. */
     bool is_silent;
 };
 
@@ -52,7 +52,7 @@ struct broadcasts {
     struct exchange *exchanges; /* Owned: in the order of the peers as of `peers_version`. */
     size_t exchange_count;
     uint64_t peers_version;
-    bool is_idle; /* A turn has nothing to do. */
+    bool is_idle; /* broadcasts_turn has nothing to do. */
     uint64_t dropped;
     broadcast_receiver_fn receive;
     void *receiver;
@@ -101,7 +101,7 @@ static void note_missing(const struct broadcasts *all, struct broadcast *broadca
     }
 }
 
-/* Ends the broadcasts up to that one, in order. Their owners may begin others. */
+/* Ends the broadcasts up to `number`, in order. Their `done` callbacks may begin new broadcasts. */
 static void end_up_to(struct broadcasts *all, uint64_t number)
 {
     while (all->ended < number) {
@@ -135,7 +135,7 @@ static void free_exchanges(struct broadcasts *all)
     heap_free(all->exchanges);
 }
 
-/* A new peer gets the messages from now on. */
+/* Updates the exchanges to match the list of peers. A new peer gets only later messages. */
 static void follow_peers(struct links *links)
 {
     struct broadcasts *all = links->broadcasts;
@@ -160,7 +160,8 @@ static void follow_peers(struct links *links)
     all->peers_version = links_peers_version(links);
 }
 
-/* The exchange with the sender of a message; NULL when that is of an earlier process. */
+/* Returns the exchange with the sender of a message; NULL if the message is from an earlier
+ * incarnation. */
 static struct exchange *exchange_of_sender(struct links *links, node_id from, uint64_t incarnation)
 {
     struct broadcasts *all = links->broadcasts;
@@ -171,7 +172,8 @@ static struct exchange *exchange_of_sender(struct links *links, node_id from, ui
         return NULL;
     }
     if (incarnation != exchange->incarnation && exchange->incarnation != 0) {
-        /* The subscribers of a new process came after the broadcasts that have ended. */
+        /* The peer has restarted. Its new subscribers must not get the broadcasts that have already
+         * ended. */
         skip_to(all, exchange, exchange->excused);
         exchange->sent = 0;
         exchange->resend_at_ms = 0;
@@ -203,7 +205,7 @@ static size_t size_in_flight(const struct broadcasts *all, const struct exchange
     return size;
 }
 
-/* Without messages it asks a silent peer whether it is back. */
+/* Sends or resends a batch. An empty batch probes whether a silent peer is back. */
 static void send_batch(struct links *links, struct exchange *exchange)
 {
     const struct broadcasts *all = links->broadcasts;
@@ -249,7 +251,8 @@ static void exchange_turn(struct links *links, struct exchange *exchange)
 {
     const struct broadcasts *all = links->broadcasts;
     if (!is_connected(links, exchange)) {
-        /* A new connection gets its batch at once, and the full patience. */
+        /* After a reconnect, the batch is sent at once and the peer gets the full time to
+         * answer. */
         exchange->excused = all->last;
         exchange->resend_at_ms = 0;
         exchange->resend_ms = 0;
@@ -273,7 +276,7 @@ static void exchange_turn(struct links *links, struct exchange *exchange)
     }
 }
 
-/* The last message that no peer is waited for any more. */
+/* Returns the last message for which no peer is waited for any more. */
 static uint64_t last_settled(const struct broadcasts *all)
 {
     uint64_t last = all->last;
@@ -286,8 +289,8 @@ static uint64_t last_settled(const struct broadcasts *all)
     return last;
 }
 
-/* The oldest message is kept at least until then. A peer that is busy, as with a long script, will
- * catch up. */
+/* Returns the time until which the oldest message is kept. It is extended while a peer has
+ * announced a stall, as for a long script, because that peer will catch up. */
 static uint64_t keep_until_ms(const struct links *links)
 {
     const struct broadcasts *all = links->broadcasts;
@@ -357,7 +360,7 @@ uint64_t broadcasts_deadline(const struct links *links)
     return at_ms > links->ctx->now_ms ? at_ms : links->ctx->now_ms;
 }
 
-/* Whether the rest of a message is exactly so many items. */
+/* Whether the rest of a message is exactly `count` items. */
 static bool has_items(struct reader r, uint32_t count)
 {
     for (uint32_t i = 0; i < count && !r.failed; i++) {
@@ -444,7 +447,7 @@ void broadcasts_receive(struct links *links,
         return;
     }
     if (meant_for != 0 && meant_for != links->ctx->identity.incarnation) {
-        count = 0; /* The acknowledgement tells the sender that this is another process. */
+        count = 0; /* The acknowledgement tells the sender that this node has restarted. */
     }
     if (count > 0) {
         if (first + count - 1 > exchange->delivered) {
@@ -507,7 +510,7 @@ void links_broadcast(struct links *links, struct broadcast *broadcast, struct by
         broadcast->done(broadcast);
         return;
     }
-    (void)links_broadcast_has_room(links, message.size); /* Makes what room it can. */
+    (void)links_broadcast_has_room(links, message.size); /* Frees as much room as possible. */
     struct message *queued = heap_alloc_raw(sizeof *queued + message.size);
     queued->broadcast = broadcast;
     queued->queued_at_ms = links->ctx->env->monotonic_ms(links->ctx->env->context);

@@ -23,23 +23,24 @@ struct peer_header;
 
 #define BROADCAST_PATIENCE_MS 2000
 #define BROADCAST_KEEP_MS     10000
-/* Of one message: a value of the largest size with its channel. */
+/* Size limit of one message: a value of the largest size with its channel name. */
 #define BROADCAST_SIZE_MAX ((size_t)17 * 1024 * 1024)
-/* Of a node's queue. */
+/* Size limit of a node's queue. */
 #define BROADCAST_QUEUE_MAX ((size_t)32 * 1024 * 1024)
-/* Of a node's answers to one batch. */
+/* Size limit of a node's answers to one batch. */
 #define BROADCAST_ANSWERS_MAX ((size_t)16 * 1024 * 1024)
 
 /* Owned by the caller until `done` or links_broadcast_cancel. Both functions may be called from
  * within links_broadcast. */
 struct broadcast {
-    /* Once for each node that answers in time; empty from one without a receiver. Borrowed. */
+    /* Called once for each node that answers in time. `answer` is borrowed, and empty if that node
+     * has no receiver. */
     void (*answered)(struct broadcast *broadcast, struct bytes answer);
     void (*done)(struct broadcast *broadcast);
-    bool is_advisory; /* Its sender makes up for a loss, so that is not counted as dropped. */
-    /* For `done`: a peer that has not answered, ... */
-    node_id silent;       /* ... although it is connected; NODE_NONE = none. */
-    node_id disconnected; /* ... and is not. */
+    bool is_advisory; /* The sender recovers from a loss, so a loss is not counted as dropped. */
+    /* Valid in `done`: peers that have not answered; NODE_NONE = none. */
+    node_id silent;       /* One such peer that is connected. */
+    node_id disconnected; /* One such peer that is disconnected. */
     uint64_t number;      /* Private. */
 };
 
@@ -53,9 +54,10 @@ typedef void (*broadcast_receiver_fn)(void *context,
 void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void *context);
 /* Hands a message to this node's receiver alone. Appends nothing if there is none. */
 void links_ask_receiver(const struct links *links, struct bytes message, struct buf *answer);
-/* False: messages that peers have yet to answer fill the queue. */
+/* Returns false if messages that peers have yet to answer fill the queue. */
 bool links_broadcast_has_room(struct links *links, size_t size);
-/* Copies the message. Needs cluster version 2. Past the room only for what cannot be refused. */
+/* Copies the message. Needs cluster version 2. Check links_broadcast_has_room first, unless the
+ * message cannot be refused. */
 void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message);
 /* The message is still delivered; `broadcast` is not called any more. */
 void links_broadcast_cancel(struct links *links, struct broadcast *broadcast);

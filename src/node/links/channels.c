@@ -5,7 +5,7 @@
 #include "node/links/private.h"
 
 #define CHECK_EVERY_MS 1000
-/* Each periodic check causes a keepalive, so a working channel is never so silent. */
+/* Each periodic check causes a keepalive, so a working channel is never silent for this long. */
 #define SILENT_MS         (2 * (uint64_t)CHECK_EVERY_MS)
 #define FAILED_CHECKS_MAX 4
 
@@ -71,9 +71,9 @@ void link_channels_receive(struct links *links, node_id from, struct reader *r)
     }
 }
 
-/* Answers the peer's periodic questions in advance: its query, and its request for a sign of life.
- * A receipt also tells the peer that its control channel works, so one is sent only if the peer's
- * own has arrived since the last check. */
+/* Answers the peer's periodic channel query and liveness probe in advance, so that it need not send
+ * them. A receipt also tells the peer that its control channel works, so one is sent only if the
+ * peer's own receipt has arrived since the last check. */
 static void answer_unasked(struct links *links, const struct peer *peer)
 {
     if (peer->channels.failed_checks == 1) {
@@ -81,7 +81,8 @@ static void answer_unasked(struct links *links, const struct peer *peer)
                      links->ctx->now_ms - peer->channels.data_heard_at_ms);
     }
     send_message(links, peer->id, KIND_KEEPALIVE, 0);
-    /* Nobody may hear of this node's start before it takes part (docs/decisions/0013). */
+    /* Peers must not record this start before the node has passed its rollback check (decision
+     * 0013). */
     if (links->events.takes_part(links->events.owner) &&
         links_send_begin(links, peer->id, PEER_ALIVE) != NULL) {
         links_send_end(links, peer->id);

@@ -1,4 +1,5 @@
-/* The two channels of a link (docs/decisions/0115-control-connection.md).
+/* Splits the link to a peer into a data channel and a control channel, and detects a stuck channel
+ * (docs/decisions/0115-control-connection.md).
  *
  * From cluster version 4 on, heartbeats, votes and the cluster map use the control channel, so that
  * they never queue behind bulk data. Everything else uses the data channel. Each channel keeps its
@@ -20,7 +21,7 @@
 /* Times are by the monotonic clock; 0 = never. */
 struct peer_channels {
     uint64_t data_heard_at_ms;  /* Bytes arrived on the peer's data channel. */
-    uint64_t large_frame_at_ms; /* Those bytes were part of a large, unfinished frame. */
+    uint64_t large_frame_at_ms; /* Bytes of a large, unfinished frame arrived. */
     uint64_t flowing_at_ms;     /* A receipt showed that data was moving in both directions. */
     uint64_t check_at_ms;       /* The next periodic query. */
     uint32_t failed_checks;     /* Periodic queries since the last good receipt. */

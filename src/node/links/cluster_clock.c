@@ -11,19 +11,22 @@
 #include "node/links/peers.h"
 #include "node/links/private.h"
 
-/* Steps are announced; this is for clocks that drift apart. */
+/* Interval of periodic sampling, which catches clocks that drift apart. Steps are announced at
+ * once. */
 #define REFRESH_MS        30000
 #define SAMPLE_AGE_MAX_MS 60000
-/* A slower answer is dropped; one above ROUND_TRIP_EXACT_MS votes, but confirms nothing. */
+/* An answer slower than ROUND_TRIP_MAX_MS is dropped. One slower than ROUND_TRIP_EXACT_MS counts
+ * for the median, but cannot confirm cluster time. */
 #define ROUND_TRIP_MAX_MS   2000
 #define ROUND_TRIP_EXACT_MS 500
-/* Between questions to a peer that has been heard since the last one, and to a silent one. */
+/* Interval between queries to a peer that has been heard since the last query, and to a silent
+ * peer. */
 #define RETRY_MS        200
 #define RETRY_SILENT_MS 1000
 /* How long answers are awaited before the clocks at hand decide. */
 #define PATIENCE_MS 2000
-/* A larger step forward is verified with new samples first: the old ones may be of clocks that have
- * been corrected since. */
+/* A larger step forward is verified with new samples first: the old samples may be from clocks that
+ * have been corrected since. */
 #define STEP_MS 1000
 
 static int64_t distance_ms(int64_t a, int64_t b)
@@ -112,12 +115,13 @@ static void log_clock_skew(struct cluster_clock *clock)
     }
 }
 
-/* Deadlines of expiry, and whether a shard is ahead, depend on cluster time. */
+/* Wakes the Raft leaders, because their expiry deadlines, and whether their shard's time is ahead,
+ * depend on cluster time. */
 static void touch_leaders(struct links *links)
 {
     struct cluster_clock *clock = &links->clock;
-    /* A leader that is touched reads the clock: one that jumps at each reading must not keep the
-     * turn from ending. */
+    /* A woken leader reads the clock. Wake leaders at most once per millisecond, so that a clock
+     * that jumps at each reading cannot keep the turn from ending. */
     clock->is_touch_due = clock->touched_at_ms == links->ctx->now_ms;
     if (clock->is_touch_due) {
         clock->vote_at_ms = links->ctx->now_ms + 1;
@@ -155,7 +159,7 @@ Q_NOINLINE static void vote_on_time(struct links *links)
 
 /* ---- reading ---- */
 
-/* Reads the own wall clock, and votes again if it has stepped. */
+/* Reads the local wall clock, and votes again if it has stepped. */
 static uint64_t read_wall(struct links *links)
 {
     const struct env *env = links->ctx->env;
@@ -166,11 +170,11 @@ static uint64_t read_wall(struct links *links)
         distance_ms((int64_t)(wall_ms - links->ctx->now_ms), clock->wall_offset_ms) <= slack_ms) {
         return wall_ms;
     }
-    /* `now_ms` may just be old. */
+    /* `now_ms` may be stale, so read the monotonic clock again. */
     const int64_t offset_ms = (int64_t)(wall_ms - env->monotonic_ms(env->context));
     if (distance_ms(offset_ms, clock->wall_offset_ms) > slack_ms) {
         clock->wall_offset_ms = offset_ms;
-        cluster_clock_poll(links, links->ctx->now_ms + 1); /* The questions announce the step. */
+        cluster_clock_poll(links, links->ctx->now_ms + 1); /* The queries announce the step. */
         vote_on_time(links);
     }
     return wall_ms;
@@ -227,7 +231,8 @@ static void send_clock(
     links_send_end(links, to);
 }
 
-/* A question shows the asker's clock too, but not how long it was under way. */
+/* A query shows the asker's clock too, but not the transit time, so it can only prompt a new
+ * sample. */
 static void note_question(struct node_context *ctx, struct peer_clock *peer, int64_t offset_ms)
 {
     const int64_t delay_ms = peer->sample.round_trip_ms;
@@ -268,7 +273,7 @@ void cluster_clock_receive(struct links *links, node_id from, struct reader *r)
     vote_on_time(links);
 }
 
-/* Asks the peer if a sample is wanted; returns when to look again. */
+/* Queries the peer if a sample is wanted. Returns when to call again. */
 static uint64_t ask_if_due(struct links *links, struct peer *peer)
 {
     struct peer_clock *clock = &peer->clock;
@@ -293,7 +298,7 @@ static uint64_t ask_if_due(struct links *links, struct peer *peer)
     return links->ctx->now_ms + RETRY_SILENT_MS;
 }
 
-/* Until when the peer's first answer is awaited; 0 = it is not. */
+/* Returns until when the peer's first answer is awaited; 0 if it is not awaited. */
 static uint64_t awaited_until_ms(const struct links *links, struct peer *peer)
 {
     struct peer_clock *clock = &peer->clock;
@@ -352,7 +357,7 @@ void cluster_clock_tick(struct links *links)
         count_voters(links);
         vote_on_time(links);
     }
-    (void)read_wall(links); /* For its side effect. */
+    (void)read_wall(links); /* Detects a step of the wall clock. */
     if (links->ctx->now_ms >= clock->polled_at_ms + REFRESH_MS) {
         cluster_clock_poll(links, links->ctx->now_ms);
     }

@@ -1,5 +1,5 @@
-/* What the links report to the parts above them. node/events.c says who gets each event. Handlers
- * run at once, and may call the links. */
+/* The events that the peer links report to the higher parts of a node. node/events.c says who gets
+ * each event. Handlers run synchronously, and may call the links. */
 #ifndef Q_NODE_LINKS_EVENTS_H
 #define Q_NODE_LINKS_EVENTS_H
 
@@ -18,17 +18,19 @@ struct links_events {
     void (*peer_freed)(struct peer *peer);
 
     void *owner; /* The first argument of the handlers below. */
-    /* The peer is out of the table, and is freed next. */
+    /* The peer has been removed from the table, and is freed next. */
     void (*peer_removed)(void *owner, struct peer *peer);
     /* Cluster time has stepped, or is known now. */
     void (*clock_changed)(void *owner);
-    /* Requests that waited for cluster time may go on. */
+    /* Requests that waited for cluster time may continue. */
     void (*time_settled)(void *owner);
-    /* A question: has this node passed the check that its directory is not an old copy? */
+    /* Returns whether this node has passed the rollback check (its data directory is not an old
+     * copy). */
     bool (*takes_part)(void *owner);
-    /* A piece of the reply to forward `id` has arrived (pieces.h). */
+    /* A piece of the reply to the forwarded request `id` has arrived (pieces.h). */
     enum reply_demand (*reply_advanced)(void *owner, node_id from, uint64_t id, size_t reply_size);
-    /* Where to append a leaderless piece of that size; NULL = it cannot be sent. */
+    /* Returns the buffer to append a leaderless piece of `size` bytes to; NULL = it cannot be
+     * sent. */
     struct buf *(*begin_leaderless_piece)(void *owner, node_id to, size_t size);
 };
 

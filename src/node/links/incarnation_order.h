@@ -1,14 +1,15 @@
-/* Orders the processes of a peer, for messages that it sends before its rollback check has passed.
- */
+/* Orders the incarnations (process runs) of a peer, for messages that the peer sends before it has
+ * passed its rollback check, the startup test for an outdated data directory. */
 #ifndef Q_NODE_LINKS_INCARNATION_ORDER_H
 #define Q_NODE_LINKS_INCARNATION_ORDER_H
 
 #include "core/cluster/boot/high_water_mark.h"
 #include "node/links/peers.h"
 
-/* Whether the process `a` ran before `b`. A start that fails the check is not counted, so the next
- * one can have the same count and a smaller number. Of those two, the one that has passed is the
- * later. `peer` may be NULL. */
+/* Whether incarnation `a` ran before `b`. An incarnation id contains a count of starts. A start
+ * that fails the rollback check is not counted, so the next start can have the same count and a
+ * smaller id. If the counts are equal, the incarnation that has passed the check is the later.
+ * `peer` may be NULL. */
 static inline bool incarnation_precedes(const struct peer *peer, uint64_t a, uint64_t b)
 {
     const uint64_t passed = peer != NULL ? peer->incarnation : 0;

@@ -72,7 +72,7 @@ void join_answer_write(struct writer *w, const struct join_answer *answer)
     write_bytes(w, text);
 }
 
-/* It goes into a log line and a page: nothing but what can be seen. */
+/* The text is shown in logs and on a status page, so it must be printable ASCII. */
 static bool is_printable(struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {

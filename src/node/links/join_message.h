@@ -1,15 +1,16 @@
-/* What nodes say to each other around joining: bodies behind the header of node/links/peer_message.
+/* Encodes the messages with which a node joins a cluster. Each is a body after the header of
+ * node/links/peer_message.h.
  *
- *   JOIN         flags u8, with flag 4 an alias (u16 size + bytes), and
- *                a join command (core/cluster/change) of at most JOIN_COMMAND_MAX bytes:
- *                data directory, own address, zone. From a node without a number to a member that
- *                it was told of, or from a member whom nobody seems to know any more.
- *   INVITE       number u32, nonce u64, the whole cluster map: to the directory with that nonce,
- *                which is that node from now on
- *   JOIN_ANSWER  nonce u64, text u16 size + bytes: why it is not let in, and what to do
- *   WHO          address u16 size + bytes: of a member; whoever waits to be invited asks it to
- *                join. From cluster version 2 on an alias may follow: the address that the member
- *                has dialled, which JOIN gives back
+ *   JOIN         flags u8; with flag 4 an alias (u16 size + bytes); then a join command
+ *                (core/cluster/change) of at most JOIN_COMMAND_MAX bytes, with the sender's
+ *                nonce, address and zone. Sent by a node without an id to a member that it was
+ *                told of, or by a member that no peer seems to know any more.
+ *   INVITE       id u32, nonce u64, the whole cluster map. The node whose data directory has that
+ *                nonce has that id from now on.
+ *   JOIN_ANSWER  nonce u64, text (u16 size + bytes): why the node is refused, and what to do.
+ *   WHO          a member's address (u16 size + bytes). A node that waits for an invitation then
+ *                sends JOIN to that member. From cluster version 2 on an alias may follow: the
+ *                address that the member has dialled, which the JOIN echoes.
  */
 #ifndef Q_NODE_LINKS_JOIN_MESSAGE_H
 #define Q_NODE_LINKS_JOIN_MESSAGE_H
@@ -18,7 +19,8 @@
 #include "core/cluster/change/change.h"
 
 #define INVITE_ASK_EVERY_MS 500
-/* A member that was heard of within that time runs: its address is not another's. */
+/* A member that was heard within this time counts as running, so no other node may take its
+ * address. */
 #define HOSTING_ALIVE_MS 5000
 
 #define JOIN_COMMAND_MAX 4096
@@ -26,14 +28,14 @@
 #define JOIN_TEXT_MAX    1024
 #define JOIN_ANSWER_MAX  (10 + JOIN_TEXT_MAX)
 #define WHO_SIZE_MAX     (2 + CLUSTER_ADDRESS_SIZE_MAX)
-/* In front of the map. */
+/* Bytes of an INVITE before the map. */
 #define INVITE_HEADER_SIZE 12
 
 struct join_request {
-    bool is_member; /* It has a number already, that of the message's sender. */
-    bool lost_disk; /* Its address is a member's, whose data directory it no longer has. */
+    bool is_member; /* The sender already has an id. */
+    bool lost_disk; /* The sender has a member's address, but not that member's data directory. */
     struct cluster_node node;     /* nonce, first_cell, zone, peer; the rest is zero. */
-    struct cluster_address alias; /* Under which it was invited; empty = unknown. */
+    struct cluster_address alias; /* The address at which it was invited; empty = unknown. */
 };
 
 void join_request_write(struct writer *w, const struct join_request *wish);
@@ -43,7 +45,7 @@ void join_request_read(struct reader *r, struct join_request *out_wish);
 struct join_invitation {
     node_id id;
     uint64_t nonce;
-    struct bytes map; /* Borrowed: an encoded delta since 0, judged by whoever takes it in. */
+    struct bytes map; /* Borrowed: an encoded delta since version 0, not yet validated. */
 };
 
 void join_invitation_write(struct writer *w, const struct join_invitation *invitation);
@@ -51,7 +53,7 @@ void join_invitation_read(struct reader *r, struct join_invitation *out_invitati
 
 struct join_answer {
     uint64_t nonce;
-    char text[JOIN_TEXT_MAX]; /* Terminated, not empty, printable. */
+    char text[JOIN_TEXT_MAX]; /* NUL-terminated, not empty, printable. */
 };
 
 void join_answer_write(struct writer *w, const struct join_answer *answer);
@@ -59,7 +61,7 @@ void join_answer_read(struct reader *r, struct join_answer *out_answer);
 
 void join_who_write(struct writer *w, const struct cluster_address *address);
 void join_who_read(struct reader *r, struct cluster_address *out_address);
-/* The whole of a WHO; the alias is empty when it has none. */
+/* Reads a whole WHO; `out_alias` is empty if the message has no alias. */
 void join_who_read_with_alias(struct reader *r,
                               struct cluster_address *out_address,
                               struct cluster_address *out_alias);

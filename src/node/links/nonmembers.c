@@ -27,7 +27,7 @@ static void drop_link(struct links *links, size_t place)
     links->peers_version++;
 }
 
-/* Of those who do not stay for good, the one that was told something first. */
+/* If the table is full, drops the link that would expire first. */
 static void make_room(struct links *links)
 {
     const struct nonmembers *nonmembers = &links->nonmembers;

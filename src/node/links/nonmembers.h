@@ -1,8 +1,8 @@
-/* Links to addresses that are not those of peers: the members a newcomer was told of, and those who
- * asked this node something and get an answer.
+/* Links to addresses that are not peers: the members that a joining node was told to contact, and
+ * outside nodes that get an answer from this node.
  *
- * Each nonmember has one message waiting at most, the newest: it leaves when the link is up. What
- * matters is asked for again by whoever wants it.
+ * Each nonmember has at most one queued message, the newest, which is sent when the link is up.
+ * Nothing is retransmitted: the asking side repeats its request.
  */
 #ifndef Q_NODE_LINKS_NONMEMBERS_H
 #define Q_NODE_LINKS_NONMEMBERS_H
@@ -14,28 +14,28 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-/* At a time: the oldest guest goes before another one comes. */
+/* Limit on the links. To add another, the link that would expire first is dropped. */
 #define NONMEMBERS_MAX 16
-/* A guest's link stays so long after it was told something last. */
+/* A temporary link stays for this long after its last message was queued. */
 #define NONMEMBER_STAYS_MS 10000
 
 struct nonmember {
-    node_id id; /* From LINK_NONMEMBER_FIRST on, never given twice by a process. */
+    node_id id; /* From LINK_NONMEMBER_FIRST on; never reused by a process. */
     struct cluster_address address;
     bool connected;
     bool has_message;
-    enum peer_message_type type; /* Of the message that waits ... */
-    struct buf message;          /* ... and its body behind the header. */
+    enum peer_message_type type; /* Type of the queued message. */
+    struct buf message;          /* Body of the queued message, without the header. */
     uint64_t until_ms;           /* UINT64_MAX: stays until nonmembers_forget. */
 };
 
 struct nonmembers {
-    struct nonmember *all; /* Owned; by id. */
+    struct nonmember *all; /* Owned; sorted by id. */
     size_t count;
-    node_id given; /* Ids so far. */
+    node_id given; /* Number of ids assigned so far. */
 };
 
-/* Keeps a link to that address; nothing when there is one already. */
+/* Keeps a link to the address until nonmembers_forget, adding the link if there is none. */
 void nonmembers_keep(struct links *links, const struct cluster_address *address);
 /* Sends the message now, or when a link to that address is up. `body` is copied. */
 void nonmembers_send(struct links *links,
@@ -44,15 +44,15 @@ void nonmembers_send(struct links *links,
                      struct bytes body);
 /* A message waits for the link to that address, and the next one would replace it. */
 bool nonmembers_has_unsent(const struct links *links, const struct cluster_address *address);
-/* A message of that type that still waits for a link to the address is not sent any more. */
+/* Drops the message that is queued for the address, if it has that type. */
 void nonmembers_cancel_send(struct links *links,
                             const struct cluster_address *address,
                             enum peer_message_type type);
 void nonmembers_changed(struct links *links, node_id id, bool connected);
-/* Lets those go whose time is up. */
+/* Drops the links that have expired. */
 void nonmembers_tick(struct links *links);
 uint64_t nonmembers_deadline(const struct links *links);
-/* Forgets all. */
+/* Drops all links. */
 void nonmembers_forget(struct links *links);
 
 #endif

@@ -20,7 +20,7 @@ uint32_t node_dead_after_ms(const struct node_context *ctx)
     return ms > 0 ? ms : DEAD_AFTER_MS;
 }
 
-/* Heard lately; before anything was, as long as it takes to hear something. */
+/* A peer that was never heard counts as live for one election timeout after this node's start. */
 bool peer_is_live(const struct links *links, node_id id)
 {
     if (id == links->ctx->self) {

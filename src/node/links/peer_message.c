@@ -115,7 +115,7 @@ void snapshot_chunk_read(struct reader *r, struct snapshot_chunk *out_chunk)
     out_chunk->checksum = read_u64(r);
     if (last > 1 || out_chunk->index == 0 || out_chunk->index_term == 0 ||
         out_chunk->index_term > out_chunk->term) {
-        r->failed = true; /* raft_restore takes these for checked. */
+        r->failed = true; /* raft_restore relies on these checks. */
     }
     out_chunk->data = read_bytes(r, reader_left(r));
 }

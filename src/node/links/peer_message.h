@@ -1,4 +1,5 @@
-/* What nodes say to each other: one body per frame, beginning with this header.
+/* The types and encodings of the messages between nodes. Each frame has one message, which begins
+ * with this header:
  *
  *   type u8, sender's incarnation u64, receiver's incarnation as the sender knows it u64 (0 = not
  *   known), version of the sender's cluster map u48 (0 = none), cluster version u16, then by type:
@@ -13,13 +14,13 @@
  *     FORWARD_REPLY    request id u64, status u8, reply
  *     SNAPSHOT_CHUNK   struct snapshot_chunk
  *     SNAPSHOT_ACK     struct snapshot_ack
- *     RESUME           rows (struct rollback_row), one for each group asked about
+ *     RESUME           rollback check: a struct rollback_row for each group asked about
  *     RESUME_ANSWER    struct rollback_answer, rows
  *     ABOUT            client addresses of the sender (node/control/membership/advertise.h)
- *     MAP_ASK          version u64: what changed since?
- *     MAP              what changed, or the whole map (core/cluster/map: cluster_map_delta)
- *     JOIN, INVITE, JOIN_ANSWER, WHO: node/links/join_message
- *     ALIVE            nothing, or a byte: the sender lives, and asks for the same
+ *     MAP_ASK          map version u64: asks for the changes since that version
+ *     MAP              the changes, or the whole map (core/cluster/map: cluster_map_delta)
+ *     JOIN, INVITE, JOIN_ANSWER, WHO: node/links/join_message.h
+ *     ALIVE            a sign of life; an optional byte asks for one in return
  *                      (node/raft/liveness.h)
  *     CHECKSUM         struct checksum_report
  *     CHECKSUM_VERDICT struct checksum_verdict
@@ -27,8 +28,9 @@
  *     LEADERLESS       wall clock u64, then many of: size u32, group u32, message
  *                      (core/leaderless/message)
  *
- * Incarnations make forwarding safe on a network that repeats messages: a FORWARD is refused by any
- * incarnation but the one it was meant for, so a late copy cannot be executed after a restart.
+ * An incarnation identifies one run of a node's process. Incarnations make forwarding safe on a
+ * network that repeats messages: a FORWARD is refused by any incarnation but the one it was meant
+ * for, so a late copy cannot be executed after a restart.
  */
 #ifndef Q_NODE_LINKS_PEER_MESSAGE_H
 #define Q_NODE_LINKS_PEER_MESSAGE_H
@@ -70,8 +72,8 @@ void peer_header_write(struct writer *w, const struct peer_header *header);
 /* Sets r->failed on an unknown type. */
 void peer_header_read(struct reader *r, struct peer_header *out_header);
 
-/* The messages of Raft in a RAFT or RAFT_BATCH body, of which the header has been read: the next
- * one and its group. False at the end, or when the body is cut off: then r->failed. */
+/* Reads the next Raft message and its group from a RAFT or RAFT_BATCH body, after the header.
+ * Returns false at the end, or if the body is truncated, which also sets r->failed. */
 bool peer_raft_next(struct reader *r,
                     enum peer_message_type type,
                     group_id *out_group,
@@ -79,24 +81,25 @@ bool peer_raft_next(struct reader *r,
 
 enum forward_status {
     FORWARD_DONE = 0, /* `reply` is the answer. */
-    /* Certainly not executed and never will be: ask elsewhere. `reply` is the node that leads the
-     * group as far as the asked one knows: u32, 0 = none. */
+    /* The request was not executed and never will be: try another node. `reply` is the group's
+     * leader as far as the sender knows: u32, 0 = none. */
     FORWARD_RETRY = 1,
-    FORWARD_REFUSED = 2, /* Likewise, and `reply` is the error to pass on. */
-    /* As DONE: the dot of the version (origin u32, hlc u64) and the client's token stand before the
-     * answer. */
+    FORWARD_REFUSED = 2, /* Not executed; `reply` is the error for the client. */
+    /* Like DONE, but the answer is preceded by the version's id (origin u32, hlc u64) and the
+     * client's causal token. */
     FORWARD_DONE_TOKEN = 3,
-    /* Likewise, of a raft shard whose time is all that the token would say: hlc u64 of the version,
-     * and that time u64. */
+    /* Like DONE_TOKEN, for a Raft shard when the token would hold only the shard's time: the answer
+     * is preceded by the version's hlc u64, and that time u64. */
     FORWARD_DONE_TIME = 4,
-    /* As RETRY, from the leader: an ordered forward is of another term, was overtaken, or lacks its
-     * predecessor. `reply` is the leader's term, u64. */
+    /* Like RETRY, from the leader: an ordered forward is of another term, was overtaken, or lacks
+     * its predecessor. `reply` is the leader's term, u64. */
     FORWARD_OUT_OF_ORDER = 5,
     /* Cluster version 2: a hint (core/leaderless/hint.h), then another status and its reply. */
     FORWARD_HINTED = 6,
     /* Cluster version 4: the ms of struct request_times, then another status and its reply. */
     FORWARD_TIMED = 7,
-    /* Cluster version 5: `heaviest` of that struct, u32, then FORWARD_TIMED and what follows it. */
+    /* Cluster version 5: request_times.heaviest u32 (a transaction's slowest command), then
+     * FORWARD_TIMED and what follows it. */
     FORWARD_HEAVIEST = 8
 };
 
@@ -104,9 +107,9 @@ enum forward_status {
 struct snapshot_chunk {
     group_id group;
     uint64_t term;       /* The leader's term. */
-    uint64_t id;         /* Of the stream, unique per sender incarnation. */
-    uint64_t index;      /* Last entry contained ... */
-    uint64_t index_term; /* ... and its term. */
+    uint64_t id;         /* Id of the stream, unique per sender incarnation. */
+    uint64_t index;      /* Last entry that the snapshot contains. */
+    uint64_t index_term; /* Term of that entry. */
     uint32_t sequence;   /* From 0. */
     bool last;
     uint64_t checksum; /* Chained over the data of this and all earlier chunks. */
@@ -117,7 +120,7 @@ enum snapshot_status {
     SNAPSHOT_CONTINUE = 0,  /* Send from `next_sequence` on. */
     SNAPSHOT_INSTALLED = 1, /* The receiver is at or beyond the snapshot's index. */
     SNAPSHOT_REFUSED = 2,   /* Stale term, unknown stream, or no space: give up. */
-    SNAPSHOT_BUSY = 3       /* Another group's is being received: others first. */
+    SNAPSHOT_BUSY = 3       /* The receiver is busy with another group's snapshot. */
 };
 
 struct snapshot_ack {
@@ -130,36 +133,37 @@ struct snapshot_ack {
 #define SNAPSHOT_CHUNK_HEADER_SIZE 49
 #define SNAPSHOT_ACK_SIZE          17
 
-/* "What do you remember of me?" (core/cluster/boot/rollback_check), for many groups at once. In the
- * question: what the asker's log holds, for the log of the one asked. In the answer: the largest
- * promise that is remembered of an earlier process of the asker. */
+/* One group's part of the rollback check (core/cluster/boot/rollback_check.h), in which a starting
+ * node asks its peers whether its data directory is outdated. In a query: the term and last index
+ * in the asker's log, for the peer's diagnostics. In an answer: the highest term and index that the
+ * peer remembers an earlier incarnation of the asker promising. */
 struct rollback_row {
     group_id group;
     raft_term term;
     raft_index index;
 };
 
-/* What is in front of the rows of an answer. */
+/* Precedes the rows of an answer. */
 struct rollback_answer {
-    uint64_t asker;       /* Incarnation of the question. */
-    uint64_t incarnation; /* The newest heard of but that one; 0 = none. */
+    uint64_t asker;       /* The incarnation that sent the query. */
+    uint64_t incarnation; /* The asker's newest other known incarnation; 0 = none. */
 };
 
-/* What a replica's state hashed to at an entry (node/raft/checksum/checksum.h). */
+/* The hash of a replica's state at an entry (node/raft/checksum/checksum.h). */
 struct checksum_report {
     group_id group;
-    raft_term term; /* Of the entry. */
+    raft_term term; /* Term of the entry. */
     raft_index index;
     uint64_t hash;
 };
 
 enum checksum_status {
-    CHECKSUM_EQUAL = 0,    /* A majority has the same. */
+    CHECKSUM_EQUAL = 0,    /* A majority has the reported hash. */
     CHECKSUM_DIVERGES = 1, /* A majority has `hash`. */
-    CHECKSUM_UNKNOWN = 2   /* Nobody can tell, or the sender does not compare that entry. */
+    CHECKSUM_UNKNOWN = 2   /* Undecided, or the sender does not compare that entry. */
 };
 
-/* What came of a report. */
+/* The leader's answer to a checksum_report. */
 struct checksum_verdict {
     group_id group;
     raft_term term;
@@ -168,11 +172,10 @@ struct checksum_verdict {
     uint64_t hash;
 };
 
-/* A replica whose state is wrong (node/raft/checksum/quarantine.h) asks the leader for a snapshot.
- */
+/* A quarantined replica (node/raft/checksum/quarantine.h) asks the leader for a snapshot. */
 struct rebuild_request {
     group_id group;
-    raft_term term;     /* In which the receiver leads. */
+    raft_term term;     /* The term in which the receiver leads. */
     raft_index applied; /* The snapshot must be of a later entry. */
 };
 
@@ -185,8 +188,8 @@ void rebuild_request_read(struct reader *r, struct rebuild_request *out_request)
 struct drop_message {
     group_id group;
     raft_term term;
-    uint64_t incarnation; /* Of the replica's node, ... */
-    uint64_t asked_at_ms; /* ... and its monotonic time. */
+    uint64_t incarnation; /* Incarnation of the requesting node. */
+    uint64_t asked_at_ms; /* That node's monotonic time at the request. */
     raft_index index;     /* 0 in a request. The replica is not promoted without this entry. */
 };
 
@@ -204,7 +207,8 @@ void checksum_verdict_read(struct reader *r, struct checksum_verdict *out_verdic
 #define ROLLBACK_ROW_SIZE    20
 #define ROLLBACK_ANSWER_SIZE 16
 void rollback_row_write(struct writer *w, const struct rollback_row *row);
-/* False at the end of the rows, or when the last one is not whole: then r->failed. */
+/* Returns false at the end of the rows, or if the last row is truncated, which also sets
+ * r->failed. */
 bool rollback_row_read(struct reader *r, struct rollback_row *out_row);
 void rollback_answer_write(struct writer *w, const struct rollback_answer *answer);
 void rollback_answer_read(struct reader *r, struct rollback_answer *out_answer);

@@ -1,4 +1,4 @@
-/* The table of peers, and what follows when one comes, moves, or goes. */
+/* Maintains the table of peers as nodes join, change their address or leave. */
 #include "node/links/peers.h"
 
 #include "base/check.h"
@@ -12,13 +12,13 @@
 #include "node/links/private.h"
 #include "node/links/upgrade.h"
 
-/* Who is to be a peer. */
+/* A node that should be in the table. */
 struct wanted {
     node_id id;
     const struct cluster_address *address;
 };
 
-/* Where it is, or would be, in the table. */
+/* Returns the index at which `id` is, or would be inserted. */
 static size_t place_of(const struct links *links, node_id id)
 {
     size_t low = 0;
@@ -36,7 +36,8 @@ static size_t place_of(const struct links *links, node_id id)
 
 struct peer *links_peer(const struct links *links, node_id id)
 {
-    /* A forwarded request asks a dozen times. Until a node leaves, ids are places. */
+    /* Fast path, since a forwarded request calls this a dozen times: until a node leaves, the id
+     * gives the index. */
     const size_t guess = (size_t)id - (id > links->ctx->self ? 2 : 1);
     if (guess < links->peer_count && links->peers[guess]->id == id) {
         return links->peers[guess];
@@ -176,7 +177,7 @@ void peers_deinit(struct links *links)
     links->peer_count = 0;
 }
 
-/* ---- what others may see ---- */
+/* ---- for the network layer (links.h) ---- */
 
 const char *node_address(const struct links *links, node_id id)
 {

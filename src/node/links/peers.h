@@ -1,7 +1,9 @@
-/* The other nodes of the cluster, by id.
+/* The table of peers (the other nodes of the cluster), and the functions that send messages to
+ * them.
  *
- * The peers are the members of the newest cluster map, or of the static list before there is a map.
- * Other nodes are reached only as nonmembers (node/links/nonmembers.h). */
+ * The peers are the members of the newest cluster map, or of the bootstrap list before there is a
+ * map. Other nodes are reached only as nonmembers (node/links/nonmembers.h).
+ */
 #ifndef Q_NODE_LINKS_PEERS_H
 #define Q_NODE_LINKS_PEERS_H
 
@@ -23,30 +25,31 @@ struct peer {
     /* The peer has been silent since its connection changed. If it has restarted, it would silently
      * drop a FORWARD addressed to its old incarnation. */
     bool may_have_restarted;
-    struct cluster_address listed;  /* In the map or the list. */
+    struct cluster_address listed;  /* The address in the cluster map or the bootstrap list. */
     struct cluster_address address; /* To dial: `listed`, unless the peer has announced another. */
     uint64_t redirected_by;         /* The incarnation that announced `address`; 0 = none. */
     uint64_t incarnation;           /* Largest seen; 0 = not heard from. */
-    uint64_t map_version;           /* The newest that its messages have shown. */
+    uint64_t map_version;           /* The newest map version that its messages have shown. */
     struct peer_clock clock;
     struct peer_resend resend;
     struct peer_channels channels;
 
-    /* Evidence of its health (node/links/peer_health.h). */
+    /* Evidence of the peer's health (node/links/peer_health.h). */
     uint64_t known_at_ms;   /* When it became a peer. */
     uint64_t heard_at_ms;   /* Its last sign of life; 0 = none. */
-    uint64_t sent_at_ms;    /* This node's last sign of life to it that bulk data cannot delay. */
+    uint64_t sent_at_ms;    /* When it was last sent a sign of life that bulk data cannot delay. */
     uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
-    uint64_t asked_at_ms;   /* First FORWARD since its last reply; 0 = none. */
-    uint64_t busy_until_ms; /* See node/raft/stall_keepalive.h. */
+    uint64_t asked_at_ms;   /* Time of the first FORWARD since its last reply; 0 = none. */
+    uint64_t busy_until_ms; /* End of its announced stall (node/raft/stall_keepalive.h). */
     uint64_t stopping;      /* The incarnation that has announced its stop; 0 = none. */
 
-    /* The newest cluster version that it supports (node/links/upgrade.h); 0 = not announced. */
+    /* The newest cluster version that the peer supports (node/links/upgrade.h); 0 = not
+     * announced. */
     uint16_t version_max;
-    uint64_t version_incarnation; /* The process that announced it. */
+    uint64_t version_incarnation; /* The incarnation that announced `version_max`. */
     uint64_t version_heard_at_ms;
     uint64_t version_tell_at_ms; /* When a refused peer may be sent the cluster version again. */
-    uint64_t refusal_logged_for; /* The process whose refusal has been logged. */
+    uint64_t refusal_logged_for; /* The incarnation whose refusal has been logged. */
 
     /* Each higher part's state of this peer, owned by that part and opaque to the others. */
     struct raft_peer *raft;
@@ -64,7 +67,7 @@ void peers_follow_list(struct links *links);
 /* Sets the peers to the other members of ctx->view.map. Call it after each new map. */
 void peers_follow_map(struct links *links);
 /* Dials the peer at the address that it has announced, until the map lists a new one. This cannot
- * wait for the map: a change needs a majority, whose addresses may have changed too. */
+ * wait for the map: a map change needs a majority, whose addresses may have changed too. */
 void peers_redirect(struct links *links,
                     struct peer *peer,
                     const struct cluster_address *address,

@@ -9,14 +9,15 @@
 #include "node/links/relay.h"
 #include "node/links/resend.h"
 
-/* The largest plain value with its key and a full page or stretch before it goes whole. */
+/* Large enough that the largest plain value, with its key and a full repair page or stream range
+ * before it, is sent unsplit. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)
 #define PIECE_SIZE     ((size_t)1024 * 1024)
 /* The rest of a frame is for headers. */
 #define FRAME_BODY_SIZE_MAX (FRAME_SIZE_MAX - 128)
 /* A larger message would not fit into one batch of the log. */
 #define MESSAGE_SIZE_MAX ((uint64_t)1 << 30)
-/* What may wait for one peer, unless it is a single message. */
+/* Limits of the queue for one peer. A single message may exceed the size. */
 #define QUEUE_COUNT_MAX   16
 #define QUEUE_SIZE_MAX    ((size_t)256 * 1024 * 1024)
 #define RESEND_MS         300
@@ -32,24 +33,24 @@ struct outgoing {
     struct pieces_name name;
     struct pieces_path path;
     uint64_t id;
-    uint64_t incarnation; /* Of the receiver. */
+    uint64_t incarnation; /* Incarnation of the receiver. */
     struct buf message;   /* Owned. */
 };
 
-/* Both directions between this node and a peer. */
+/* The state of transfers in both directions between this node and a peer. */
 struct lane {
     struct list link;
     node_id peer;
     struct outgoing queue[QUEUE_COUNT_MAX];
     size_t count;
-    size_t taken;              /* Of queue[0]. */
+    size_t taken;              /* Acknowledged bytes of queue[0]. */
     bool is_polling;           /* The receiver of queue[0] is waiting for memory. */
-    uint64_t send_at_ms;       /* The piece behind that. */
+    uint64_t send_at_ms;       /* When to send the piece that begins at `taken`. */
     uint64_t sent_at_ms;       /* When that piece was last sent; 0 = never. */
     uint64_t moved_at_ms;      /* When `taken` last grew, or queue[0] became the first. */
-    struct pieces_name last;   /* Of the message before, which is not repeated ... */
-    uint64_t last_until_ms;    /* ... until then. */
-    uint64_t from_incarnation; /* Of the newest message that has begun to arrive. */
+    struct pieces_name last;   /* Name of the last completed message. */
+    uint64_t last_until_ms;    /* Until then a message named `last` is not queued again. */
+    uint64_t from_incarnation; /* With from_id: the newest message that has begun to arrive. */
     uint64_t from_id;
     uint64_t arrived;
     uint64_t heard_at_ms;
@@ -196,7 +197,8 @@ struct buf *pieces_begin(struct links *links,
     size_t queued = size;
     for (size_t i = 0; i < lane->count; i++) {
         queued += buf_size(&lane->queue[i].message);
-        /* An earlier message on a broken path would hold this one up. */
+        /* Earlier messages take the new path too, because one on a broken path would hold this one
+         * up. */
         if (!path.is_leaderless && !lane->queue[i].path.is_leaderless) {
             lane->queue[i].path = path;
         }
@@ -229,7 +231,8 @@ static void append_head(
     buf_append_uint(out, offset, 8);
 }
 
-/* NULL: the piece or acknowledgement of that size is lost. Otherwise end it with end_send. */
+/* Begins a piece or an acknowledgement of `size` bytes; finish it with end_send. NULL = it cannot
+ * be sent. */
 static struct buf *begin_send(struct links *links, node_id to, struct pieces_path path, size_t size)
 {
     return path.is_leaderless ? links->events.begin_leaderless_piece(links->events.owner, to, size)
@@ -289,7 +292,8 @@ static void note_taken(
 
 /* ---- receiving ---- */
 
-/* False when the piece is of an older message than the last one. */
+/* Switches to the piece's message if that is newer. Returns false if the piece belongs to an older
+ * message. */
 static bool follow_message(struct lane *lane, uint64_t incarnation, uint64_t id)
 {
     const bool is_same_start = incarnation == lane->from_incarnation;
@@ -383,7 +387,7 @@ static void lane_turn(struct links *links, struct lane *lane, const struct peer 
     if (buf_size(&lane->incoming) > 0 && links->ctx->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
         buf_deinit(&lane->incoming);
     }
-    /* A peer that takes nothing has no use for what waits behind, either. */
+    /* If the peer acknowledges nothing, the whole queue is dropped. */
     const bool is_stuck = links->ctx->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
     while (lane->count > 0 && (is_stuck || lane->queue[0].incarnation != peer->incarnation)) {
         drop_first(lane, links->ctx->now_ms);

@@ -1,27 +1,24 @@
-/* Messages that are too large for one frame, sent piece by piece.
+/* Sends messages that are too large for one frame in pieces, and reassembles them.
  *
- * DESIGN
+ * DESIGN The reply to a forwarded read may exceed a frame. So may any message about a leaderless
+ * shard, because each side of a partition can fill a value up to its limit. Large messages to a
+ * peer wait in a bounded queue and go one after the other, with one piece in flight: other traffic
+ * passes between the pieces, and the link's queue stays short.
  *
- * The reply to a forwarded read may exceed a frame. So may any message about a leaderless shard,
- * because each side of a partition can fill a value up to its limit. Large messages to a peer wait
- * in a bounded queue and go one after the other, with one piece in flight: other traffic passes
- * between the pieces, and the link's queue stays short.
- *
- * To the protocol above this is a slow link that may lose a message. It repeats its questions
- * meanwhile, so a message has a name, and one of the same name is not queued again.
+ * To the protocol above, this is a slow link that may lose a message. That protocol retransmits
+ * meanwhile, so each message has a name, and a second message of the same name is not queued.
  *
  * Leaderless pieces need cluster version 2, and the others version 5.
  *
  * BYTES, little endian, as a PEER_PIECE or as a leaderless message about PIECES_GROUP
+ *   kind u8 | incarnation of the message's sender u64 | id u64 | offset u64 | then by kind:
+ *     1 piece  incarnation of the receiver u64, size of the message u64, data to the end
+ *     2 taken  nothing more. All bytes before `offset` have arrived, or are not wanted.
+ *     3 later  like `taken`, but the receiver is waiting for memory (cluster version 5). The
+ *              sender polls it with pieces of one byte, until it gets `taken`.
  *
- *   kind 1 | incarnation of the message's sender 8 | id 8 | offset 8 | then
- *     1 piece  incarnation of its receiver 8, size of the message 8, data: the rest
- *     2 taken  nothing: all before `offset` has arrived, or is not wanted
- *     3 later  nothing: the same, and the receiver is waiting for memory (cluster version 5). The
- *              sender polls it with pieces of one byte, until it gets `taken`
- *
- * The message is a peer message type 1, and what follows the header of such a message; of
- * PEER_LEADERLESS without the clock.
+ * The reassembled message is a peer message type u8, then the body of such a message without the
+ * header. For PEER_LEADERLESS the body also omits the clock.
  */
 #ifndef Q_NODE_LINKS_PIECES_H
 #define Q_NODE_LINKS_PIECES_H
@@ -41,7 +38,7 @@ struct pieces_path {
     node_id via;        /* Otherwise the node that relays them; NODE_NONE = none. */
 };
 
-/* Equal for a message and its repetitions. parts[0] is 0 only for a reply. */
+/* Identifies a message; its retransmissions have the same name. parts[0] is 0 only for a reply. */
 struct pieces_name {
     uint64_t parts[3];
 };
@@ -79,7 +76,8 @@ bool pieces_receive(struct links *links,
                     struct pieces_path path,
                     struct bytes in,
                     struct buf *out_message);
-/* What has arrived of an incomplete message from that peer. Borrowed until the next piece. */
+/* Returns the bytes received so far of an incomplete message from the peer. Borrowed until the next
+ * piece. */
 struct bytes pieces_incoming(const struct links *links, node_id from);
 /* When the last piece came from that peer; 0 = never. */
 uint64_t pieces_heard_at_ms(const struct links *links, node_id from);

@@ -1,4 +1,4 @@
-/* The state of the links. */
+/* The private state of a node's links to its peers. */
 #ifndef Q_NODE_LINKS_PRIVATE_H
 #define Q_NODE_LINKS_PRIVATE_H
 
@@ -12,7 +12,7 @@ struct links {
 
     struct peer **peers; /* Owned: sorted by id, without this node. */
     size_t peer_count;
-    uint64_t peers_version; /* Counts changes of them. */
+    uint64_t peers_version; /* Counts changes of the peers and the nonmembers. */
     struct nonmembers nonmembers;
     struct cluster_clock clock;
     struct upgrade *upgrade;       /* Owned. */

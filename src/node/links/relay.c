@@ -44,7 +44,8 @@ static void forward_envelope(struct links *links,
                              node_id receiver,
                              struct bytes message)
 {
-    /* An envelope is a sign of life of this node, which it may give only once it takes part. */
+    /* A relayed message counts as a sign of life of this node, which it may give only after its
+     * startup rollback check. */
     struct buf *out = links->events.takes_part(links->events.owner)
                           ? begin_envelope(links, receiver, sender, receiver)
                           : NULL;

@@ -1,10 +1,9 @@
-/* Messages that reach a peer through a third node (cluster version 3).
+/* Relays messages to a peer through a third node (cluster version 3).
  *
  * Two nodes may both reach the majority and not each other. Forwarded requests and their answers
  * then travel inside PEER_RELAY: sender u32, receiver u32, and the whole message with its header.
  * The third node passes it on once and keeps no state. Raft messages are never relayed, and a
- * relayed message is no sign of life of its sender.
- *
+ * relayed message does not count as a sign of life of its sender.
  * node/router/forward/forward_check.h chooses the path.
  */
 #ifndef Q_NODE_LINKS_RELAY_H

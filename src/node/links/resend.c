@@ -7,9 +7,9 @@
 
 /* A link that works in one direction returns no echo, but still gets the data after this time. */
 #define HOLD_MS_MAX 3000
-/* An acknowledgement may follow the echo by a sync and a report interval. The more was queued
- * before the echo, the longer both take, so the grace is the echo's round trip, up to this limit.
- */
+/* After an echo, an acknowledgement may still need a log sync and a report interval. Both take
+ * longer the more was queued before the echo, so the grace period for it is the echo's round trip,
+ * up to this limit. */
 #define GRACE_MS_MAX 1500
 /* Charged for the headers of a message and its answer. */
 #define OVERHEAD_SIZE 128

@@ -18,10 +18,10 @@
 /* Bytes that may be retransmitted to a peer in RESEND_PERIOD_MS without an echo. */
 #define RESEND_BUDGET    ((size_t)32 * 1024)
 #define RESEND_PERIOD_MS 100
-/* When a caller with a timer of its own asks again after a refusal. */
+/* After a refusal, a caller with its own timer asks again after this long. */
 #define RESEND_POLL_MS 20
 
-/* A peer's part. Times are by the monotonic clock; all zero at first. */
+/* The retransmission state of one peer. Times are by the monotonic clock; all zero at first. */
 struct peer_resend {
     uint64_t drained_ms;     /* Whatever was sent before this time has left the link. */
     uint64_t echoed_ms;      /* The next value of drained_ms. */
@@ -31,8 +31,9 @@ struct peer_resend {
     size_t budget;
 };
 
-/* Whether a message that was last sent at `sent_ms` (0 = never) may be sent now. `size` is its
- * payload, or that of its answer. A refusal requests an echo; the caller has to ask again. */
+/* Whether a message that was last sent at `sent_ms` (0 = never) may be sent now. `size` is the
+ * bytes of its payload, or of its answer's. A refusal sends an echo request; the caller has to ask
+ * again. */
 bool resend_admit(struct links *links, node_id to, uint64_t sent_ms, size_t size);
 void resend_receive_echo(struct links *links, node_id from, struct reader *r);
 

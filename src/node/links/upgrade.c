@@ -12,13 +12,13 @@
 #include <stdio.h>
 
 struct upgrade {
-    /* Of the data directory: the cluster is known to be finalized at least at this version, from
-     * the map or from a peer's header. */
+    /* The data directory's version. The cluster is known, from the map or from a peer's header, to
+     * be finalized at least at this version. */
     uint16_t version;
     uint64_t announce_at_ms;
 };
 
-/* ---- the gate ---- */
+/* ---- the version gate ---- */
 
 uint16_t node_cluster_version(const struct node_context *ctx)
 {
@@ -75,7 +75,7 @@ int upgrade_follow_map(struct links *links)
     return raise_version(links, links->ctx->view.map->cluster_version);
 }
 
-/* A peer says that the cluster is finalized at that version. */
+/* Handles a peer's statement that the cluster is finalized at `version`. */
 static void follow_peer(struct links *links, uint16_t version)
 {
     if (version > links->ctx->options.version_max) {
@@ -140,7 +140,7 @@ uint16_t upgrade_header_version(const struct links *links, enum peer_message_typ
     return version > CLUSTER_VERSION_1 ? version : 0;
 }
 
-/* ---- hearing ---- */
+/* ---- receiving ---- */
 
 bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *header)
 {
@@ -149,7 +149,7 @@ bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *
     return is_of_version_1 || ctx->options.version_max > CLUSTER_VERSION_1;
 }
 
-/* `version` is 0 for a message that says nothing about it. */
+/* Records the version that a peer supports. `version` is 0 if the message states none. */
 static void note_support(struct links *links,
                          struct peer *peer,
                          uint64_t incarnation,
@@ -162,7 +162,7 @@ static void note_support(struct links *links,
         peer->version_incarnation = incarnation;
         peer->version_max = 0;
         links->upgrade->announce_at_ms =
-            links->ctx->now_ms; /* The new process has not heard ours. */
+            links->ctx->now_ms; /* The restarted peer needs our announcement. */
     }
     if (version != 0 && version >= peer->version_max) {
         peer->version_max = version;
@@ -170,7 +170,8 @@ static void note_support(struct links *links,
     }
 }
 
-/* A supported program that only missed the finalization learns of it from the answer's header. */
+/* Answers a refused peer with an announcement. If the peer supports the version and only missed the
+ * finalization, the header tells it. */
 static void refuse_peer(struct links *links, struct peer *peer, uint64_t incarnation)
 {
     if (links->ctx->now_ms < peer->version_tell_at_ms) {

@@ -1,16 +1,16 @@
-/* Rolling upgrades: what nodes announce of their version, and whom a finalized cluster refuses.
+/* Supports rolling upgrades: nodes announce the cluster version that they support, and a finalized
+ * cluster refuses peers that do not support its version.
  *
- * DESIGN
- *
- * While its cluster is below the version that it supports, a node announces that version to every
- * peer once a second (PEER_VERSION). Release 0.1.0 drops the unknown message type and announces
- * nothing. An announcement belongs to one process of its sender, so a rollback withdraws it.
+ * DESIGN While its cluster is below the version that it supports, a node announces that version to
+ * every peer once a second (PEER_VERSION). Release 0.1.0 drops the unknown message type and
+ * announces nothing. An announcement is valid for one run of its sender, so restarting with an
+ * older release withdraws it.
  *
  * A node that knows the cluster to be finalized states the version in every message header, in a
- * way that makes 0.1.0 drop the message. Whoever receives such a header raises the version of its
- * data directory before it looks at the body, and states the version itself from then on. So no
- * newer format reaches a program or a directory that could misread it, although the map that opens
- * the gate (node_has_version) arrives later.
+ * way that makes 0.1.0 drop the message. The receiver of such a header raises the version of its
+ * data directory before it reads the body, and states the version itself from then on. So no newer
+ * format reaches a program or a directory that could misread it, although the map that enables the
+ * new formats (node_has_version) arrives later.
  *
  * docs/decisions/0039-cluster-versions.md has the alternatives.
  */
@@ -32,8 +32,8 @@
 
 /* The version at which this node's map says the cluster is finalized; 0 while it has no map. */
 uint16_t node_cluster_version(const struct node_context *ctx);
-/* The newest cluster version that a member supports, this node included. 0 when its running process
- * has announced none, or not recently while an upgrade is pending. */
+/* The newest cluster version that a member supports, this node included. Returns 0 if its running
+ * process has announced none, or if an upgrade is pending and the announcement is not recent. */
 uint16_t node_supported_version(const struct links *links, node_id id);
 /* Makes the command that finalizes the cluster at the version that this node supports. False when
  * some members have not announced it: a sentence that names them is appended to `why`. The node
@@ -48,20 +48,20 @@ bool node_finalize_command(const struct links *links,
 int upgrade_start(struct links *links, char *error, size_t error_size);
 void upgrade_stop(struct links *links);
 #define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
-/* Raises the version of the data directory to that of the map: call it before anything is stored or
- * sent under a new one. Q_OK, Q_EIO or Q_ENOSPC. */
+/* Raises the version of the data directory to that of the map. Call it before anything is stored or
+ * sent under a new map. Returns Q_OK, Q_EIO or Q_ENOSPC. */
 int upgrade_follow_map(struct links *links);
 /* Sends the announcements that are due. */
 void upgrade_turn(struct links *links);
 uint64_t upgrade_deadline(const struct links *links);
 
-/* What the header of an outgoing message says (peer_header.cluster_version). */
+/* Returns peer_header.cluster_version for an outgoing message. */
 uint16_t upgrade_header_version(const struct links *links, enum peer_message_type type);
 /* False for a message that a program with this node's node_options.version_max would drop unread.
  */
 bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *header);
-/* Call for every message of a member, before its body (`r`) is used; takes announcements in. False:
- * drop the message. May fail the node. */
+/* Call for every message from a member, before its body (`r`) is used. Records announcements.
+ * Returns false if the message must be dropped. May stop the node. */
 bool upgrade_admits(struct links *links,
                     node_id from,
                     const struct peer_header *header,

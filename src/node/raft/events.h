@@ -1,5 +1,5 @@
-/* What Raft shards report to the parts above them. node/events.c says who gets each event. Handlers
- * run at once, and may call the shard. */
+/* The events that Raft shards report to the higher parts of a node. node/events.c says who gets
+ * each event. Handlers run synchronously, and may call the shard. */
 #ifndef Q_NODE_RAFT_EVENTS_H
 #define Q_NODE_RAFT_EVENTS_H
 
@@ -17,26 +17,27 @@ struct groups_events {
     void (*replica_freed)(struct replica *replica);
 
     void *owner; /* The first argument of the handlers below. */
-    /* Requests that waited for a shard's time may go on. */
+    /* Requests that waited for a shard's time may continue. */
     void (*time_settled)(void *owner);
-    /* The entry is applied next, unless the handler sets the replica's `awaits_scan`. True: a read
-     * was served before it, into `replies`; call again. */
+    /* The entry is applied next, unless the handler sets the replica's `awaits_scan`. Returns true
+     * if it served a read that precedes the entry, into `replies`; it must then be called again. */
     bool (*entry_due)(void *owner,
                       struct replica *replica,
                       raft_index index,
                       const struct raft_entry *entry,
                       struct buf *replies);
-    /* The entries [first, last] are on their way to the disk; there may be none. */
+    /* The entries [first, last], possibly none, have been appended to the log but are not yet
+     * synced. */
     void (*entries_logged)(void *owner, struct replica *replica, raft_index first, raft_index last);
     /* The entry is not finished, and will be due again (db/machine/memory/long_entry.h). */
     void (*entry_suspended)(void *owner, struct replica *replica, raft_index index);
-    /* The entry's reply starts at `reply_start` in replica_batch_replies; it is not committed yet.
-     */
+    /* The entry's reply starts at `reply_start` in replica_batch_replies. Its batch is not yet in
+     * the engine. */
     void (*entry_applied)(
         void *owner, struct replica *replica, raft_index index, raft_term term, size_t reply_start);
     /* The entries that were applied are in the engine. */
     void (*batch_committed)(void *owner, struct replica *replica);
-    /* All that Raft gave to apply is applied. */
+    /* A call of replica_apply has applied entries. */
     void (*state_advanced)(void *owner, struct replica *replica);
     /* A follower has answered an append. */
     void (*replica_acknowledged)(void *owner, struct replica *replica);

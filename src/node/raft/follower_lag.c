@@ -8,24 +8,27 @@
 #include "node/links/peers.h"
 #include "node/raft/private.h"
 
-/* The measured round trip includes the peer's long turns, so only this much of it is allowed. */
+/* The measured round trip includes stalls of the peer's event loop, so at most this much of it
+ * counts. */
 #define ROUND_TRIP_MS_MAX 300
 
-/* Rounds are timed in heartbeats, so that a long turn of the leader counts as one interval. Its
- * followers need as long for the same entries, and would otherwise never be ready. */
+/* A follower's lag, timed in rounds (follower_lag.h). Rounds are counted in heartbeats, so that a
+ * long turn of the leader counts as one interval. Its followers need as long for the same entries,
+ * and would otherwise never be ready. */
 struct follower_lag {
-    /* The record is valid for this process and membership of the follower, in this term. */
+    /* The record is valid for this incarnation and membership (`session`) of the follower, in this
+     * term. */
     node_id id;
     uint64_t incarnation;
     raft_index session;
     raft_term term;
 
     raft_index applied;      /* As last reported; UINT64_MAX if the follower does not report it. */
-    bool has_applied_none;   /* By the last reply. */
+    bool has_applied_none;   /* The last reply reported applied index 0. */
     raft_index wanted_match; /* The current round's targets. */
     raft_index wanted_applied;
-    uint64_t beats;      /* Of the current round so far. */
-    uint64_t last_beats; /* Of the previous round; UINT64_MAX = there was none. */
+    uint64_t beats;      /* Heartbeats of the current round so far. */
+    uint64_t last_beats; /* Heartbeats of the previous round; UINT64_MAX = there was none. */
 };
 
 /* NULL until the follower has answered a heartbeat. */
@@ -62,7 +65,7 @@ static struct follower_lag *add_lag(struct replica *leader, const struct raft_pr
     if (peer == NULL) {
         return NULL;
     }
-    /* The slot of an earlier process or term, or of a node that is no member any more. */
+    /* Reuse the slot of an earlier incarnation or term, or of a node that is no longer a member. */
     size_t at = 0;
     while (at < leader->follower_lag_count && leader->follower_lags[at].id != progress->id &&
            raft_progress_of(raft, leader->follower_lags[at].id) != NULL) {
@@ -109,7 +112,8 @@ static unsigned successor_rank(const struct replica *leader, node_id id)
     return (runs ? 4U : 0U) + (has_room ? 2U : 0U) + (follower_is_ready(leader, id) ? 1U : 0U);
 }
 
-/* Also tells Raft what it needs for going quiet, and for its own hand-overs. */
+/* Counts a heartbeat for each follower's round. Also tells Raft whether a follower still lags,
+ * which prevents quiescing, and which successor to prefer in a leadership transfer. */
 static void count_beat(struct replica *leader)
 {
     struct raft *raft = &leader->raft;
@@ -143,7 +147,7 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
     }
     const raft_index applied = reply->index > 0 ? reply->index - 1 : UINT64_MAX;
     lag->has_applied_none = applied == 0;
-    /* Replies may be reordered, and a quiet group would get no later one. */
+    /* Replies may be reordered, and a quiesced group would get no later one to correct that. */
     lag->applied = lag->applied == UINT64_MAX ? applied : max_u64(applied, lag->applied);
     if (progress->match_index >= lag->wanted_match && lag->applied >= lag->wanted_applied) {
         begin_round(lag, raft, is_level(raft, progress, lag) ? 0 : lag->beats);

@@ -1,10 +1,12 @@
-/* A leader's measure of how far each follower has applied the log, and the definition of "ready to
- * lead". A new leader answers nothing until it has applied its backlog, so holding the log is not
- * enough.
+/* Measures, at a leader, how far each follower has applied the log, and defines when a follower is
+ * "ready to lead". A new leader answers nothing until it has applied its backlog, so holding the
+ * log is not enough.
  *
- * Followers report their applied index in heartbeat replies. The leader times them in rounds: a
- * round ends when the follower has stored what was committed, and applied what the leader had
- * applied, at its start. Before cluster version 5 nothing is reported, and only the log counts.
+ * Followers report their applied index in heartbeat replies. The leader times them in rounds. At
+ * the start of a round it notes its commit index and its applied index; the round ends when the
+ * follower has stored the first and applied the second. Before cluster version 5 nothing is
+ * reported, and only the log counts.
+ *
  * No safety property depends on any of this.
  */
 #ifndef Q_NODE_RAFT_FOLLOWER_LAG_H
@@ -22,10 +24,12 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
 /* Call it before raft_tick. */
 void follower_lag_tick(struct replica *replica);
 
-/* The follower replicates, and is level with the leader or ends its rounds in time. False for the
- * leader itself and for nonmembers. The caller must check that the node is alive. */
+/* Whether the follower is being replicated to, and has caught up with the leader or ends its rounds
+ * in time. False for the leader itself and for nonmembers. The caller must check that the node is
+ * alive. */
 bool follower_is_ready(const struct replica *leader, node_id id);
-/* Whether the follower has no data and lacks the last change of members, as after a drop. */
+/* Whether the follower has no data and lacks the last membership change, as after it has dropped
+ * its replica. */
 bool follower_is_empty(const struct replica *leader, node_id id);
 /* The index to show for a member: its applied index while that keeps it from being ready, and
  * otherwise the end of its log. */

@@ -78,7 +78,8 @@ uint64_t leader_notices_deadline(const struct groups *groups)
                : UINT64_MAX;
 }
 
-/* A forwarded request leaves a hint, which must not outlast its node's notice of a step-down. */
+/* Clears the leader hints, left by forwarded requests, that name `from` for groups which its notice
+ * no longer lists. */
 static void forget_retracted_hints(struct groups *groups, node_id from)
 {
     for (size_t i = 0; i < groups_route_count(groups); i++) {
@@ -108,7 +109,7 @@ void leader_notices_receive(struct groups *groups, node_id from, struct reader *
             !groups_wants_replica(groups->ctx, route->group)) {
             route->announced = from;
             route->announced_term = term;
-            route->hint = route->hint != NODE_NONE ? from : NODE_NONE; /* It may be out of date. */
+            route->hint = route->hint != NODE_NONE ? from : NODE_NONE; /* Replaces an older hint. */
         }
     }
     forget_retracted_hints(groups, from);

@@ -1,9 +1,10 @@
-/* Tells the nodes that have no replica of a group who leads it (PEER_LEADERS, cluster version 3).
+/* Announces a group's leader to the nodes that have no replica of the group (PEER_LEADERS, cluster
+ * version 3).
  *
- * They get no Raft messages of that group, but name its leader to operators, to cluster-aware
- * clients and as a Sentinel. A notice lists all such groups that its sender leads. It is only a
- * hint, so it is not acknowledged: it is sent a few times after a change of the leader, the cluster
- * map or a connection, and an idle cluster sends none.
+ * Those nodes get no Raft messages of the group, but name its leader to operators, to cluster-aware
+ * clients and to Redis Sentinel clients. A notice lists all such groups that its sender leads. It
+ * is only a hint, so it is not acknowledged: it is sent in a few rounds after a change of the
+ * leader, the cluster map or a connection, and an idle cluster sends none.
  */
 #ifndef Q_NODE_RAFT_LEADER_NOTICES_H
 #define Q_NODE_RAFT_LEADER_NOTICES_H
@@ -13,15 +14,15 @@
 #include "node/parts.h"
 
 struct leader_notices {
-    uint64_t map_version; /* The last one that has caused notices. */
+    uint64_t map_version; /* The last map version that has caused notices. */
     uint64_t send_at_ms;
     uint32_t rounds_left;
-    bool has_stepped_down; /* Since the rounds began, so an empty list is news too. */
+    bool has_stepped_down; /* A leader here stepped down, so an empty list is sent too. */
 };
 
 /* Starts the rounds again. */
 void leader_notices_renew(struct groups *groups);
-/* A replica of this node has become leader, or has ceased to be. */
+/* Call it when a local replica has become leader, or has stepped down. */
 void leader_notices_role_changed(struct groups *groups, bool is_leader);
 void leader_notices_tick(struct groups *groups);
 uint64_t leader_notices_deadline(const struct groups *groups);

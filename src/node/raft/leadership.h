@@ -5,14 +5,14 @@
 #include "base/ids.h"
 #include "node/parts.h"
 
-/* A dial of that link was refused: no process listens at its address. */
+/* Reports that a connection to the peer was refused: no process listens at its address. */
 void node_peer_refused(struct groups *groups, node_id id);
-/* Its own connections to this node have closed, too: the groups that it led elect at once. */
+/* Reports that the peer's process has exited: the groups that it led hold elections at once. */
 void node_peer_exited(struct groups *groups, node_id id);
-/* Hands leadership of every group over (orderly shutdown). */
+/* Transfers the leadership of every group that this node leads, for an orderly shutdown. */
 void node_resign(struct groups *groups);
-/* Hands that of a group to that node, if this one leads it and that one catches up soon; else
- * nothing happens. */
+/* Transfers the leadership of `group` to node `to`. Does nothing unless this node leads the group
+ * and `to` catches up soon. */
 void node_transfer(struct groups *groups, group_id group, node_id to);
 
 #endif

@@ -10,9 +10,10 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* Signs of life in an election timeout: as with heartbeats, one or two may be lost. */
+/* Signs of life sent per election timeout: as with heartbeats, one or two may be lost. */
 #define SIGNS_PER_TIMEOUT 3
-/* Heartbeats that all followers have answered, more than raft demands, before a group is quiet. */
+/* A group quiesces no sooner than this many heartbeats after an election timeout, which is more
+ * than Raft demands. */
 #define HEARTBEATS_SPARE 3
 
 static struct peer *peer_of(struct list *link)
@@ -42,7 +43,7 @@ uint32_t liveness_quiet_after_ms(const struct node_context *ctx)
     return options->quiet_after_ms > least_ms ? options->quiet_after_ms : least_ms;
 }
 
-/* ---- which replicas rest on whom ---- */
+/* ---- which replicas watch which peers ---- */
 
 static void watch_peer(struct replica *replica, struct peer *peer)
 {
@@ -51,13 +52,13 @@ static void watch_peer(struct replica *replica, struct peer *peer)
     watch->replica = replica;
     if (list_is_empty(&peer->raft->watched)) {
         list_append(&groups->lives, &peer->raft->life_link);
-        groups->lives_at_ms = groups->ctx->now_ms; /* It may be silent already. */
+        groups->lives_at_ms = groups->ctx->now_ms; /* The peer may be silent already. */
     }
     list_append(&peer->raft->watched, &watch->link);
 }
 
-/* A leader rests on all its followers, learners too: they wait for what it may have to send. A
- * follower rests on its leader. False when one of these is no peer (any more). */
+/* A leader watches all its followers, including learners, which depend on its messages too. A
+ * follower watches its leader. Returns false if one of these nodes is not a peer. */
 static bool start_watching(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -85,7 +86,7 @@ void liveness_leave(struct replica *replica)
     for (uint32_t i = 0; i < watches->count; i++) {
         struct list *next = watches->of[i].link.next;
         list_remove(&watches->of[i].link);
-        if (list_is_empty(next)) { /* It was the last one: what is left is the list's head. */
+        if (list_is_empty(next)) { /* Only the list's head is left: no replica watches the peer. */
             list_remove(&LIST_ITEM(next, struct raft_peer, watched)->life_link);
         }
     }
@@ -103,7 +104,7 @@ void liveness_follow(struct replica *replica)
     liveness_leave(replica);
     if (raft->quiet && !start_watching(replica)) {
         liveness_leave(replica);
-        raft_wake(&replica->raft, replica->ctx->now_ms); /* Nobody would. */
+        raft_wake(&replica->raft, replica->ctx->now_ms); /* No watch could wake it later. */
     }
 }
 
@@ -153,7 +154,8 @@ static void fell_silent(struct node_context *ctx, struct peer *peer)
     }
 }
 
-/* While this node was held up it could not hear the peer, so the timeout begins again. */
+/* Returns when the peer counts as silent. A stalled node cannot hear the peer, so a local stall
+ * restarts the timeout. */
 static uint64_t silent_at_ms(const struct groups *groups, const struct peer *peer)
 {
     const uint64_t busy_ms =
@@ -175,8 +177,8 @@ static void send_sign_of_life(struct groups *groups, node_id to, bool asks)
     }
 }
 
-/* Not in the same rhythm as what else is sent: at the latest after one and a half times the pause.
- */
+/* Sends a sign of life, unless another message served as one within half an interval. The gap is
+ * thus at most one and a half intervals. */
 static void give_sign(struct groups *groups, const struct peer *peer)
 {
     if (groups->ctx->now_ms < peer->sent_at_ms + sign_every_ms(groups->ctx) / 2) {
@@ -197,7 +199,8 @@ void liveness_probe(struct groups *groups, node_id to)
 
 void liveness_heard(struct groups *groups, node_id from, struct reader *r)
 {
-    /* One that does not take part yet has not lived, as far as others remember. */
+    /* A node must give no sign of life before its startup rollback check, or peers would record
+     * this start. */
     if (reader_left(r) > 0 && node_is_active(groups)) {
         send_sign_of_life(groups, from, false);
     }
@@ -239,7 +242,7 @@ void liveness_tick(struct groups *groups)
         const uint64_t silent_ms = silent_at_ms(groups, peer);
         if (groups->ctx->now_ms >= silent_ms) {
             fell_silent(groups->ctx, peer);
-            link = groups->lives.next; /* Any of the others may have gone from the list with it. */
+            link = groups->lives.next; /* Other peers may have left the list too. */
             continue;
         }
         give_sign(groups, peer);

@@ -1,4 +1,4 @@
-/* Changes of a group's members and of its leader that this node asks for. */
+/* Proposes changes of a Raft group's membership, and transfers its leadership. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "node/context/context.h"

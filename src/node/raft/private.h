@@ -1,4 +1,5 @@
-/* The state of the Raft shards, and what only their files call. */
+/* The private state of a node's Raft shards, and the functions that only node/raft and node/groups
+ * call. */
 #ifndef Q_NODE_RAFT_PRIVATE_H
 #define Q_NODE_RAFT_PRIVATE_H
 
@@ -15,10 +16,10 @@ struct raft_batch {
     bool is_mixed;  /* Some messages are of other groups. */
 };
 
-/* What the Raft shards keep of a peer. */
+/* The state that the Raft shards keep for each peer. */
 struct raft_peer {
     struct peer *peer;     /* Borrowed. */
-    struct list watched;   /* Watches of quiet replicas that depend on it (liveness.h). */
+    struct list watched;   /* Watches of quiesced replicas that depend on the peer (liveness.h). */
     struct list life_link; /* In groups->lives when `watched` is not empty. */
 
     struct raft_batch batches[CHANNEL_COUNT];
@@ -26,21 +27,21 @@ struct raft_peer {
 
     struct append_batching_peer linger;
 
-    uint64_t memory_limit;       /* As it has reported (memory_limits.h), ... */
-    uint64_t memory_incarnation; /* ... in this incarnation; 0 = it has not. */
+    uint64_t memory_limit;       /* As the peer has reported it (apply/memory_limits.h). */
+    uint64_t memory_incarnation; /* The incarnation that reported the limit; 0 = none. */
 
     /* The rollback check (rollback_driver.h). */
-    struct high_water_tracker witness; /* The peer's starts; each replica records its promises. */
+    struct high_water_tracker witness; /* The peer's incarnations; replicas record its promises. */
     struct buf resume_rows;            /* Queries that are sent as one message. */
     uint64_t stale_incarnation;        /* An incarnation found to run on an old directory. */
 
     uint64_t stream_after_ms;     /* After a failed snapshot, no other is sent to it before then. */
-    uint8_t disk_level;           /* As it has reported (disk_space.h). */
+    uint8_t disk_level;           /* As the peer has reported it (node/groups/disk_space.h). */
     uint64_t disk_level_until_ms; /* When that report expires. */
 };
 
 struct groups {
-    /* The parts below; borrowed. */
+    /* The lower parts of the node; borrowed. */
     struct node_context *ctx;
     struct links *links;
     struct groups_events events;
@@ -50,29 +51,29 @@ struct groups {
     size_t route_count;
     struct replica **replicas; /* Owned array: the local replicas, sorted by group. */
     size_t replica_count;
-    struct list dirty;        /* Touched replicas. A turn visits only these. */
+    struct list dirty;        /* Touched replicas (those with work); a turn visits only these. */
     struct list batches;      /* Peers with messages of Raft that have not left yet. */
     struct list saving;       /* Replicas that wait for the log device. */
-    struct timer_heap timers; /* Of the replicas. */
+    struct timer_heap timers; /* One timer for each replica. */
     struct append_batching linger;
     struct leader_notices leader_notices;
     struct group_commit gathering;
     struct log_sender *log_sender;       /* Owned. */
     struct archive_holds *archive_holds; /* Owned. */
-    struct raft_trace *trace;            /* Owned; NULL unless the lab records a group (trace.h). */
+    struct raft_trace *trace; /* Owned; NULL unless a group is traced (inspect/trace.h). */
     struct log_tails log_tails;
     struct memory_limits memory_limits;
     struct long_entry *long_entry; /* Owned; NULL until an entry needs it. */
     uint64_t long_entry_began_ms;
-    uint64_t announce_at_ms;     /* stall_announce sends nothing before. */
-    struct list lives;           /* Peers that quiet replicas monitor. */
+    uint64_t announce_at_ms;     /* stall_announce sends nothing before this time. */
+    struct list lives;           /* Peers that quiesced replicas monitor. */
     uint64_t lives_at_ms;        /* When `lives` is checked next. */
     uint64_t was_busy_at_ms;     /* When the event loop last resumed after a stall. */
     uint64_t was_busy_before_ms; /* The previous value of `was_busy_at_ms`. */
-    /* The node took part when a replica was added: rollback checks hold up only their own groups.
-     */
+    /* The node was already active when a replica was added, so later rollback checks hold up only
+     * their own groups. */
     bool has_taken_part;
-    uint64_t log_bytes;          /* Of the logs of all replicas. */
+    uint64_t log_bytes;          /* Total size of the logs of all replicas. */
     struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
     struct list streams_wanted;  /* Replicas that wait to send a snapshot, oldest first. */
     struct snapshots *snapshots; /* Owned (snapshot_private.h). */
@@ -80,20 +81,20 @@ struct groups {
     uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
     struct list checks_due; /* Replicas that need a checksum, by due time. */
-    uint64_t checks_at_ms;  /* No checksum entry is proposed before. */
-    struct list checksums;  /* Being hashed, one after the other. */
+    uint64_t checks_at_ms;  /* No checksum entry is proposed before this time. */
+    struct list checksums;  /* Checksum jobs, which run one after the other. */
     size_t checksum_count;
     struct list reports; /* Replicas with an unanswered checksum report, by time. */
-    struct list fenced;  /* Replicas whose state is to be replaced. */
+    struct list fenced;  /* Quarantined replicas, whose state is to be replaced. */
     struct buf replies;  /* Replies of the batch being applied. */
     struct change_memory change_memory;
     struct message_memory message_memory;
     size_t outcome_bytes;      /* Memory of all remembered replies. */
-    struct list kept_outcomes; /* Of replicas that have left, the oldest first (reply_cache.c). */
+    struct list kept_outcomes; /* Reply caches of removed replicas, oldest first (reply_cache.c). */
 };
 
 /* replica.c */
-/* Saves and sends, but applies nothing: replica_collect is still to come. */
+/* Carries out SAVE and SEND effects, but applies nothing: replica_collect must follow. */
 void replica_collect_output(struct replica *replica);
 void replica_log_done(struct replica *replica);
 /* These append the body of a RAFT message: its group and header, then each of its entries. */
@@ -118,7 +119,7 @@ void snapshot_send_rebuild(struct replica *replica, node_id to);
 /* Cancels the outgoing snapshots of a replica that is being removed. */
 void snapshot_send_leave(struct replica *replica);
 
-/* install.c */
+/* snapshot/install.c */
 /* Whether the replica's log must not change, because it will restart after the snapshot that is
  * being installed. */
 bool snapshot_freezes_log(const struct replica *replica);
@@ -126,8 +127,9 @@ bool snapshot_freezes_log(const struct replica *replica);
 /* snapshot/receive.c */
 void snapshot_receive_leave(const struct replica *replica);
 
-/* Whether the peer had been silent for an election timeout when this node last read its messages
- * between two pieces of long work. Further work then gives it no more time (stall_keepalive.c). */
+/* Whether the peer had already been silent for an election timeout when this node last read its
+ * messages between two stalls. Further stalls then do not extend its timeout
+ * (stall_keepalive.c). */
 bool peer_was_silent_before_stall(const struct groups *groups, const struct peer *peer);
 
 #endif

@@ -1,7 +1,9 @@
-/* Messages of Raft without entries (heartbeats, replies, votes) to one peer leave in one frame.
+/* Batches the Raft messages without entries (heartbeats, replies, votes) to one peer into one
+ * frame.
  *
- * With a thousand groups each heartbeat would else be a thousand frames. Messages of one group are
- * not put together: they are rarely more than one, and a frame of their own keeps them readable.
+ * With a thousand groups, each round of heartbeats would otherwise be a thousand frames. If all
+ * queued messages belong to one group, they are sent separately: there is rarely more than one, and
+ * separate frames are easier to read.
  */
 #include "base/mark.h"
 #include "node/context/context.h"
@@ -19,7 +21,7 @@ void raft_batch_add(struct groups *groups, node_id to, enum channel channel, str
 {
     struct peer *peer = links_peer(groups->links, to);
     if (peer == NULL) {
-        return; /* It has left the cluster. */
+        return; /* The peer has left the cluster. */
     }
     if (list_is_empty(&peer->raft->batch_link)) {
         list_append(&groups->batches, &peer->raft->batch_link);

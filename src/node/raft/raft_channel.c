@@ -5,7 +5,8 @@
 /* The most unacknowledged bytes of group 0's entries on a control channel. */
 #define CONTROL_ENTRIES_SIZE_MAX ((size_t)64 * 1024)
 
-/* An empty probe that repeats one with entries must not overtake it, so it counts as bulk too. */
+/* Whether a probe counts as bulk data. An empty probe does too, because it may repeat a probe with
+ * entries, and must not overtake that one. */
 static bool is_bulk_probe(const struct raft_log *log, const struct raft_message *probe)
 {
     if (probe->entry_count == 0 || probe->prev_index < log->start_index) {
@@ -34,7 +35,8 @@ static bool is_bulk_append(const struct raft *raft, const struct raft_message *a
 enum channel raft_channel_of(const struct replica *replica, const struct raft_message *message)
 {
     const bool is_append = message->kind == RAFT_MSG_APPEND;
-    /* A shard's acknowledgements share a write with the forwarded requests. */
+    /* A shard's acknowledgements use the data channel, where they share a socket write with
+     * forwarded requests. */
     const bool is_data = replica->group == CLUSTER_GROUP_ROOT
                              ? is_append && is_bulk_append(&replica->raft, message)
                              : is_append || message->kind == RAFT_MSG_APPEND_REPLY;

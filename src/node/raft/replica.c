@@ -1,4 +1,4 @@
-/* One group on this node: carries out what raft asks for. */
+/* A local Raft replica: feeds messages to Raft, and carries out Raft's effects. */
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
@@ -18,18 +18,19 @@
 #include "node/raft/raft_channel.h"
 #include "node/raft/rollback_driver.h"
 
-#define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
+#define RING_FIRST         16 /* Initial log ring size, a power of two; most groups are idle. */
 #define EFFECTS_MAX        64
 #define STACK_ENTRIES_MAX  32
-#define RING_ROOM_SPARE    8  /* Entries raft may add by itself: its no-op. */
-#define COLLECT_MS_MAX     20 /* Of one turn; far below an election timeout. */
+#define RING_ROOM_SPARE    8  /* Entries that Raft may add by itself, such as its no-op. */
+#define COLLECT_MS_MAX     20 /* Time limit within a turn; far below an election timeout. */
 #define STALL_POLL_MS      2
-#define GROUP_STATE_FORMAT 5 /* 1 had no members, 2 no fence, 3 no promise, 4 no commit index. */
+#define GROUP_STATE_FORMAT 5 /* 2 added members, 3 quarantine, 4 promise, 5 commit index. */
 #define NOTE_COMMIT_MS     1000
-/* ... or after so much of its log: recovery must keep in memory what is not known to be committed.
- */
+/* The commit index is logged after NOTE_COMMIT_MS, or after this many bytes of entries, because
+ * startup must keep in memory the entries that are not known to be committed. */
 #define NOTE_COMMIT_SIZE ((uint64_t)1024 * 1024)
-/* The last entry of an idle group keeps so much alive, and no limit counts it. */
+/* Size limit of a block that several entries share. The last entry of an idle group keeps a whole
+ * block allocated, which no memory limit counts. */
 #define SHARED_BLOCK_MAX ((size_t)16 * 1024 - sizeof(struct payload))
 
 /* ---- the group's STATE record ---- */
@@ -75,7 +76,7 @@ bool group_state_read(struct bytes in, struct group_state *out_state)
 wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
 {
     const struct raft *raft = &replica->raft;
-    /* Of what is durable here, or a crash might leave other entries under these numbers. */
+    /* Only up to what is durable here, or a crash might leave other entries at these indexes. */
     replica->noted_commit =
         raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
     replica->noted_at_ms = replica->ctx->now_ms;
@@ -174,8 +175,9 @@ void replica_set_payload(struct replica *replica, raft_index index, struct paylo
 
 /* ---- messages in ---- */
 
-/* The frame goes: the entries of an append move to blocks, which neighbours share. Each that has a
- * payload holds its block, in `out_blocks`. */
+/* Copies the entries of an append out of the frame, which is freed soon, into blocks that
+ * neighbouring entries share. For each entry with a payload, `out_blocks` gets a reference to its
+ * block. */
 static void copy_entries(struct raft_entry *entries, size_t count, struct payload **out_blocks)
 {
     for (size_t i = 0; i < count;) {
@@ -197,7 +199,7 @@ static void copy_entries(struct raft_entry *entries, size_t count, struct payloa
     }
 }
 
-/* Takes the blocks of the entries that raft really kept; drops the others. */
+/* Keeps the blocks of the entries that Raft has stored, and releases the others. */
 static void keep_payloads(struct replica *replica,
                           raft_index first,
                           const struct raft_entry *entries,
@@ -231,28 +233,30 @@ static void note_freshness(struct replica *replica, const struct raft_message *m
     if (message->term != replica->raft.hard.term) {
         return;
     }
-    /* A heartbeat's commit is cut to what we hold; its index is the leader's whole commit index. */
+    /* A heartbeat's `commit` is capped at this replica's log; its `index` is the leader's full
+     * commit index. */
     const raft_index told = message->kind == RAFT_MSG_APPEND ? message->commit : message->index;
     if (told <= replica->raft.applied_index) {
         replica->fresh_at_ms = ctx->now_ms;
     } else if (replica->fresh_wanted <= replica->raft.applied_index) {
-        /* One that is still open stays: under load none would ever be met. */
+        /* A target that is still pending is kept: under load, a moving target would never be
+         * met. */
         replica->fresh_wanted = told;
         replica->fresh_wanted_at_ms = ctx->now_ms;
     }
 }
 
-/* While the state is being replaced a replica votes and hears that its leader lives, no more: its
- * log and commit index must stand still. */
+/* While a snapshot is being installed, a replica handles only votes and heartbeats: its log and
+ * commit index must not change. */
 static bool is_welcome_while_installing(enum raft_message_kind kind)
 {
     return kind == RAFT_MSG_HEARTBEAT || kind == RAFT_MSG_VOTE || kind == RAFT_MSG_PRE_VOTE;
 }
 
 /* A follower that applies more slowly than it receives must not collect the difference in memory.
- * It withholds its acknowledgements, which closes the leader's window without wasting what is under
- * way; the leader asks again after each heartbeat. Applying needs no further entries, so this ends
- * by itself. */
+ * So it withholds its acknowledgements, which closes the leader's window without wasting what is
+ * under way; the leader asks again after each heartbeat. Applying needs no further entries, so this
+ * ends by itself. */
 static bool is_applying_backlog(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -363,9 +367,8 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
     }
 }
 
-/* How far the log is committed is worth no write of its own, but now and then it goes along with
- * one: when a majority is lost for ever, what is left is judged by it
- * (node/control/disaster/recover.h). */
+/* The commit index is not worth a log write of its own, but is occasionally added to one. Disaster
+ * recovery uses it to judge the surviving replicas (node/control/disaster/recover.h). */
 static bool is_commit_due(const struct replica *replica)
 {
     return replica->raft.commit_index > replica->noted_commit &&
@@ -414,7 +417,7 @@ void replica_write_entry(const struct raft_entry *entry, struct buf *out)
     buf_append(out, entry->payload);
 }
 
-/* Bytes of a raft message with its entries. */
+/* Appends the encoding of a Raft message and its entries to `out`. */
 Q_FLATTEN static void write_raft_message(struct replica *replica,
                                          const struct raft_effect *effect,
                                          struct buf *out)
@@ -569,7 +572,8 @@ bool replica_collect(struct replica *replica)
         replica_make_room(replica, 0);
         in_time = ctx->env->monotonic_ms(ctx->env->context) < ctx->now_ms + COLLECT_MS_MAX;
         if (!in_time) {
-            /* A long backlog to apply must not keep heartbeats waiting: the rest next turn. */
+            /* A long backlog to apply must not delay heartbeats, so the rest waits for the next
+             * turn. */
             replica_touch(replica);
             break;
         }
@@ -603,7 +607,7 @@ void replica_log_done(struct replica *replica)
         if (replica->groups->trace != NULL) {
             raft_trace_saved(replica);
         }
-        replica->state_durable = true; /* The first save of all has the term. */
+        replica->state_durable = true; /* The very first save includes a STATE record. */
         replica_touch(replica);
     }
     if (replica->save_count == 0) {
@@ -664,7 +668,8 @@ void replica_tick(struct replica *replica)
     }
 }
 
-/* Nothing more may come for days that the last commit index could go along with. */
+/* Logs the commit index of a quiesced group, which may have no further write to add it to for
+ * days. */
 static void note_last_commit(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -692,7 +697,8 @@ void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
 uint64_t replica_age_ms(const struct replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
-    /* What its predecessors committed a leader knows only from its own term's first commit on. */
+    /* A new leader knows what its predecessors committed only from the first commit of its own term
+     * on. */
     if (replica->raft.role != RAFT_LEADER ||
         replica->raft.applied_index < replica->raft.term_start_index) {
         return replica->fresh_at_ms == 0 ? UINT64_MAX : ctx->now_ms - replica->fresh_at_ms;
@@ -710,7 +716,7 @@ uint64_t replica_age_ms(const struct replica *replica)
     return quorum_at == 0 ? UINT64_MAX : ctx->now_ms - quorum_at;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct replica *replica_new(struct groups *groups, group_id group)
 {
@@ -722,7 +728,7 @@ struct replica *replica_new(struct groups *groups, group_id group)
     replica->capacity = RING_FIRST;
     replica->slots = heap_alloc(replica->capacity * sizeof *replica->slots);
     replica->payloads = heap_alloc(replica->capacity * sizeof *replica->payloads);
-    /* No payload is held: the first is not below the last. */
+    /* No payload is held: payload_first > payload_last. */
     replica->payload_first = 1;
     list_init(&replica->dirty_link);
     list_init(&replica->saving_link);
@@ -771,12 +777,13 @@ bool replica_is_filling(const struct replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
     const struct raft *raft = &replica->raft;
-    /* A learner becomes a voter by an entry that follows all it had to catch up with. */
+    /* A learner is still filling: the entry that makes it a voter follows everything that it must
+     * catch up with. */
     if (!raft_configuration_has_voter(&replica->machine.meta.members, ctx->self)) {
         return true;
     }
-    /* The first members of a group are voters from index 0, also when they were away at its
-     * creation or are added again. */
+    /* The first members of a group are voters from index 0, even if they were down at its creation
+     * or are added again, so the map must agree. */
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
     if (shard == NULL || !cluster_members_have(&shard->replicas, ctx->self)) {
         return true;

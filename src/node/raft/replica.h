@@ -1,4 +1,8 @@
-/* A node's state of one group: its route, and its local Raft replica if there is one. */
+/* A node's state of one group: its route, and its local Raft replica if there is one. The replica
+ * connects Raft to the log, the peers and the state machine.
+ *
+ * The *rollback check* is the startup test for an outdated data directory (rollback_driver.h).
+ */
 #ifndef Q_NODE_RAFT_REPLICA_H
 #define Q_NODE_RAFT_REPLICA_H
 
@@ -38,21 +42,22 @@ struct gated_message {
     uint8_t body[];
 };
 
-/* What the node remembers of the promises a peer has made to one group. */
+/* The highest term and index that a peer has promised to one group, for the peer's rollback
+ * check. */
 struct group_high_water_mark {
     node_id peer;
     struct high_water_tracker witness;
 };
 
-/* One group's raft, log, and state machine on this node. */
+/* One group's Raft state, log and state machine on this node. */
 struct replica {
-    struct groups *groups; /* Borrowed, like the next. */
+    struct groups *groups; /* Borrowed, as is `ctx`. */
     struct node_context *ctx;
     group_id group;
     struct raft raft;
-    struct raft_entry *slots;  /* Owned: the ring lent to raft. */
+    struct raft_entry *slots;  /* Owned: the ring buffer that holds Raft's log. */
     struct payload **payloads; /* Owned: payload of each index held, same ring positions. */
-    size_t capacity;           /* Of both. */
+    size_t capacity;           /* Capacity of `slots` and `payloads`. */
     raft_index payload_first;  /* Payloads are held for [first, last]. */
     raft_index payload_last;
     struct machine machine;
@@ -70,20 +75,20 @@ struct replica {
     raft_term term;
     node_id leader;
     uint64_t fresh_at_ms;    /* When the leader sent a commit index that is now applied. */
-    raft_index fresh_wanted; /* A commit index that is not applied yet; its time follows. */
+    raft_index fresh_wanted; /* A commit index not yet applied, heard at fresh_wanted_at_ms. */
     uint64_t fresh_wanted_at_ms;
     /* The latest requested flush persists the state up to this index; 0 = none was needed. */
     raft_index flush_index;
     bool is_log_held;   /* A long script runs at the end of the log: any entry would discard it. */
-    bool awaits_memory; /* The next entry, or a read before it, has a claim in the ledger. */
+    bool awaits_memory; /* The next entry, or a read before it, waits for memory. */
     bool awaits_scan;   /* A worker thread is reading the rows of the next entry. */
     bool is_stalled;    /* Applying waits for the engine to flush, for memory, or for that scan. */
-    bool state_durable; /* A STATE record is on disk, so recovery can detect a lost log. */
+    bool state_durable; /* A STATE record is on disk, so startup can detect a lost log. */
     raft_index noted_commit; /* The commit index in the last STATE record. */
     uint64_t noted_at_ms;    /* When that record was written. */
 
-    uint64_t logged_since_noted; /* Memory that recovery needs for entries after that record. */
-    uint64_t log_memory_noted;   /* Its part of ctx->log_memory. */
+    uint64_t logged_since_noted; /* Memory that replay needs for the entries after that record. */
+    uint64_t log_memory_noted;   /* This replica's part of ctx->log_memory. */
 
     struct rollback_check resume; /* The rollback check. Raft messages are blocked until it ends. */
     struct group_high_water_mark *witnesses; /* Owned: one for each peer that has been heard. */
@@ -96,17 +101,17 @@ struct replica {
     bool is_leaving;           /* groups_retire has been called. */
     uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 
-    struct changes changes; /* What its entries have changed lately. */
+    struct changes changes; /* Keys that recent entries have changed. */
     struct recent_messages messages;
     struct reply_cache outcomes;
     struct role_history role_history;
-    struct liveness_watches watches; /* The peers that a quiet replica monitors (liveness.h). */
+    struct liveness_watches watches; /* The peers that a quiesced replica monitors (liveness.h). */
 
     struct list dirty_link;   /* In groups->dirty: Raft may have effects. */
     struct list saving_link;  /* In groups->saving: saves are in flight. */
     struct list linger_link;  /* In groups->linger.replicas. */
     struct timer timer;       /* In groups->timers: see replica_schedule. */
-    uint64_t log_bytes_noted; /* Its part of groups->log_bytes. */
+    uint64_t log_bytes_noted; /* This replica's part of groups->log_bytes. */
     struct list stream_link;  /* In groups->streams_wanted. */
     uint64_t stream_asked_ms; /* When the replica last asked to send a snapshot. */
     node_id stream_to;        /* The recipient of that snapshot. */
@@ -114,34 +119,34 @@ struct replica {
     /* The state that higher parts keep of this replica; they own it. */
     struct router_replica *requests;
     struct reconfig *placing;
-    struct resharding_job *resharding; /* While it leads and has keys to hand over. */
+    struct resharding_job *resharding; /* Set while the replica leads and has keys to migrate. */
 };
 
-/* A local replica's lack of disk space (disk_admission.h). It outlives a replica that is dropped.
- */
+/* A local replica's lack of disk space (node/groups/disk_admission.h). This state outlives a
+ * dropped replica. */
 struct replica_space {
-    bool is_blocked;         /* It has declined data, and still has no room ... */
-    uint64_t wanted_size;    /* ... for so many bytes. */
+    bool is_blocked;         /* The replica has declined data, and still has no room for it. */
+    uint64_t wanted_size;    /* Bytes for which a blocked replica needs room. */
     uint64_t declined_at_ms; /* When its next entry was first declined; 0 = it was not. */
-    uint64_t live_size; /* Of a current replica, by a report that counts until `live_until_ms`. */
+    uint64_t live_size; /* Reported size of an up-to-date replica; valid until `live_until_ms`. */
     uint64_t live_until_ms;
-    uint64_t free_at_ms; /* No attempt to free its outdated data begins before. */
+    uint64_t free_at_ms; /* Earliest next attempt to free its outdated data. */
     bool asks_to_drop;
-    bool awaits_snapshot; /* It was dropped, and is still empty. */
+    bool awaits_snapshot; /* The replica was dropped, and is still empty. */
 };
 
 /* What the node knows of a group of the cluster, whether it has a replica of it or not. */
 struct route {
     group_id group;
     struct replica *replica; /* Owned; NULL = none here. */
-    bool is_leaderless;      /* The group uses `copy` instead of `replica`. */
+    bool is_leaderless;      /* The group uses `leaderless` instead of `replica`. */
     bool is_gone;            /* Removed from the map; kept only for pending replies. */
     struct leaderless_replica *leaderless; /* Owned; NULL = none here. */
     node_id hint;                          /* The leader as reported by another node; a fallback. */
     node_id announced;                     /* The leader by the newest notice (leader_notices.h). */
     raft_term announced_term;
     uint64_t requests;    /* Requests submitted on this node, for metrics. */
-    uint64_t stored_size; /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    uint64_t stored_size; /* Bytes of one replica (node/groups/disk_space.h). */
     struct replica_space space;
     struct router_shard *router; /* The router's state of the group, which the router owns. */
 };
@@ -150,7 +155,8 @@ struct route {
 /* Allocates an empty replica that is not running. */
 struct replica *replica_new(struct groups *groups, group_id group);
 void replica_free(struct replica *replica);
-/* Makes room in the ring for `count` more entries and what raft may add by itself. */
+/* Makes room in the log's ring buffer for `count` more entries, and for those that Raft may add by
+ * itself. */
 void replica_make_room(struct replica *replica, size_t count);
 /* Appends entries [first, last] of raft's log to the write-ahead log. */
 void replica_log_entries(struct replica *replica, raft_index first, raft_index last);
@@ -169,21 +175,23 @@ void replica_touch(struct replica *replica);
 bool replica_collect(struct replica *replica);
 /* Whether Raft may run: the rollback check is done, and no snapshot is being installed. */
 bool replica_is_running(const struct replica *replica);
-/* Sets its timer to raft's next deadline, or to `tick_at_ms` if that is earlier. */
+/* Sets the replica's timer to Raft's next deadline, or to `tick_at_ms` if that is earlier. */
 void replica_schedule(struct replica *replica, uint64_t tick_at_ms);
 /* The replies of the batch that is being applied, one after the other. */
 struct bytes replica_batch_replies(const struct replica *replica);
-/* The replica may lack keys that were written before it was created or started, so it must not
- * answer reads by itself. */
+/* Whether the replica may still lack keys that were written before it was created or started. If
+ * so, it must not answer reads by itself. */
 bool replica_is_filling(const struct replica *replica);
 /* Updates the node's totals after the size of the replica's log has changed. */
 void replica_note_log(struct replica *replica);
 /* Writes term, vote, the log's start and its members as the group's STATE record. */
 wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard);
-/* Age of local state in ms, as told by the leader; UINT64_MAX when never heard. */
+/* Returns how stale the local state may be, in ms, judged by the leader's commit indexes;
+ * UINT64_MAX if that is not known. */
 uint64_t replica_age_ms(const struct replica *replica);
-/* apply/apply.c: while entries are applied, appends the reply of a read between the last one and
- * `entry`. False, without a reply, when the node has failed or the read waits for memory. */
+/* In apply/apply.c. While entries are applied, serves a read between the last applied entry and
+ * `entry`, and appends its reply. Returns false, without a reply, if the node has failed or the
+ * read waits for memory. */
 bool replica_read_before(struct replica *replica,
                          const struct raft_entry *entry,
                          const struct request *read,
@@ -192,16 +200,16 @@ struct group_state {
     struct raft_hard_state hard;
     raft_index start_index;
     raft_term start_term;
-    raft_index fenced_at;    /* struct quarantine: at. */
-    raft_term promised_term; /* raft_recover_promise. */
+    raft_index fenced_at;    /* The `at` of struct quarantine. */
+    raft_term promised_term; /* With promised_index: see raft_recover_promise. */
     raft_index promised_index;
-    bool is_retired; /* There is no replica any more: no entry before this record counts. */
+    bool is_retired; /* The replica was removed: entries before this record are void. */
     struct raft_configuration members; /* The configuration at start_index. */
-    bool knows_members;                /* False in records from before `members` was added. */
+    bool knows_members;                /* False in old records, which lack `members`. */
     raft_index committed;              /* A lower bound of the commit index. */
 };
-/* version u8, term, vote u32, start index, start term, fence, promised term, promised index,
- * retired u8, members, committed */
+/* Layout of a STATE record: format u8, term, vote u32, start index, start term, fenced_at, promised
+ * term, promised index, retired u8, members, committed. Other numbers are u64. */
 #define GROUP_STATE_SIZE_MAX (62 + RAFT_CONFIGURATION_SIZE_MAX)
 void group_state_write(struct writer *w, const struct group_state *state);
 bool group_state_read(struct bytes in, struct group_state *out_state);

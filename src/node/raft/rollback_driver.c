@@ -44,7 +44,7 @@ static struct group_high_water_mark *get_witness(struct replica *replica, node_i
     const size_t count = replica->witness_count++;
     replica->witnesses =
         heap_realloc(replica->witnesses, replica->witness_count * sizeof *replica->witnesses);
-    /* Which processes there were is known of the peer; it has promised this group nothing yet. */
+    /* Start from the peer's known incarnations; it has promised this group nothing yet. */
     replica->witnesses[count] = (struct group_high_water_mark){
         .peer = peer, .witness = links_peer(replica->groups->links, peer)->raft->witness};
     return &replica->witnesses[count];
@@ -93,7 +93,8 @@ static struct rollback_row row_found(const struct replica *replica)
                                  .index = replica->resume.found.last_index};
 }
 
-/* While a promise of an earlier life is held, its entries count as if they were still here. */
+/* Returns the state that the check compares. While Raft holds a promise of an earlier replica on
+ * this node, the promised entries count as present. */
 static struct directory_state state_found(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -115,9 +116,10 @@ static size_t add_member(node_id *members, size_t count, node_id id)
     return count < ROLLBACK_CHECK_PEERS_MAX ? count + 1 : count;
 }
 
-/* The nodes that may remember something: all that the map names for the group. During a move the
- * map lags behind the group, whose voters may already include new or abandoned nodes. Another cell
- * of this process that is not a replica yet is left out, because it was on the same disk. */
+/* Lists the *witnesses*, the nodes that may remember this replica's promises: all that the map
+ * names for the group. During a move the map lags behind the group, whose voters may already
+ * include new or abandoned nodes. Another cell of this process that is not a replica yet is left
+ * out, because it was on the same disk. */
 static size_t witnesses_of(const struct replica *replica, node_id out[ROLLBACK_CHECK_PEERS_MAX + 1])
 {
     const struct node_context *ctx = replica->ctx;
@@ -138,7 +140,8 @@ static size_t witnesses_of(const struct replica *replica, node_id out[ROLLBACK_C
     return count;
 }
 
-/* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
+/* Whether `id` may remember promises: it is another node, has not lost its directory, and is not
+ * the placeholder of an absent founder. */
 static bool may_remember(const struct node_context *ctx, node_id id)
 {
     const struct cluster_node *member = cluster_map_node(ctx->view.map, id);
@@ -156,9 +159,9 @@ static bool has_reached(const struct raft_configuration *logged,
     return has;
 }
 
-/* As many answers as make a majority of the voters, with this node if the map or its log makes it
- * one, and no more than there are voters that may remember. More would keep a group that has a
- * majority from electing a leader. */
+/* Returns how many answers make a majority of the voters, counting this node if the map or its log
+ * makes it a voter. The result is at most the number of voters that may remember promises.
+ * Requiring more would keep a group that has a majority from electing a leader. */
 static size_t answers_needed(const struct replica *replica, const node_id *witnesses, size_t count)
 {
     const struct node_context *ctx = replica->ctx;
@@ -299,7 +302,7 @@ static bool has_heard_all_that_run(const struct replica *replica)
     return true;
 }
 
-/* Moves one replica on; its questions wait with the peers. */
+/* Advances one replica's check. Its queries are queued at the peers, to be sent together. */
 static void tick_one(struct replica *replica)
 {
     struct groups *groups = replica->groups;
@@ -361,7 +364,8 @@ void rollback_driver_tick(struct groups *groups)
 
 /* ---- being asked ---- */
 
-/* The other side also says so: whoever runs the cluster may look there first. */
+/* Logs a warning if the asker's directory is outdated. The asker reports that itself, but the
+ * operator may look at this node first. */
 static void check_asker(struct links *links,
                         node_id from,
                         uint64_t incarnation,
@@ -395,7 +399,7 @@ void rollback_driver_receive_question(struct groups *groups,
     while (rollback_row_read(r, &question)) {
         const struct replica *replica = groups_replica(groups, question.group);
         if (replica == NULL) {
-            continue; /* Somebody else has to say it. */
+            continue; /* Only the group's replicas can answer. */
         }
         const struct high_water_mark said = report_high_water_mark(replica, from, asker);
         check_asker(groups->links, from, asker, &question, &said);
@@ -437,8 +441,8 @@ static void halt_node(const struct replica *replica,
     Q_MARK_IF(ROLLBACK_START_LOST, verdict == ROLLBACK_START_LOST);
     Q_MARK_IF(ROLLBACK_TERM_LOST, verdict == ROLLBACK_TERM_LOST);
     Q_MARK_IF(ROLLBACK_ENTRIES_LOST, verdict == ROLLBACK_ENTRIES_LOST);
-    /* This start does not count: the next one must not look newer than what the witness saw. What
-     * cannot be stored now is no worse than a start more. */
+    /* Undo the count of this start, so that the next one does not look newer than what the peer
+     * saw. If storing fails, that is no worse than one more start. */
     groups->ctx->identity.incarnation = groups->ctx->incarnation_before;
     (void)identity_store(groups->ctx->files, &groups->ctx->identity);
     node_fail(groups->ctx, Q_ESTALE,

@@ -1,15 +1,20 @@
-/* Runs core/cluster/boot/rollback_check for a node: may this process take part, and what peers have
- * promised. */
+/* Runs the rollback check (core/cluster/boot/rollback_check.h) for a node's replicas.
+ *
+ * A node that starts on an old copy of its data directory could break the promises (votes and
+ * acknowledged entries) that it has made. So each replica asks its peers what they remember of it
+ * before it takes part in Raft. This module also records the peers' promises, to answer their
+ * queries.
+ */
 #ifndef Q_NODE_RAFT_ROLLBACK_DRIVER_H
 #define Q_NODE_RAFT_ROLLBACK_DRIVER_H
 
 #include "node/links/peer_message.h"
 #include "node/raft/replica.h"
 
-/* The replica has recovered, or starts at run time: what it holds is what will be judged. (The
- * directory may be an old copy, from before this node had a replica of the group at all.) */
+/* Starts the check, for a replica that was loaded at startup or created later. A new replica is
+ * checked too, because the directory may be an old copy from before this node had the replica. */
 void rollback_driver_start(struct replica *replica);
-/* The map has changed: replicas that still ask may have to ask others. */
+/* Call it after the map has changed: unfinished checks may have to ask other peers. */
 void rollback_driver_follow_map(struct groups *groups);
 void rollback_driver_tick(struct groups *groups);
 void rollback_driver_receive_question(struct groups *groups,
@@ -17,15 +22,15 @@ void rollback_driver_receive_question(struct groups *groups,
                                       const struct peer_header *header,
                                       struct reader *r);
 void rollback_driver_receive_answer(struct groups *groups, node_id from, struct reader *r);
-/* Asks at the next turn those that have not answered. */
+/* Asks the peers that have not answered again in the next turn. */
 void rollback_driver_ask_now(struct groups *groups);
-/* Whom it waits for, for status and log. Returns its length. */
+/* Writes a text that names the peers still waited for, for status and logs. Returns its length. */
 size_t rollback_driver_text(const struct groups *groups, char *out, size_t size);
-/* Takes note of what the message to that group promises. */
+/* Records the term and index that a peer's Raft message promises. */
 void rollback_driver_note_message(struct replica *replica,
                                   node_id from,
                                   const struct raft_message *message);
-/* Another process of the peer has been heard. */
+/* Records a new incarnation of the peer. */
 void rollback_driver_on_peer_restart(struct groups *groups, node_id from, uint64_t incarnation);
 uint64_t rollback_driver_deadline(const struct groups *groups);
 

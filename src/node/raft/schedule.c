@@ -1,4 +1,5 @@
-/* Which replicas have work in a turn: those that were touched, are due, or waited for the log. */
+/* Schedules the replicas that have work in a turn: those that were touched (given an input), whose
+ * timer is due, or that waited for the log. */
 #include "core/raft/suspect.h"
 #include "node/context/context.h"
 #include "node/raft/private.h"
@@ -47,7 +48,7 @@ void schedule_collect_output(struct groups *groups)
 
 void schedule_log_done(struct groups *groups)
 {
-    /* Those that wait for the next job look at it in vain; they are few. */
+    /* Replicas that wait for a later log write are visited in vain, but there are few of them. */
     struct list waiting;
     list_init(&waiting);
     struct list *link = list_first(&groups->saving);

@@ -5,8 +5,7 @@
 #include "node/links/peers.h"
 #include "node/raft/private.h"
 
-/* For so long after a node was busy, the work that has queued up behind it may still be under way.
- */
+/* For this long after a stall, the node may still be handling the work that queued up during it. */
 #define AFTERMATH_MS      2000
 #define ANNOUNCE_EVERY_MS 500
 /* The sender still sends its Raft messages, so only requests get more time. */
@@ -65,7 +64,8 @@ static bool follows_silent_leader(const struct groups *groups, const struct raft
     return leader != NULL && peer_was_silent_before_stall(groups, leader);
 }
 
-/* Its timer may wake a replica at its old deadline; it then finds nothing due. */
+/* Extends Raft's timeouts. A replica's timer may still fire at the old deadline, and then finds
+ * nothing due. */
 void node_note_stall(struct groups *groups)
 {
     groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);

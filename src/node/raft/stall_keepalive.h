@@ -1,8 +1,8 @@
-/* A node whose event loop is held up by one long piece of work keeps its leaderships.
+/* Keeps a node's leaderships while one long piece of work stalls its event loop.
  *
- * The loop cannot send heartbeats then. Its owner sends BUSY to the peers from another thread
- * instead (net/peer/keepalive.h), and they put off their time-outs (core/raft/busy.h).
- * Requests that wait for such a node are given more time, too.
+ * The loop cannot send heartbeats during a stall. The server sends BUSY messages to the peers from
+ * another thread instead (net/peer/keepalive.h), and the peers extend their timeouts
+ * (core/raft/busy.h). Requests that wait for a stalled node are given more time, too.
  */
 #ifndef Q_NODE_RAFT_STALL_KEEPALIVE_H
 #define Q_NODE_RAFT_STALL_KEEPALIVE_H
@@ -12,20 +12,21 @@
 #include "base/os/buf.h"
 #include "node/parts.h"
 
-/* Appends the body of a BUSY for that peer; it may be sent any number of times. False: none may be
- * sent yet. */
+/* Appends a BUSY message for the peer; it may be sent any number of times. Returns false if none
+ * may be sent yet. */
 bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct buf *out);
-/* Right after a long piece of work. */
+/* Records that this node has just finished a long piece of work. */
 void stall_note_own(struct node_context *ctx);
 /* Call it for each slice of a long script or entry: gives the waiting requests more time, on all
  * nodes. It sends at most twice a second. */
 void stall_announce(struct groups *groups);
-/* Before the first turn after BUSY was sent. */
+/* Call it before the first turn after BUSY was sent. */
 void node_note_stall(struct groups *groups);
 void stall_receive(struct groups *groups, node_id from, struct reader *r);
-/* Whether a replica of the Raft group is held up, here or elsewhere, or was a moment ago. */
+/* Whether a node with a replica of the Raft group is stalled, or was a moment ago. */
 bool stall_holds_up_group(const struct groups *groups, group_id group);
-/* Whether the group has a known leader, and that node is busy. The group is then slow, not down. */
+/* Whether the group has a known leader, and that node is stalled. The group is then slow, not
+ * down. */
 bool stall_holds_up_leader(const struct groups *groups, group_id group);
 bool stall_holds_up_any_node(const struct groups *groups);
 

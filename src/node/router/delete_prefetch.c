@@ -10,12 +10,15 @@
 #include "node/raft/replica.h"
 #include "node/router/private.h"
 
-/* The most that one OP_CLEAN visits. The scan stays between one and two slices ahead. */
+/* The most bytes that one OP_CLEAN visits. The scan stays between one and two slices ahead of the
+ * deletion. */
 #define SLICE_SIZE  ((size_t)1024 * 1024)
 #define SLICE_PAGES 64
-/* Short, because the deletion waits for the pages that it reaches first. */
+/* Longest wait for the pacer before collection pages are read. Short, because the deletion waits
+ * for those pages. */
 #define PAGES_WAIT_MS 10
-/* Reads at the follower wait behind the deletion, so after this time it reads for itself. */
+/* Reads at the follower wait behind the deletion, so after this time the deletion stops waiting for
+ * the prefetch. */
 #define HOLD_MS_MAX 1000
 /* Pages beyond this size of the stack are left for the event loop to read. */
 #define STACK_SIZE_MAX ((size_t)1024 * 1024)
@@ -30,9 +33,9 @@ struct delete_prefetch {
     struct bulk_scan *scan; /* Owned. */
     group_id group;
     uint64_t reshard;
-    uint64_t trigger;        /* The next slice is read once the deletion has reached this place. */
-    uint64_t place;          /* Where that slice begins. */
-    uint64_t ready;          /* The keys below this place have been read, with their inner pages. */
+    uint64_t trigger; /* The next slice is read once the deletion has reached this key position. */
+    uint64_t place;   /* Key position at which the next slice begins. */
+    uint64_t ready;   /* The keys below this position have been read, with their inner pages. */
     uint64_t holds_until_ms; /* 0 = no entry has waited since `ready` was set. */
     bool has_hold_expired;
     bool keys_are_due;
@@ -65,7 +68,7 @@ static void push_roots(struct delete_prefetch *ahead, struct engine *view, struc
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         push_children(ahead, collection.id, collection.trees[i].root);
     }
-    (void)collection_close(&collection); /* Damage is for the deletion to report. */
+    (void)collection_close(&collection); /* The deletion reports any damage. */
 }
 
 static int read_pages(struct delete_prefetch *ahead, struct engine *view)

@@ -1,5 +1,5 @@
-/* What the router can tell an operator: its notable keys, and the scripts that it is running. All
- * bytes are borrowed until the next event or turn. */
+/* Reports the router's notable keys and running scripts to an operator. All bytes are borrowed
+ * until the next event or turn. */
 #ifndef Q_NODE_ROUTER_DIAGNOSIS_H
 #define Q_NODE_ROUTER_DIAGNOSIS_H
 
@@ -13,24 +13,24 @@ struct ranked_key {
     keyspace_id keyspace;
     struct bytes key;
     uint64_t amount;
-    const char *type; /* Of a large key; else NULL. */
+    const char *type; /* The data type of a large key; else NULL. */
 };
 
-/* The highest amount first. */
+/* Keys sorted by amount, the highest first. */
 struct key_ranking {
     struct ranked_key keys[TOP_KEYS_MAX];
     size_t count;
-    uint64_t window_ms; /* The time that counts cover. */
+    uint64_t window_ms; /* The period that the counts cover. */
 };
 
 struct top_keys {
-    struct key_ranking busiest;   /* Requests of this node's clients, estimated. */
-    struct key_ranking contended; /* Conflicts. */
-    struct key_ranking largest;   /* Bytes, of the replicas on this node. */
-    uint32_t scanned_percent;     /* Of the search for the largest; 100 = none is under way. */
+    struct key_ranking busiest;   /* By estimated requests of this node's clients. */
+    struct key_ranking contended; /* By conflicts. */
+    struct key_ranking largest;   /* By bytes, in the replicas on this node. */
+    uint32_t scanned_percent; /* Progress of the search for the largest; 100 = none is under way. */
 };
 
-/* Also starts the search for the largest keys, or keeps it going. */
+/* Fills in the rankings. Also starts the search for the largest keys, or keeps it going. */
 void node_top_keys(struct router *router, struct top_keys *out);
 
 #define KEY_SETS_MAX 256
@@ -39,7 +39,7 @@ void node_top_keys(struct router *router, struct top_keys *out);
 struct key_set_samples {
     struct bytes sets[KEY_SETS_MAX]; /* Each has two or more distinct keys, for read_sized. */
     size_t count;
-    uint64_t requests_each; /* That a sample stands for. */
+    uint64_t requests_each; /* Number of requests that one sample stands for. */
     uint64_t window_ms;     /* The time that the samples cover. */
 };
 
@@ -48,12 +48,12 @@ void node_key_sets(const struct router *router, keyspace_id keyspace, struct key
 struct running_script {
     keyspace_id keyspace;
     bool is_function;
-    struct bytes name; /* Its SHA-1, or the function. */
-    struct bytes key;  /* The first declared one; may be empty. */
+    struct bytes name; /* The script's SHA-1, or the function's name. */
+    struct bytes key;  /* The first declared key; may be empty. */
     uint64_t ms;
 };
 
-/* The long scripts, oldest first. Returns their number, at most `room`. */
+/* Lists the long-running scripts, oldest first. Returns their number, at most `room`. */
 size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room);
 
 #endif

@@ -4,7 +4,7 @@
 #include "node/context/context.h"
 #include "node/router/private.h"
 
-/* Any number of replies may grow to this part of the ledger's room for a command. */
+/* Any number of replies may grow to 1/SMALL_PART of the ledger's room for a command. */
 #define SMALL_PART 64
 
 static struct gather_memory *assembly_at(struct list *link)
@@ -20,7 +20,7 @@ static void enlist_gather(struct router *router, struct gather_memory *assembly)
     }
 }
 
-/* The one that may grow, or NULL. */
+/* Returns the one reply that may grow beyond the small size, or NULL. */
 static const struct gather_memory *first_growing(const struct router *router)
 {
     for (struct list *link = router->assemblies.next; link != &router->assemblies;
@@ -32,7 +32,7 @@ static const struct gather_memory *first_growing(const struct router *router)
     return NULL;
 }
 
-/* The oldest one whose wait is over, or NULL. */
+/* Returns the oldest reply whose wait is over, or NULL. */
 static struct gather_memory *first_due(struct router *router)
 {
     const struct gather_memory *growing = first_growing(router);
@@ -81,7 +81,7 @@ enum gather_memory_verdict gather_memory_grow(struct router *router,
         assembly->is_waiting = true;
         return GATHER_MEMORY_QUEUED;
     }
-    /* It keeps its parts while it waits, so it claims the most that it can need. */
+    /* The reply keeps its parts while it waits, so it claims the most that it can need. */
     return bytes <= room ||
                    gather_memory_reserve(router, assembly, bytes_max, bytes / METER_REPLY_COPIES)
                ? GATHER_MEMORY_GOES_ON
@@ -99,7 +99,7 @@ void gather_memory_end(struct router *router, struct gather_memory *assembly)
 
 void gather_memory_poll(struct router *router)
 {
-    /* An answer may end others, so each search starts over. */
+    /* A resumed reply may end other replies, so each search starts over. */
     for (struct gather_memory *due = first_due(router); due != NULL; due = first_due(router)) {
         resume(due);
     }

@@ -1,6 +1,6 @@
-/* Memory for replies that are assembled from several requests, such as those of KEYS and of an MGET
- * in parts. They hold memory between turns, so the meter of one command does not cover them.
- */
+/* Reserves memory for replies that are assembled from several requests, such as the reply to KEYS
+ * or to a split MGET. Such replies hold memory between turns, so the limit for one command does not
+ * cover them. They claim it from the node's memory ledger (base/resources/ledger.h). */
 #ifndef Q_NODE_ROUTER_GATHER_MEMORY_H
 #define Q_NODE_ROUTER_GATHER_MEMORY_H
 
@@ -14,7 +14,7 @@ struct gather_memory {
     /* Called when a wait is over. The owner then asks again. */
     void (*resume)(struct gather_memory *assembly);
     struct list link;      /* In router->assemblies while `claim` is not 0. */
-    ledger_claim_id claim; /* Its name in the ledger. */
+    ledger_claim_id claim; /* The id of its claim in the ledger. */
     bool is_growing;
     bool is_waiting;
     bool is_exempt; /* The node is stopping, so nothing waits any more. */
@@ -23,10 +23,11 @@ struct gather_memory {
 enum gather_memory_verdict {
     GATHER_MEMORY_GOES_ON,
     GATHER_MEMORY_WAITS,
-    GATHER_MEMORY_QUEUED /* It waits behind another one, and must free what it has. */
+    GATHER_MEMORY_QUEUED /* Waits behind another reply; the owner must free its parts. */
 };
 
-/* For a reply whose parts have all come, as ledger_reserve. False: it waits. */
+/* Reserves memory for a reply whose parts have all arrived, like ledger_reserve. Returns false if
+ * the reply must wait. */
 bool gather_memory_reserve(struct router *router,
                            struct gather_memory *assembly,
                            uint64_t bytes,
@@ -37,14 +38,14 @@ enum gather_memory_verdict gather_memory_grow(struct router *router,
                                               struct gather_memory *assembly,
                                               uint64_t bytes,
                                               uint64_t bytes_max);
-/* Releases its place and its claim, if it has any. */
+/* Releases the reply's place in the queue and its claim, if it has any. */
 void gather_memory_end(struct router *router, struct gather_memory *assembly);
 
-/* After each tick of the ledger: resumes those that need wait no longer. */
+/* Call it after each tick of the ledger: resumes the replies that need wait no longer. */
 void gather_memory_poll(struct router *router);
-/* Whether the ledger must keep ticking for them. */
+/* Whether any reply is registered, so that the ledger must keep ticking. */
 bool gather_memory_is_used(const struct router *router);
-/* Resumes all that wait. */
+/* Resumes all waiting replies, at shutdown. */
 void gather_memory_stop(struct router *router);
 
 #endif

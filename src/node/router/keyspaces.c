@@ -18,8 +18,9 @@ const struct cluster_keyspace *node_keyspace(const struct node_context *ctx, key
                                : cluster_map_keyspace(map, id);
 }
 
-/* A node that joins has the cluster's map one turn before node_map shows it. Callers that find any
- * keyspace but the default one rely on node_map. */
+/* Hides all keyspaces but the default one until the node has booted. A joining node has the
+ * cluster's map one turn before node_map returns it, and callers that find another keyspace rely on
+ * node_map. */
 static const struct cluster_keyspace *if_shown(const struct node_context *ctx,
                                                const struct cluster_keyspace *keyspace)
 {

@@ -16,11 +16,12 @@ const struct cluster_keyspace *node_keyspace(const struct node_context *ctx, key
 /* CLUSTER_NUMBER_NONE matches no keyspace. */
 const struct cluster_keyspace *node_keyspace_by_number(const struct node_context *ctx,
                                                        uint16_t number);
-/* A provisional keyspace is found by its number only. */
+/* A provisional keyspace (created by SELECT and never written to) is found by its number only. */
 const struct cluster_keyspace *node_keyspace_by_name(const struct node_context *ctx,
                                                      struct bytes name);
 
-/* The keyspaces in order of id, without successors (core/cluster/map.h). */
+/* The keyspaces in order of id, omitting the unnamed successors that a leaderless reshard fills
+ * (core/cluster/map.h). */
 size_t node_keyspace_count(const struct node_context *ctx);
 const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, size_t place);
 
@@ -39,25 +40,26 @@ group_id node_group_of_slot(const struct node_context *ctx, keyspace_id keyspace
  * exist. */
 uint64_t node_point_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key);
 
-/* Also true during a reshard. */
+/* Whether the keyspace has several shards, or is being resharded. */
 static inline bool keyspace_has_several_shards(const struct cluster_keyspace *keyspace)
 {
     return keyspace->shard_count > 1 || keyspace->next_count > 0;
 }
 
-/* Whether it has transactions across shards. `keyspace` may be NULL. */
+/* Whether the keyspace supports transactions across shards. `keyspace` may be NULL. */
 bool keyspace_crosses_shards(const struct node_context *ctx,
                              const struct cluster_keyspace *keyspace);
 /* Whether the keys of an atomic operation must be in one slot. */
 bool keyspace_has_slot_rule(const struct node_context *ctx,
                             const struct cluster_keyspace *keyspace);
 
-/* As `a` of OP_DBSIZE, in a Raft keyspace at cluster version 2: the reply is [keys, those of them
- * that will expire], or TRYAGAIN where counting would take a scan. */
+/* A value for the field `a` of OP_DBSIZE, in a Raft keyspace at cluster version 2. The reply is
+ * then [keys, keys that will expire], or TRYAGAIN if counting would take a scan. */
 #define DBSIZE_AT_ONCE 1
 
-/* An atomic operation has used keys of several slots. node/router/cross_slot.c takes the note and
- * records it in the map; KEYSPACE_NONE = there is none. */
+/* keyspace_note_cross_slot notes that an atomic operation has used keys of several slots.
+ * node/router/cross_slot.c takes the note with keyspace_take_cross_slot (KEYSPACE_NONE = there is
+ * none), and records it in the map. */
 void keyspace_note_cross_slot(struct router *router, keyspace_id id);
 keyspace_id keyspace_take_cross_slot(struct router *router);
 /* A SCAN cursor at a random position. The keyspace must exist. */

@@ -16,7 +16,7 @@
 
 static void request_done(struct node_request *request, struct bytes reply);
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 /* The caller has set change->text. */
 static void finish_change(struct map_change *change, int result)
@@ -28,7 +28,7 @@ static void finish_change(struct map_change *change, int result)
     change->done(change);
 }
 
-/* Which nodes have a vote, e.g. "1, 2, 3". */
+/* Writes the ids of group 0's voters, e.g. "1, 2, 3". */
 static void name_voters(const struct node_context *ctx, char *out, size_t size)
 {
     const struct cluster_members *voters = &ctx->view.map->root.replicas;
@@ -41,7 +41,7 @@ static void name_voters(const struct node_context *ctx, char *out, size_t size)
     }
 }
 
-/* The time is up, or the node stops. */
+/* Fails the change because its time is up, or the node stops. */
 static void abandon_change(struct map_change *change)
 {
     char voters[128];
@@ -74,7 +74,7 @@ static void refuse_change(struct map_change *change, int result, struct bytes te
     finish_change(change, change->in_doubt ? Q_EUNKNOWN : result);
 }
 
-/* ---- tries ---- */
+/* ---- attempts ---- */
 
 static void submit_change(struct map_change *change)
 {
@@ -115,7 +115,7 @@ static void take_answer(struct map_change *change, struct reader *r)
     finish_change(change, Q_OK);
 }
 
-/* Cuts the first word off and compares it. */
+/* If `text` begins with the word `prefix`, removes that word and returns true. */
 static bool takes_prefix(struct bytes *text, const char *prefix)
 {
     const struct bytes wanted = bytes_of_text(prefix);
@@ -143,7 +143,7 @@ static void request_done(struct node_request *request, struct bytes reply)
     } else if (takes_prefix(&text, "REFUSED") || takes_prefix(&text, "ERR")) {
         refuse_change(change, Q_EINVAL, text);
     } else {
-        /* OUTCOMEUNKNOWN; or CLUSTERDOWN, BUSY, TRYAGAIN: nothing was done now. */
+        /* OUTCOMEUNKNOWN, or an error after which nothing was done: CLUSTERDOWN, BUSY, TRYAGAIN. */
         change->in_doubt |= reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT;
         if (ctx->failure == Q_OK && ctx->now_ms + AGAIN_MS < change->deadline_ms) {
             retry_change(change);

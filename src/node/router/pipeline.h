@@ -3,20 +3,20 @@
  * DESIGN (docs/decisions/0040-pipeline-order.md)
  *
  * Requests that must stay in order share a lane: one per Raft shard, one per leaderless key, and
- * one for all keyspaces with full order. Only the head of a lane is routed freely: it may be
- * parked, retried or sent to another shard. A request behind it goes out early only if it can
- * follow its predecessor exactly: to the same leader, in the same term. Otherwise it is held until
- * it is the head.
+ * one for all keyspaces with full order (`--order full`, which orders requests across shards). Only
+ * the head of a lane is routed freely: it may be parked (made to wait for a leader), retried or
+ * sent to another shard. A request behind it goes out early only if it can follow its predecessor
+ * exactly: to the same leader, in the same term. Otherwise it is held until it is the head.
  *
  * - The leader appends a write only behind its predecessor (node/router/forward/forwarding.c), and
  * Raft commits a log prefix, so the write cannot take effect without it.
  * - A read whose answer comes before its predecessor's runs again.
  * - A held read need not hold up the write behind it (node/router/read/attached_reads.h).
  *
- * While a keyspace is resharded, a key stays in the lane of its old shard. Lanes are redrawn only
- * when they are empty: after a keyspace has changed, new requests wait in the backlog until the
- * earlier ones are answered. A request with keys in several lanes runs alone in the same way, but
- * held requests may join its transaction (node/router/cross_shard/grouping.h).
+ * While a keyspace is resharded, a key stays in the lane of its old shard. Keys are assigned to new
+ * lanes only when they are empty: after a keyspace has changed, new requests wait in the backlog
+ * until the earlier ones are answered. A request with keys in several lanes runs alone in the same
+ * way, but held requests may join its transaction (node/router/cross_shard/grouping.h).
  */
 #ifndef Q_NODE_ROUTER_PIPELINE_H
 #define Q_NODE_ROUTER_PIPELINE_H
@@ -38,7 +38,7 @@ struct token;
 /* Which errors make a pipeline refuse all requests until pipeline_resume. */
 enum on_error {
     ON_ERROR_CONTINUE,
-    ON_ERROR_HALT, /* Those that a client would retry. */
+    ON_ERROR_HALT, /* Errors that a client would retry. */
     /* Also final refusals. They are not stored under the request id, so a client that has lost the
      * reply repeats the write, which may then succeed. */
     ON_ERROR_STRICT
@@ -52,62 +52,68 @@ enum on_error {
 struct pipeline {
     enum on_error on_error;
     enum reply_outcome halt_cause; /* Valid while is_halted. */
-    bool keeps_writes;   /* In: its requests share no token, so it remembers their writes itself. */
+    /* In: its requests share no causal token, so the pipeline remembers their writes. */
+    bool keeps_writes;
     bool shows_versions; /* In: its client may see the version of any write. */
     bool is_halted;
-    bool is_exclusive;   /* The one request in a lane has keys of several lanes. */
+    bool is_exclusive;   /* The only queued request has keys of several lanes. */
     bool has_moved_keys; /* Held requests may name groups that no longer have their keys. */
     bool keeps_one_lane; /* A queued request may cross shards or publish. */
-    /* In: so many replies whose messages are being announced, and the shard of the last one. Until
-     * router_resume_pipeline, requests for other shards wait. */
+    /* In: the number of replies whose published messages are still being sent to subscribers, and
+     * the shard of the last such reply. Until router_resume_pipeline, requests for other shards
+     * wait. */
     uint32_t announcing_count;
     group_id announcing_group;
-    uint64_t only_lane; /* The lane of all requests since the lanes were empty, if the same. */
-    uint32_t window;    /* Held requests to release together; restarts at 1 after a rejection. */
-    uint64_t id;        /* 0 = not used yet. */
+    /* The lane of all requests since the lanes were empty, if there is just one. */
+    uint64_t only_lane;
+    uint32_t window; /* Held requests to release together; restarts at 1 after a rejection. */
+    uint64_t id;     /* 0 = not used yet. */
     /* The lane of the first request since the lanes were empty, which is usually the only lane, and
      * its last request or NULL. The tails of other lanes are in the router's table. */
     uint64_t first_lane;
     struct node_request *first_lane_tail;
     size_t queued_count;
-    uint64_t map_version;      /* Of the cluster map when the lanes were last empty. */
+    uint64_t map_version;      /* The cluster map's version when the lanes were last empty. */
     uint64_t progress_ms;      /* When a success last released a held request. */
-    hlc_time newest_write;     /* Largest stamp of its acknowledged leaderless writes. */
+    hlc_time newest_write;     /* Largest timestamp of its acknowledged leaderless writes. */
     struct token *raft_writes; /* Owned: its acknowledged writes to Raft shards; NULL = none. */
     struct list backlog;
     struct buf doubts; /* Full order: group_id of each shard that has a write in doubt. */
-    struct node_request *barrier; /* Owned: the write that settles the last of them, or NULL. */
+    /* Owned: the empty write that settles one of `doubts`, or NULL. */
+    struct node_request *barrier;
 };
 
 /* A request's place in its pipeline. Zeroed = none. */
 struct pipeline_place {
-    struct node_request *previous; /* In its lane; NULL = it is the head. */
+    struct node_request *previous; /* Predecessor in the lane; NULL = this is the head. */
     struct node_request *next;
     union {
         struct hash_link tail_link; /* In a lane: in the table of tails, if it is the last. */
         struct list link;           /* In the backlog. */
     };
     uint64_t lane;
-    raft_term term;   /* A write in flight: the only term in which it can enter the log. */
-    uint64_t carrier; /* A read: id of the write that it is attached to; 0 = none. */
-    bool is_queued;   /* It is in a lane. */
+    raft_term term;   /* For a write in flight: the only term in which it can enter the log. */
+    uint64_t carrier; /* For a read: id of the write that it is attached to; 0 = none. */
+    bool is_queued;   /* The request is in a lane. */
     bool is_in_backlog;
-    bool is_exempt;    /* In: it bypasses the lanes, because another request holds its place. */
+    bool is_exempt;    /* In: bypass the lanes, because another request holds this one's place. */
     bool is_chainable; /* The next request of the lane may follow this attempt. */
     bool is_stale;     /* This attempt followed one that was given up. */
-    bool starts_alone; /* It does not join the group of its predecessor again. */
+    bool starts_alone; /* Do not join the predecessor's transaction again. */
 };
 
-/* Releases what it owns. None of its caller's requests may be in flight. */
+/* Releases what the pipeline owns. None of its connection's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline);
-/* A command of the connection was refused or is in doubt, in the node or in the front. */
+/* Records that a command of the connection was refused or has an unknown outcome, in the node or in
+ * the front end. This may halt the pipeline. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
-/* Accepts requests again after a halt, and says whether to halt again. */
+/* Accepts requests again after a halt. `on_error` sets which errors halt the pipeline next. */
 void pipeline_resume(struct pipeline *pipeline, enum on_error on_error);
 /* The error prefix for the requests of a halted pipeline. */
 const char *pipeline_halt_prefix(const struct pipeline *pipeline);
-/* The keyspace's id if all such reads and writes share one lane, and so may be in flight together:
- * those on named keys of a single Raft shard. Else KEYSPACE_NONE. `keyspace` may be NULL. */
+/* Returns the keyspace's id if all requests like `op` share one lane, and so may be in flight
+ * together. That holds for reads and writes of named keys in a keyspace of a single Raft shard.
+ * Otherwise returns KEYSPACE_NONE. `keyspace` may be NULL. */
 keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace);
 
 #endif

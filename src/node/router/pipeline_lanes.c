@@ -15,7 +15,7 @@
 #include "node/router/request/requests.h"
 #include "node/router/router.h"
 
-/* More than a session has in flight. */
+/* Limit on the held requests that start together; more than a session has in flight. */
 #define WINDOW_MAX 2048
 
 /* The lane of a Raft shard is its group id; the others lie above all group ids. */
@@ -45,7 +45,7 @@ static uint64_t lane_of(const struct router *router,
                         const struct cluster_keyspace *keyspace)
 {
     if (keyspace == NULL) {
-        return request->group; /* It will be refused. */
+        return request->group; /* The request will be refused. */
     }
     if (keyspace->is_fully_ordered) {
         return LANE_FULL_ORDER;
@@ -66,7 +66,7 @@ static uint64_t lane_of(const struct router *router,
     return finder.lane;
 }
 
-/* A script may name keys of any lane when it runs. */
+/* Whether the request has a script that may name keys of any lane when it runs. */
 static bool may_leave_lane(const struct node_context *ctx,
                            const struct node_request *request,
                            const struct cluster_keyspace *keyspace)
@@ -76,7 +76,8 @@ static bool may_leave_lane(const struct node_context *ctx,
            request_has_script(&request->request);
 }
 
-/* Messages arrive in commit order, so requests that publish must commit in the order sent. */
+/* Published messages reach subscribers in commit order, so requests that publish must commit in the
+ * order sent. */
 Q_NOINLINE static bool may_publish(const struct node_request *request,
                                    const struct cluster_keyspace *keyspace)
 {
@@ -167,7 +168,8 @@ static bool try_queue(struct router *router, struct node_request *request)
     return true;
 }
 
-/* A held request is started in the next turn, never from within another one's answer. */
+/* A held request is started in the next turn, never from within another request's reply
+ * callback. */
 static void wake_request(struct router *router, struct node_request *request)
 {
     if (request != NULL && request->state == REQUEST_HELD && list_is_empty(&request->link)) {
@@ -219,8 +221,8 @@ static void barrier_done(struct node_request *barrier, struct bytes reply)
     }
 }
 
-/* Once a later entry of the same connection is committed in its shard, a write in doubt has taken
- * effect or never will. */
+/* Sends an empty write as a barrier. Once that later entry of the same connection is committed in
+ * the shard, a write in doubt has taken effect or never will. */
 Q_NOINLINE static void send_barrier(struct router *router, struct pipeline *pipeline)
 {
     if (pipeline->barrier != NULL) {
@@ -254,8 +256,9 @@ Q_NOINLINE static void note_doubt(const struct node_context *ctx,
 
 /* ---- starting ---- */
 
-/* Writes that also lack space get their final answer now. Otherwise each would halt the pipeline
- * again, and cost its client a round trip. */
+/* Refuses a request of a halted pipeline. If the halt was for lack of disk space, writes that also
+ * lack space get that final answer now. Otherwise each would halt the pipeline again, and cost its
+ * client a round trip. */
 Q_NOINLINE static void refuse_halted(struct router *router, struct node_request *request)
 {
     const struct pipeline *pipeline = request->pipeline;
@@ -286,7 +289,8 @@ static bool may_follow(const struct router *router, const struct node_request *r
            (!passes_reads || attached_reads_fit(router, request));
 }
 
-/* Messages of another shard could reach a subscriber before those that are being announced. */
+/* The request must wait while this connection's published messages are being sent to subscribers,
+ * because messages from another shard could overtake them. */
 static bool awaits_announcement(const struct node_request *request)
 {
     const struct pipeline *pipeline = request->pipeline;
@@ -313,9 +317,9 @@ static bool may_start(struct router *router, struct node_request *request, bool 
     return false;
 }
 
-/* HTTP clients bring a token of their own with each request, so the pipeline adds its earlier
- * writes: a causal read of a Raft shard waits for them, and a leaderless write is stamped above
- * them on whichever replica takes it. */
+/* HTTP clients bring a causal token of their own with each request, so the pipeline adds its
+ * earlier writes: a causal read of a Raft shard waits for them, and a leaderless write is stamped
+ * above them on whichever replica takes it. */
 static void update_token(struct router *router, struct node_request *request, bool was_held)
 {
     struct token *token = request->token;
@@ -350,7 +354,8 @@ static void start_held(struct router *router, struct node_request *request)
     }
 }
 
-/* Without the update, each request would learn by itself that its key has moved, one at a time. */
+/* Returns the group of a held request, updated if keys have moved. Without the update, each request
+ * would learn by itself that its key has moved, one at a time. */
 static group_id group_of_held(const struct router *router, struct node_request *request)
 {
     if (request->pipeline->has_moved_keys) {
@@ -522,7 +527,7 @@ const struct node_request *lanes_predecessor(const struct node_request *request)
            attached_reads_accept(previous)) {
         previous = previous->order.previous;
     }
-    /* Their writes have been answered. */
+    /* Also skip reads that are attached to writes which have been answered. */
     while (previous != NULL && previous->group == request->group && previous->order.carrier != 0) {
         previous = previous->order.previous;
     }
@@ -654,7 +659,7 @@ void lanes_hold_again(struct router *router, struct node_request *request)
     if (request->order.is_queued
             ? request->order.previous == NULL
             : pipeline->queued_count == 0 && backlog_first(pipeline) == request) {
-        wake_request(router, request); /* Those before it were cancelled. */
+        wake_request(router, request); /* The requests before it were cancelled. */
     }
 }
 

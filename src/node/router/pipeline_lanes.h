@@ -1,5 +1,6 @@
-/* What the request path calls to keep a pipeline in order (node/router/pipeline.h). Every function
- * accepts a request that has no pipeline. */
+/* Keeps the pipelined requests of a connection in order; these are the functions that the request
+ * path calls. A *lane* is a queue of requests that must stay in order, and a *held* request waits
+ * in one (node/router/pipeline.h). Every function accepts a request that has no pipeline. */
 #ifndef Q_NODE_ROUTER_PIPELINE_LANES_H
 #define Q_NODE_ROUTER_PIPELINE_LANES_H
 
@@ -18,24 +19,25 @@ void lanes_deinit(struct router *router);
 void lanes_turn(struct router *router);
 bool lanes_have_work(const struct router *router);
 
-/* Queues a request that was just submitted. True: the caller starts it now. False: it is held, or
- * was refused. */
+/* Queues a request that was just submitted. Returns true if the caller should start it now; false
+ * if it is held, or was refused. */
 bool lanes_enter(struct router *router, struct node_request *request);
 /* Removes the request from its lane or the backlog. */
 void lanes_leave(struct router *router, struct node_request *request);
-/* Call it after a failed attempt, with the request in no state's list. False: the request heads its
- * lane, and the caller may retry. True: it is now held, or was refused. */
+/* Call it after a failed attempt, with the request in no state's list. Returns false if the request
+ * heads its lane, and the caller may retry; true if it is now held, or was refused. */
 bool lanes_take_back(struct router *router, struct node_request *request);
 /* The request that this one must follow, or NULL. Skips reads that are or will be attached to a
  * write. */
 const struct node_request *lanes_predecessor(const struct node_request *request);
-/* This attempt of a write will never take effect: the reads that were attached to it go on. */
+/* Call it when an attempt of a write will never take effect: the reads that were attached to the
+ * write continue on their own. */
 void lanes_release_reads(struct router *router, const struct node_request *write);
 /* Whether the request may go to the leader on node `to` (NODE_NONE = this node) now. A write would
  * be bound to `term`. */
 bool lanes_may_send(const struct node_request *request, node_id to, raft_term term);
-/* Call it before a request ends with `outcome`. False: the reply is out of order and must be
- * dropped; the lane has taken the request back. */
+/* Call it before a request ends with `outcome`. Returns false if the reply is out of order and must
+ * be dropped; the request is then back in its lane. */
 bool lanes_accept_reply(struct router *router,
                         struct node_request *request,
                         enum reply_outcome outcome);
@@ -44,12 +46,13 @@ bool lanes_accept_reply(struct router *router,
 void lanes_end_transaction(struct router *router,
                            struct node_request *request,
                            enum reply_outcome outcome);
-/* The held request that would start next if this one and all before it in its lane had ended, or
- * NULL. It keeps its place while it is in their transaction. */
+/* Returns the held request that would start next if this one and all before it in its lane had
+ * ended, or NULL. That request may join their transaction, and keeps its place meanwhile. */
 struct node_request *lanes_successor(const struct node_request *request);
-/* Such a request has left the transaction, and is held again. */
+/* Holds a request from lanes_successor again, after it has left the transaction. */
 void lanes_hold_again(struct router *router, struct node_request *request);
-/* Moves the deadline of a held request if its pipeline makes progress. True: it has more time. */
+/* Extends the deadline of a held request if its pipeline makes progress. Returns true if the
+ * request got more time. */
 bool lanes_extend_deadline(struct router *router, struct node_request *request);
 
 #endif

@@ -1,5 +1,5 @@
-/* The router's state and internal functions. An "unlisted" request is in `deadlines`, but in no
- * state's list. */
+/* The router's private state, and the functions that its files call in each other. An "unlisted"
+ * request is in `deadlines`, but in no state's list. */
 #ifndef Q_NODE_ROUTER_PRIVATE_H
 #define Q_NODE_ROUTER_PRIVATE_H
 
@@ -20,7 +20,7 @@
 struct reply_redirect;
 
 struct router {
-    /* The parts below; borrowed. */
+    /* The lower parts of the node; borrowed. */
     struct node_context *ctx;
     struct links *links;
     struct groups *groups;
@@ -29,9 +29,10 @@ struct router {
 
     /* Requests. Each is in the list of its state and in `deadlines`. */
     size_t request_count;
-    size_t poll_count;    /* Those among them with COMMAND_POLLS. */
-    size_t request_bytes; /* The sum of their body_size. */
-    /* One of more than half the limit on those bytes, which does not count toward it; or NULL. */
+    size_t poll_count;    /* The requests with COMMAND_POLLS. */
+    size_t request_bytes; /* The sum of the requests' body_size. */
+    /* A request that is larger than half the limit on request_bytes, and does not count toward that
+     * limit; or NULL. */
     const struct node_request *large_request;
     uint64_t last_request_id;
     uint64_t served_total; /* See struct request_load. */
@@ -55,7 +56,7 @@ struct router {
     struct list unsettled;    /* Requests whose keys are locked, or moving to another group. */
     uint64_t unsettled_at_ms; /* When `unsettled` is retried next. */
     struct reservations reservations;
-    struct list scan_snapshots; /* Held, or about to be taken. */
+    struct list scan_snapshots; /* Snapshots for scans that are held, or about to be taken. */
     size_t scan_snapshot_count;
     struct waits *waits;             /* Owned; NULL until a command blocks. */
     struct list inquiries;           /* Shards with writes in doubt (outcome_lookup.c). */
@@ -65,11 +66,11 @@ struct router {
     struct long_scripts long_scripts;
     struct key_stats key_stats;
     struct {
-        uint64_t executed_ms; /* By all long commands. */
+        uint64_t executed_ms; /* Total time of all long commands. */
         uint64_t began_ms;    /* When the running command began, or a few small ones before it. */
         int64_t work_before;
-        size_t written_before; /* The size of the overlay before the running entry. */
-        uint32_t entry_count;  /* Of the running batch. */
+        size_t written_before; /* Bytes of batched writes before the running entry. */
+        uint32_t entry_count;  /* Entries so far in the running batch. */
     } timing;                  /* See timing.h. */
 };
 
@@ -82,25 +83,25 @@ static inline struct node_request *request_at(struct list *link)
 /* requests.c */
 /* Refuses a request before request_submit. */
 void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text);
-/* Encodes the request again with its current token. */
+/* Encodes the request again with its current causal token. */
 void request_encode_token(struct router *router, struct node_request *request);
 bool request_is_write(const struct node_request *request);
 
 /* routing.c */
 /* request_refuse with the error for a dropped keyspace. */
 void request_refuse_gone(struct router *router, struct node_request *request);
-/* The first attempt of a request that was submitted. */
+/* Makes the first attempt of a submitted request. */
 void request_first_try(struct router *router, struct node_request *request);
 /* Routes the requests of a list again. */
 void requests_route_all(struct router *router, struct list *from);
 
 /* raft_engine.c */
-/* Whether an entry that this leader proposes now finds its keys where they are in the applied
- * state. If not, it may be sent on to another shard when it is applied, and a write that followed
- * it would come first. */
+/* Whether an entry that this leader proposes now will find its keys in this shard, as in the
+ * applied state. If not, the entry may be redirected to another shard when it is applied, and a
+ * write that followed it would take effect first. */
 bool request_keys_stay(const struct replica *replica);
-/* Proposes a write's entry, and takes the reference to it. `request` is NULL if nobody waits.
- * Returns false after refusing the request or putting it off. */
+/* Proposes a write's entry, and takes over the reference to it. `request` is NULL if no request
+ * waits for the entry. Returns false after refusing or postponing the request. */
 bool request_append(struct router *router,
                     struct replica *replica,
                     struct node_request *request,
@@ -109,19 +110,19 @@ bool request_append(struct router *router,
 
 /* request_timeouts.c */
 /* Extends the deadline of a request whose whole shard is locked, by up to one request timeout,
- * because the lock of a dead coordinator can outlast the first. An explicit timeout is not
+ * because the lock of a dead coordinator can outlast the first timeout. An explicit timeout is not
  * extended. */
 void request_wait_for_pause(struct router *router, struct node_request *request);
-/* Extends the deadline of a request that waits for a busy node (raft/stall_keepalive.h), unless its
- * timeout is explicit or it has waited for as long as a script can take. Returns the ms that were
- * added. */
+/* Extends the deadline of a request that waits for a stalled node (raft/stall_keepalive.h), unless
+ * its timeout is explicit or it has waited for as long as a script can take. Returns the ms that
+ * were added. */
 uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request);
-/* The request has moved up in a queue for a lock. It gets at least half a request timeout from now,
- * unless its timeout is explicit. Returns the ms that were added. */
+/* Extends the deadline of a request that has moved up in a queue for a lock, to at least half a
+ * request timeout from now, unless its timeout is explicit. Returns the ms that were added. */
 uint32_t request_advance_in_queue(struct router *router, struct node_request *request);
 
 /* raft_read.c */
-/* A leader begins a linearizable read. */
+/* Begins a linearizable read at the leader. */
 void request_start_read(struct router *router,
                         struct replica *replica,
                         struct node_request *request);
@@ -157,17 +158,18 @@ void request_leave_transaction(struct router *router, struct node_request *reque
 void request_refuse_remotely(struct router *router,
                              struct node_request *request,
                              struct bytes reply);
-/* Whether request_handle_unknown would retry or resolve this write instead of ending it. */
+/* Whether request_handle_unknown would retry this write or look up its outcome, instead of ending
+ * it. */
 bool request_is_retryable(const struct node_request *request);
-/* Handles a write in doubt: retries it if that is safe, or resolves it, or else answers
- * OUTCOMEUNKNOWN. */
+/* Handles a write whose outcome is unknown: retries it if that is safe, or looks up the outcome, or
+ * else answers OUTCOMEUNKNOWN. */
 void request_handle_unknown(struct router *router, struct node_request *request);
 /* Routes the request again after an attempt that certainly had no effect. */
 void request_retry(struct router *router, struct node_request *request);
 
 /* causality.c */
-/* The encoded part of the client's token that travels with the request; may be empty. It is in
- * `memory`, or borrowed from the request. request->group must be set. */
+/* Returns the encoded part of the client's causal token that travels with the request; may be
+ * empty. The result is in `memory`, or borrowed from the request. request->group must be set. */
 struct bytes causality_to_send(const struct router *router,
                                const struct node_request *request,
                                uint8_t memory[TOKEN_SIZE_MAX]);
@@ -187,14 +189,15 @@ group_id keyspace_group_of(const struct node_context *ctx, const struct request 
 
 /* request/redirect.c */
 void redirect_init(struct router *router);
-/* Routes the request again after a delay that grows with `turned_away`. */
+/* Routes the request again after a delay that grows with its count of redirects, `turned_away`. */
 void request_retry_later(struct router *router, struct node_request *request);
-/* Handles an ELSEWHERE reply: the shard did nothing, because the keys have moved or are locked. */
+/* Handles a redirect reply (ELSEWHERE): the shard did nothing, because the keys have moved or are
+ * locked. */
 void request_redirect(struct router *router,
                       struct node_request *request,
                       const struct reply_redirect *elsewhere);
-/* Returns true, after rerouting the request, if this leader has handed its keys over or is about
- * to. */
+/* Returns true, after rerouting the request, if this leader has migrated the request's keys to
+ * another shard or is about to. */
 bool redirect_if_migrated(struct router *router,
                           struct replica *replica,
                           struct node_request *request);
@@ -215,10 +218,10 @@ bool forward_is_ordered(const struct node_request *request);
 bool forward_confirms_read(const struct replica *replica,
                            const struct node_request *request,
                            raft_index *out_index);
-/* A remote write is in the log, and the next one of its lane may follow it. */
+/* Records that a forwarded write is in the log, so the next one of its lane may follow it. */
 void forward_note_chainable(struct router *router, const struct node_request *request);
-/* Gives up the forwards of the route that `is_lost` selects: reads are sent again, and writes are
- * in doubt. Returns their number. */
+/* forward_abandon gives up the route's forwards that `is_lost` selects: reads are sent again, and
+ * writes are in doubt. It returns their number. */
 typedef bool (*forward_filter_fn)(const struct router *router,
                                   const struct node_request *request,
                                   const void *context);
@@ -261,10 +264,10 @@ bool scatter_submit(struct router *router, struct node_request *whole);
 /* A decoded SCAN cursor. */
 struct scan_stop {
     group_id group;     /* The group to ask next. */
-    uint64_t place;     /* The key place at which it starts. */
+    uint64_t place;     /* The key position at which the scan starts. */
     uint64_t place_end; /* With hash slots: the end of the group's run of slots. */
     uint64_t next;      /* The cursor of the following group; 0 = none. */
-    uint64_t base;      /* The cursor of a place is base + (place >> shift). */
+    uint64_t base;      /* The cursor of a position is base + (place >> shift). */
     unsigned shift;
 };
 /* Decodes a cursor of SCAN_BY_PLACE or SCAN_BY_SHARD. Returns false if it is invalid. The keyspace

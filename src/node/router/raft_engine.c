@@ -1,4 +1,5 @@
-/* Requests to a Raft shard: the leader proposes or reads, and any other node forwards. */
+/* The router's engine for Raft shards: the leader proposes a write or serves a read, and any other
+ * node forwards the request. */
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
@@ -18,7 +19,8 @@
 
 /* ---- proposing ---- */
 
-/* Keeps the list sorted; nearly always the place is the end. */
+/* Inserts a request into the list of proposed writes, which is sorted by index. The right place is
+ * nearly always the end. */
 static void insert_proposed(struct replica *replica, struct node_request *request)
 {
     struct list *before = &replica->requests->proposed;
@@ -35,8 +37,8 @@ bool request_keys_stay(const struct replica *replica)
            replica->machine.meta.applied_index >= replica->requests->handover_index;
 }
 
-/* Whether the write's entry may be refused in a way that a later attempt is not. The next write of
- * its pipeline must then wait for the answer. */
+/* Whether applying the write's entry may refuse it although a later attempt would succeed. The next
+ * write of its pipeline must then wait for the answer. */
 static bool may_be_refused(const struct replica *replica,
                            const struct request *write,
                            hlc_time stamp)
@@ -46,7 +48,7 @@ static bool may_be_refused(const struct replica *replica,
            (write->request_id.size > 0 && id_is_untimely_at(machine, write->request_id, stamp));
 }
 
-/* The entry moves, locks or unlocks keys. */
+/* Records a proposed entry that moves, locks or unlocks keys. */
 Q_NOINLINE static void note_key_entry(struct replica *replica, const struct node_request *request)
 {
     if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
@@ -67,13 +69,13 @@ static void note_proposed(struct router *router,
     request->order.term = request->term;
     request->order.is_chainable = !may_be_refused(replica, &request->request, stamp);
     (void)attached_reads_add(router, request);
-    /* The forward of a long script may be older than what is remembered of its node. */
+    /* A long script's forward may be older than the window of ids remembered for its node. */
     if (request->order.is_chainable && request_is_remote(request) && !replica->is_log_held) {
         forward_note_chainable(router, request);
     }
 }
 
-/* False after refusing or parking the write. */
+/* Returns false after refusing or parking the write. */
 static bool fits_in_memory(struct router *router,
                            struct replica *replica,
                            struct node_request *request)
@@ -158,7 +160,7 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
     }
     if (op_takes_keys(request->request.op)) {
         blocking_keys_arrive(router, replica);
-        /* Keys that have expired where they come from must not come back here. */
+        /* Keys that have expired in the source shard must not come back to life here. */
         shard_clock_observe_giver(replica, &request->request);
     }
     hlc_time hlc = shard_clock_stamp(replica);
@@ -181,8 +183,8 @@ static node_id hint_of(const struct router *router, const struct route *route)
     return peer != NULL && !peer_answers(router->ctx, peer) ? NODE_NONE : route->hint;
 }
 
-/* A leader steps down when the entry that removes it is committed, and would not learn what becomes
- * of later ones. */
+/* A leader steps down when the entry that removes it is committed, and would not learn the outcome
+ * of later entries. */
 static bool is_being_removed(const struct replica *leader)
 {
     return !raft_configuration_has_voter(&leader->raft.configuration, leader->ctx->self);

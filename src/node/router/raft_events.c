@@ -1,4 +1,5 @@
-/* What the events of a Raft replica mean for the requests that wait in it. */
+/* Handles the events of a Raft replica (entries applied, role changes, snapshots, quarantine) for
+ * the requests that wait in it. */
 #include "base/check.h"
 #include "base/mark.h"
 #include "node/context/context.h"
@@ -9,7 +10,7 @@
 #include "node/router/private.h"
 #include "node/router/request/timing.h"
 
-/* The clock is read before every so many entries of a batch. */
+/* The clock is read once in this many entries of a batch. */
 #define TIMED_ENTRIES 16
 
 void requests_entry_due(struct router *router, const struct replica *replica)
@@ -21,7 +22,8 @@ void requests_entry_due(struct router *router, const struct replica *replica)
     router->timing.written_before = replica->machine.overlay.bytes;
 }
 
-/* `request` is the entry's, or NULL. A large command may have emptied the overlay. */
+/* Records the time and the written bytes of an applied entry. `request` is the entry's request, or
+ * NULL. A large command may have flushed the overlay (the batch's pending writes). */
 static void measure_entry(struct router *router,
                           const struct replica *replica,
                           struct node_request *request)
@@ -47,7 +49,7 @@ void requests_applied(struct router *router,
     }
     struct list *link = list_first(&replica->requests->proposed);
     struct node_request *own = NULL;
-    /* Terms in a log never decrease: no entry of an earlier one can follow this. */
+    /* Terms in a log never decrease, so a proposal of an earlier term can no longer commit. */
     while (link != NULL && (request_at(link)->index <= index || request_at(link)->term < term)) {
         struct node_request *request = request_at(link);
         request_wait(request, REQUEST_COMPLETING, &replica->requests->completing);

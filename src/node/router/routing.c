@@ -41,7 +41,7 @@ static void dispatch_to_engine(struct router *router, struct node_request *reque
 {
     Q_CHECK(request->link.next == &request->link);
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
-        /* The chosen replica has been asked, and no other can answer for it. */
+        /* The request is for one specific replica, so it cannot be retried elsewhere. */
         request_refuse(router, request, "TRYAGAIN", "the replica has gone, or its keys have");
         return;
     }
@@ -115,7 +115,7 @@ void request_first_try(struct router *router, struct node_request *request)
 
 void requests_route_all(struct router *router, struct list *from)
 {
-    /* Moved aside first: a request that must wait again goes to the end of the same list. */
+    /* Detach the list first: a request that must wait again goes to the end of the same list. */
     struct list moved;
     list_init(&moved);
     struct list *link = list_first(from);
@@ -132,8 +132,9 @@ void requests_route_all(struct router *router, struct list *from)
     }
 }
 
-/* A write without an id cannot leave its group: only its answer, or the resolver, can tell whether
- * it took effect before its keys left. Nothing will be learnt of one whose keyspace was dropped. */
+/* A write without a request id cannot leave its group: only its answer, or an outcome lookup, can
+ * tell whether it took effect before its keys left. If its keyspace was dropped, no answer will
+ * come, so it may leave. */
 static bool can_leave_group(const struct router *router,
                             const struct node_request *request,
                             const void *unused)
@@ -154,7 +155,7 @@ bool requests_group_gone(struct router *router, group_id group)
         request_regroup(router, request_at(link));
         link = list_first(&route->router->parked);
     }
-    /* Leaderless replicas answer for the last of their requests, too. */
+    /* Leaderless replicas still answer their remaining requests. */
     if (!route->is_leaderless) {
         (void)forward_abandon(router, route, can_leave_group, NULL);
     }

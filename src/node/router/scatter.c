@@ -1,20 +1,20 @@
-/* Requests on keys of several groups: scattered into one part for each group, and gathered.
+/* Splits a request on keys of several groups into one part for each group (scatter), and combines
+ * the replies (gather). This serves the requests that do not run as a transaction
+ * (cross_shard/adapter.h).
  *
- * For what does not run as a transaction (cross_shard/adapter.h).
+ * The result is not atomic: each part is a separate request to its group's leader, and another
+ * client may see one part done and another not. Each part of a write carries the request's
+ * idempotency id, which is stored with the part's first key. So when the whole request is retried,
+ * a part that was done repeats its answer. Each part has its own deadline.
  *
- * Not atomic: the parts are requests of their own, each on its own way to its group's leader, and
- * somebody else may see one done and another one not. Each part of a write carries the request's
- * idempotency id, and its row lives with the first key of the part: when the whole is tried again,
- * a part that was done answers as it did then. A deadline is every part's own.
- *
- *   MGET MSET DEL EXISTS VERSIONS   keys by group; answers put together in the order of the keys
- *   PEEK                            likewise
+ *   MGET MSET DEL EXISTS VERSIONS   split by key; replies are combined in the order of the keys
+ *   PEEK                            split and combined like MGET
  *   DBSIZE                          every group of the keyspace; the sum
  *   FLUSHDB                         every group of the keyspace
- *   INSPECT                         every replica of the key's group; what each says
+ *   INSPECT                         every replica of the key's group; each replica's answer
  *
- * A write of which one part was done and another one not, or may not have been, says
- * OUTCOMEUNKNOWN and which keys; only if no part was done it answers as a part did.
+ * If some parts of a write were done or are in doubt, and not all succeeded, the reply is
+ * OUTCOMEUNKNOWN and names the keys. Only if no part was done does it repeat a part's error.
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -41,15 +41,15 @@
 
 enum outcome { OUTCOME_DONE, OUTCOME_REFUSED, OUTCOME_UNKNOWN };
 
-/* Who gets a part of a request. */
+/* How a request is split: not at all, by key, over all shards, or over one shard's replicas. */
 enum spread { SPREAD_NONE, SPREAD_KEYS, SPREAD_SHARDS, SPREAD_REPLICAS };
 
-/* What goes to one group. */
+/* The part of a request that goes to one group. */
 struct part {
     struct node_request base;
     struct scatter *scatter;
     group_id group;
-    bool is_new_shard; /* The running reshard has added it. */
+    bool is_new_shard; /* The running reshard has added this group. */
     size_t key_count;
     char first_key[KEY_TEXT_MAX + 1]; /* For errors. */
     struct buf reply;
@@ -68,7 +68,7 @@ struct scatter {
     size_t open_count;    /* Parts in flight. */
     size_t window;        /* The limit on `open_count`. */
     bool is_submitting;
-    uint64_t map_version; /* SPREAD_SHARDS: of the map that the parts were planned with. */
+    uint64_t map_version; /* For SPREAD_SHARDS: the map version used to plan the parts. */
     uint64_t deadline_ms;
     uint32_t *part_of; /* Owned: for each key, the index of its part. */
     size_t key_count;
@@ -85,7 +85,7 @@ static void scatter_free(struct scatter *scatter)
     heap_free(scatter);
 }
 
-/* Arguments for each key: MSET has values, and PEEK details. */
+/* Returns the number of arguments for each key: 2 for MSET (a value) and PEEK (a detail). */
 static size_t stride_of(enum op op)
 {
     return op_infos[op].keys.step == 2 ? 2 : 1;
@@ -117,7 +117,7 @@ static enum outcome outcome_of(const struct part *part)
     return outcome == REPLY_OUTCOME_IN_DOUBT ? OUTCOME_UNKNOWN : OUTCOME_REFUSED;
 }
 
-/* Which keys the parts with that outcome are about; empty for requests on all keys. */
+/* Writes a list of the keys of the parts with that outcome; empty for requests on all keys. */
 static void name_keys(const struct scatter *scatter, enum outcome outcome, char *out, size_t size)
 {
     size_t used = 0;
@@ -176,7 +176,8 @@ static void gather_two_sums(const struct scatter *scatter, struct buf *out)
     reply_integer(out, sums[2]);
 }
 
-/* Each part answers with an array in the order of its keys, which is that of the whole. */
+/* Each part answers with an array in the order of its keys, which is their order in the whole
+ * request. */
 static void gather_array(const struct scatter *scatter, struct buf *out)
 {
     Q_CHECK(scatter->parts != NULL && scatter->part_of != NULL);
@@ -206,7 +207,7 @@ static void gather_array(const struct scatter *scatter, struct buf *out)
     }
 }
 
-/* All parts have succeeded, with replies of one type. */
+/* Combines the replies when all parts have succeeded. The replies are of one type. */
 static void gather_done(const struct scatter *scatter, struct buf *out)
 {
     Q_CHECK(scatter->parts != NULL);
@@ -282,7 +283,7 @@ static void gather_replicas(const struct scatter *scatter, struct buf *out)
     }
 }
 
-/* False while the copies of a large reply wait for memory. */
+/* Reserves memory for the copies of a large reply. Returns false while it has to wait. */
 static bool reserve_reply(struct scatter *scatter)
 {
     return scatter->value_bytes <= ledger_room(scatter->router->ctx->ledger, 0) ||
@@ -351,7 +352,7 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         part->base.is_part = true;
         part->base.token = scatter->whole->token;
         part->base.pipeline = scatter->whole->pipeline;
-        /* A request that was split on its way keeps its own place in the pipeline. */
+        /* A request that was split after it was queued keeps its own place in the pipeline. */
         part->base.order.is_exempt =
             scatter->whole->order.is_queued || scatter->whole->order.is_exempt;
         part->base.done = part_done;
@@ -370,7 +371,7 @@ static void part_done(struct node_request *request, struct bytes reply)
     struct part *part = LIST_ITEM(request, struct part, base);
     struct scatter *scatter = part->scatter;
     struct command_memory *memory = &scatter->router->ctx->shared.memory;
-    /* The values are in their parts, in the whole reply, and printed. */
+    /* The values are held in their parts, in the combined reply, and in its printed form. */
     scatter->value_bytes += scatter->op == OP_MGET ? (1 + METER_REPLY_COPIES) * reply.size : 0;
     const uint64_t in_parts = scatter->value_bytes / (1 + METER_REPLY_COPIES);
     if (!meter_affords(memory, scatter->value_bytes, in_parts)) {
@@ -418,8 +419,8 @@ static void show_key(char *out, size_t size, struct bytes key)
     out[used] = '\0';
 }
 
-/* In a leaderless keyspace each key is a request of its own: its version, and its replicas'
- * answers, have nothing to do with those of others. */
+/* In a leaderless keyspace each key is a request of its own, because its version and its replicas'
+ * answers are independent of other keys'. */
 static void plan_each_key(struct scatter *scatter, const struct request *request)
 {
     const size_t stride = stride_of(request->op);
@@ -470,7 +471,8 @@ static void plan_keys(struct scatter *scatter, const struct request *request)
     heap_free(of_route);
 }
 
-/* All groups of the keyspace, or those that count for the request's slots. */
+/* Plans a part for each group of the keyspace, or for each group that counts for the request's
+ * slots. */
 static void plan_all(struct scatter *scatter, const struct request *request)
 {
     const struct cluster_map *map = scatter->router->ctx->view.map;
@@ -511,7 +513,7 @@ static void add_replicas(struct scatter *scatter,
     }
 }
 
-/* Every node that the map names for the key's group gets the same question. */
+/* Plans a part for every node that the map names for the key's group. */
 static void plan_replicas(struct scatter *scatter, const struct request *request)
 {
     const struct node_context *ctx = scatter->router->ctx;

@@ -1,8 +1,9 @@
-/* What the router needs from a replication engine.
+/* The interface that the router needs from a replication engine.
  *
  * raft_engine.c implements it for Raft shards, and leaderless/rounds/engine.c for leaderless ones.
- * An engine gets a request that is in no list but `deadlines`, and ends it with request_finish or
- * request_refuse, now or later. */
+ * An engine gets a request that is in no list but the router's `deadlines`, and ends it with
+ * request_finish or request_refuse, now or later.
+ */
 #ifndef Q_NODE_ROUTER_SHARD_ENGINE_H
 #define Q_NODE_ROUTER_SHARD_ENGINE_H
 
@@ -10,12 +11,12 @@
 
 enum local_replica {
     LOCAL_REPLICA_NONE,
-    LOCAL_REPLICA_FILLING, /* It may lack keys, and must not answer by itself. */
+    LOCAL_REPLICA_FILLING, /* The replica may lack keys, and must not answer by itself. */
     LOCAL_REPLICA_WHOLE
 };
 
 struct shard_engine {
-    /* Serves the request here, forwards it to a node that can, or parks it. */
+    /* Serves the request here, forwards it to a node that can, or parks it until one is known. */
     void (*take)(void *state, struct route *route, struct node_request *request);
     /* Takes the first attempt of a `local` read, or returns false to leave it to `take`. May be
      * NULL. */
@@ -25,24 +26,25 @@ struct shard_engine {
     void (*inspect)(void *state, struct route *route, struct node_request *request);
 };
 
-/* Its state is the struct router. */
+/* The engine for Raft shards. Its `state` argument is the struct router. */
 extern const struct shard_engine RAFT_ENGINE;
 
-/* The leaderless engine is above the router, and adds what only its shards have. */
+/* The leaderless engine's operations. The router calls them through this table, because that engine
+ * is a higher part of the node. */
 struct leaderless_ops {
-    struct shard_engine engine; /* Its state is the struct leaderless_shards. */
+    struct shard_engine engine; /* Its `state` argument is the struct leaderless_shards. */
     /* Takes an unsubmitted request that has a retry policy. */
     void (*submit_with_retry)(struct leaderless_shards *leaderless, struct node_request *request);
-    /* The time of a request with a round is up. */
+    /* Called when a request with a quorum round reaches its deadline. */
     void (*expire)(struct leaderless_shards *leaderless, struct node_request *request);
-    /* Frees the round of a request that ends. */
+    /* Frees the quorum round of a request that ends. */
     void (*drop)(struct node_request *request);
     /* Stores the hint in a FORWARD_HINTED reply, then passes the rest to forward_reply_receive. */
     void (*take_hinted_reply)(struct leaderless_shards *leaderless,
                               node_id from,
                               uint64_t id,
                               struct bytes reply);
-    /* Every copy has all writes up to this time. */
+    /* Returns the time up to which every replica has all writes. */
     hlc_time (*stable_time)(const struct leaderless_shards *leaderless);
 };
 void router_set_leaderless(struct router *router,

@@ -13,10 +13,11 @@
 /* Ordered forwards of one stream must arrive in the order of their ids. */
 #define FORWARD_STREAMS 64
 
-/* The forwards taken from one incarnation of a peer. */
+/* The forwarded requests accepted from one incarnation of a peer. */
 struct forwards_taken {
     uint64_t id_max;
-    /* A bit for each id up to the largest: it has arrived; it is a write that others may follow. */
+    /* One bit for each recent id up to id_max. `seen`: the forward has arrived. `chainable`: it is
+     * a write that the next one of its connection may follow. */
     uint64_t seen[FORWARD_WINDOW / 64];
     uint64_t chainable[FORWARD_WINDOW / 64];
     uint64_t stream_id_max[FORWARD_STREAMS];
@@ -24,33 +25,36 @@ struct forwards_taken {
 
 /* The path of forwarded requests to a peer (node/router/forward/forward_check.h). */
 struct peer_path {
-    uint64_t answered_at_ms; /* The last answer on any path; 0 = none. */
-    node_id via;             /* The node that relays them; NODE_NONE = they go directly. */
+    uint64_t answered_at_ms; /* Time of the last answer on any path; 0 = none. */
+    node_id via;             /* The node that relays the requests; NODE_NONE = they go directly. */
     node_id waits_via;       /* The path of the peer's last PEER_WAIT, which the answers take. */
-    node_id waits_relay;     /* The last relay of a PEER_WAIT, ... */
-    uint64_t waits_relay_until_ms; /* ... which may carry replies to attempts until then. */
-    uint32_t next_relay;           /* Place among the peers of the next node to be tried. */
-    bool is_wanted;                /* The next forward_check_tick probes the path. */
-    uint64_t asked_at_ms;          /* First probe since the last answer; 0 = none is unanswered. */
-    uint64_t works_until_ms;       /* The last answer counts until then. */
+    node_id waits_relay;     /* The last node that relayed a PEER_WAIT from the peer. */
+    /* Until then that relay may carry replies to blocked commands. */
+    uint64_t waits_relay_until_ms;
+    uint32_t next_relay;     /* Index among the peers of the next relay to try. */
+    bool is_wanted;          /* The next forward_check_tick probes the path. */
+    uint64_t asked_at_ms;    /* Time of the first unanswered probe; 0 = there is none. */
+    uint64_t works_until_ms; /* The path counts as working until then. */
 };
 
 struct router_peer {
     uint64_t reply_piece_at_ms; /* When a piece of a large reply last arrived; 0 = never. */
     struct forwards_taken forwards;
-    /* Unordered ones to group 0, which may overtake more than a window of the others. */
+    /* Unordered forwards to group 0, which may overtake more than a window of the other
+     * forwards. */
     struct forwards_taken map_forwards;
     struct peer_path path;
 };
 
 /* The router's state of a shard, with or without a local replica. */
 struct router_shard {
-    struct list parked;             /* Requests that wait for a leader. */
-    struct list forwarded;          /* Requests sent to another node. */
-    raft_term leader_term;          /* The newest term in which a leader has said that it leads. */
-    hlc_time committed_time;        /* Of the newest entry that a leader has said is committed. */
+    struct list parked;    /* Requests that wait for a leader. */
+    struct list forwarded; /* Requests sent to another node. */
+    raft_term leader_term; /* The newest term in which a leader has said that it leads. */
+    /* Timestamp of the newest entry that a leader has reported committed. */
+    hlc_time committed_time;
     uint64_t committed_at_ms;       /* When a leader last said so. */
-    uint64_t committed_map_version; /* Of this node's map at that time. */
+    uint64_t committed_map_version; /* The version of this node's map at that time. */
 };
 
 struct router_replica {
@@ -61,19 +65,20 @@ struct router_replica {
     struct list ready;
     struct list due_reads;
 
-    raft_index handover_index; /* Of the last entry proposed here that moves keys. */
-    uint64_t tick_at_ms;       /* No entry that only advances shard time is proposed before. */
-    uint64_t read_at_ms;       /* Of the last read that could use a lease. */
-    bool missed_lease;         /* Reads that a lease could serve may be in `reading`. */
+    raft_index handover_index; /* Index of the last entry proposed here that migrates keys. */
+    uint64_t tick_at_ms; /* Earliest next proposal of an entry that only advances shard time. */
+    uint64_t read_at_ms; /* Time of the last read that could use a lease. */
+    bool missed_lease;   /* Reads that a lease could serve may be in `reading`. */
     /* The leader reported `confirmed_time` under keyspace version `confirmed_for`. A replica at
      * that time has all keys that moved here up to that version (causality.c). */
     uint64_t confirmed_for;
     hlc_time confirmed_time;
 
-    struct long_script *long_script; /* The write that holds the log, or NULL. */
-    bool has_sent_back;              /* Forwarded writes were sent back because of it. */
+    /* The long script that blocks other writes to the log, or NULL. */
+    struct long_script *long_script;
+    bool has_sent_back; /* Forwarded writes were sent back because of that script. */
     struct lock_gate lock_gate;
-    uint64_t long_script_at_ms; /* The next one does not start before. */
+    uint64_t long_script_at_ms; /* The next long script does not start before this time. */
 
     struct delete_prefetch *clean_ahead; /* Owned; NULL before the first reshard. */
 };

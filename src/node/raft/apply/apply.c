@@ -13,9 +13,9 @@
 #include "node/raft/private.h"
 #include "node/raft/stall_keepalive.h"
 
-#define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
-#define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
-#define BUSY_MS      500                 /* An entry that takes longer is announced. */
+#define APPLY_LARGE  ((size_t)16 * 1024) /* From this size on, queued messages are sent first. */
+#define APPLY_MS_MAX 10                  /* Time limit of a batch; the last entry may overrun it. */
+#define BUSY_MS      500                 /* An entry that takes longer is announced as a stall. */
 
 static bool is_large(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -26,13 +26,14 @@ static bool is_large(const struct replica *replica, raft_index first, raft_index
     return size >= APPLY_LARGE;
 }
 
-/* A memory budget lowers what a batch may hold. */
+/* Returns the batch limit `usual`, lowered if the node has a memory budget. */
 static uint64_t batch_max(const struct groups *groups, uint64_t usual)
 {
     return min_nonzero(groups->ctx->shared.memory.limit / METER_BATCH_PART, usual);
 }
 
-/* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
+/* Writes the entries applied up to `last` to the engine as one batch, and delivers their
+ * replies. */
 static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
 {
     struct groups *groups = replica->groups;
@@ -47,7 +48,7 @@ static bool finish_batch(struct replica *replica, raft_index last, uint64_t bega
     disk_space_charge(groups, size);
     groups->events.batch_committed(groups->events.owner, replica);
     if (groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX)) {
-        buf_deinit(&groups->replies); /* Too much to keep for what hardly ever happens. */
+        buf_deinit(&groups->replies); /* Such large batches are too rare to keep the buffer. */
     }
     buf_clear(&groups->replies);
     return true;
@@ -81,7 +82,8 @@ static ledger_claim_id claim_for(const struct replica *replica)
     return ledger_claim_of(CLAIM_ENTRY, replica->group);
 }
 
-/* After an entry, or a read before it, has returned `err`. A suspended entry keeps its claim. */
+/* Updates the replica's claim on the memory ledger after an entry, or a read before it, has
+ * returned `err`. A suspended entry keeps its claim. */
 static void update_memory_claim(struct replica *replica, int err)
 {
     if (err == METER_WAITS) {
@@ -131,8 +133,9 @@ static bool engine_is_stalled(void *context)
     return disk_is_stalled(context);
 }
 
-/* Applies the next slice of an entry that may spill. A node suspends one such entry at a time, and
- * those of other shards wait for it, unless its replica has stopped applying. */
+/* Applies the next slice of a long entry, one that may exceed the memory limit and spill to the
+ * engine. A node suspends one such entry at a time. Long entries of other shards wait for it,
+ * unless its replica has stopped applying. */
 static int apply_long(struct replica *replica, raft_index index, const struct raft_entry *entry)
 {
     struct groups *groups = replica->groups;
@@ -145,7 +148,7 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
         if (other == NULL || !replica_is_running(other) || !other->is_stalled) {
             return machine_try_apply(&replica->machine, index, entry, &groups->replies);
         }
-        /* The suspended entry may be waiting for the memory of this one's grant. */
+        /* The suspended entry may be waiting for the memory that this entry was granted. */
         ledger_release(replica->ctx->ledger, claim_for(replica));
         return Q_EAGAIN;
     }
@@ -155,8 +158,8 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
     return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
 }
 
-/* The steps of transactions and reshards are not metered, so an entry first reserves by its size.
- */
+/* Applies one entry. The memory of transaction and reshard steps is not metered, so an entry first
+ * reserves memory in proportion to its size. */
 static int apply_entry(struct replica *replica,
                        raft_index index,
                        const struct raft_entry *entry,
@@ -200,7 +203,8 @@ static bool stop_at(struct replica *replica,
     return false;
 }
 
-/* Stops early when its time is up. False when the node has failed. */
+/* Applies entries [first, last], stopping early when the time is up. Returns false if the node has
+ * failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
     struct groups *groups = replica->groups;
@@ -216,7 +220,8 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
             prefetch_entries(replica, i, last, keys);
         }
-        /* A copy: who is answered may ask for more, and then the ring of the log grows. */
+        /* Copied, because a reply callback may propose more entries, which can reallocate the log's
+         * ring. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
         if (!serve_reads_before(replica, i, &entry, until_ms)) {
             return groups->ctx->failure == Q_OK && finish_batch(replica, i - 1, began_us);
@@ -308,7 +313,8 @@ bool replica_capture_before(struct replica *replica,
     return read_before(replica, 0, entry, read, reply);
 }
 
-/* The requests of a suspended entry keep their time, also while the engine catches up with it. */
+/* Extends the deadlines of the requests that wait for a suspended entry, also while the engine
+ * catches up with its writes. */
 static void announce_long_entry(const struct replica *replica)
 {
     struct groups *groups = replica->groups;
@@ -329,14 +335,15 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     if (last >= first) {
         announce_long_entry(replica);
     }
-    /* A shard that waits for disk space lets its claim lapse: it may need a compaction. */
+    /* A shard that waits for disk space lets its memory claim lapse, since a compaction may need
+     * that memory. */
     replica->is_stalled = last < first || still_awaits_memory(replica) || disk_is_stalled(groups) ||
                           (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);
     if (replica->is_stalled) {
-        return; /* The loop must not wait for the flush: heartbeats would. */
+        return; /* Blocking on the flush would delay heartbeats. */
     }
     if (is_large(replica, first, last)) {
-        raft_batches_send(groups); /* What waits there must not wait for this. */
+        raft_batches_send(groups); /* Queued messages must not wait for a large batch. */
     }
     machine_borrow(&replica->machine, &groups->ctx->machine_scratch);
     replica->machine.notifications = groups->change_memory.notifications;

@@ -9,7 +9,7 @@
 #include "node/raft/apply/shard_clock.h"
 #include "node/raft/replica.h"
 
-/* Between two entries, each of which takes about a millisecond to apply. */
+/* Pause between two OP_MAINTAIN entries, each of which takes about a millisecond to apply. */
 #define PAUSE_MS 4
 
 static bool may_switch(const struct replica *replica)
@@ -18,8 +18,8 @@ static bool may_switch(const struct replica *replica)
            node_has_version(replica->ctx, CLUSTER_VERSION_2);
 }
 
-/* A write may show the finalization before this node's map does. message_stamp_bound relies on the
- * switch by any write that can publish. */
+/* A write may show that the cluster is finalized before this node's map does. message_stamp_bound
+ * relies on every write that can publish a message switching the layout. */
 static bool switches_layout(const struct replica *replica, const struct request *write)
 {
     return !machine_has_trees(&replica->machine) &&
@@ -44,7 +44,8 @@ struct payload *layout_migration_entry(struct replica *replica,
     return entry;
 }
 
-/* An empty shard waits for its first write, so that idle groups stay quiet. */
+/* Whether the shard has keys in the old layout. An empty shard switches only at its first write, so
+ * that idle groups stay quiesced. */
 static bool has_old_keys(struct replica *replica)
 {
     struct layout_migration *maintenance = &replica->maintenance;

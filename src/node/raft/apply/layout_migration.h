@@ -1,5 +1,6 @@
-/* The leader's part in a shard's storage layout (db/machine/layout.h): it switches the layout on
- * once the cluster is finalized, and proposes the entries that do background work. */
+/* Migrates a shard to the current storage layout (db/machine/layout.h). The leader switches the
+ * layout on once the cluster is finalized, and proposes the OP_MAINTAIN entries that do background
+ * work. */
 #ifndef Q_NODE_RAFT_APPLY_LAYOUT_MIGRATION_H
 #define Q_NODE_RAFT_APPLY_LAYOUT_MIGRATION_H
 
@@ -11,20 +12,21 @@ struct replica;
 struct request;
 
 struct layout_migration {
-    raft_term term;         /* In which `index` was proposed. */
-    raft_index index;       /* Of the last OP_MAINTAIN. */
+    raft_term term;         /* The term in which `index` was proposed. */
+    raft_index index;       /* Index of the last OP_MAINTAIN. */
     raft_index empty_index; /* The applied index at which the shard was found to have no keys. */
-    bool was_converting;    /* At the last turn. */
-    uint64_t at_ms;         /* No entry before. */
+    bool was_converting;    /* layout_migration_is_converting at the last turn. */
+    uint64_t at_ms;         /* No entry is proposed before this time. */
 };
 
-/* The log entry for an encoded write: the same, or a copy that switches the layout or the message
- * stamp on. The caller owns a reference. */
+/* Returns the log entry for an encoded write: `encoded` itself, or a copy with flags that switch on
+ * the layout or the timestamps of published messages. The caller owns a reference. */
 struct payload *layout_migration_entry(struct replica *replica,
                                        const struct request *write,
                                        struct payload *encoded);
 
-/* The cluster is finalized, and the replica still has keys of release 0.1.0 to count or convert. */
+/* Whether the cluster is finalized, and the replica still has keys of release 0.1.0 to count or
+ * convert. */
 bool layout_migration_is_converting(const struct replica *replica);
 /* Wakes the leaders that have keys to count and convert, now that the cluster may be finalized. */
 void layout_migration_follow_map(struct groups *groups);

@@ -13,7 +13,7 @@
 #define MIB          ((uint64_t)1024 * 1024)
 /* A write with fewer arguments changes few pages. */
 #define ARGUMENTS_MANY 1000
-/* The input that a write came in, and its entry. */
+/* Copies of a write that exist at admission: the input buffer and the log entry. */
 #define COPIES_AT_ADMISSION 2
 
 /* ---- between nodes: PEER_MEMORY is limit u64 | wants an answer u8 ---- */
@@ -147,7 +147,8 @@ static uint64_t limit_at_end_of_log(const struct replica *replica)
     return meta->layout.memory_limit;
 }
 
-/* False when a new limit is due, but could not be proposed. */
+/* Proposes the shard's limit if it has changed. Returns false if a new limit is due, but could not
+ * be proposed. */
 static bool update_limit(struct replica *replica)
 {
     struct logged_limit *logged = &replica->logged_limit;
@@ -174,7 +175,7 @@ static bool update_limit(struct replica *replica)
     return true;
 }
 
-/* Whether its memory can be far above its own size. */
+/* Whether the write can need far more memory than its own size. */
 static bool may_be_large(const struct request *write)
 {
     const enum op op = write->op;
@@ -183,8 +184,8 @@ static bool may_be_large(const struct request *write)
            (op >= OP_FIRST_COMMAND && !op_has(op, COMMAND_FAST));
 }
 
-/* A write whose copies pass the limit is taken if followers can apply it, and the leader has the
- * memory now. */
+/* Whether the in-memory copies of a write of `size` bytes are affordable: followers can apply it,
+ * and the leader has the memory now. */
 static bool affords_copies(struct replica *replica, uint64_t size, uint64_t limit)
 {
     const bool is_alone = replica->raft.configuration.voter_count == 1;
@@ -200,7 +201,8 @@ Q_NOINLINE static enum memory_verdict admit_write(struct replica *replica,
                                                   uint64_t *out_limit)
 {
     replica->groups->memory_limits.is_in_use = true;
-    /* Before cluster version 4 no limit can be logged, so the leader tries the write out. */
+    /* Before cluster version 4 no limit can be logged, so the leader does a trial run of the
+     * write. */
     const bool is_logged =
         node_has_version(replica->ctx, CLUSTER_VERSION_4) && update_limit(replica);
     const uint64_t limit = is_logged ? replica->logged_limit.bytes

@@ -17,14 +17,15 @@ struct node_context;
 struct replica;
 struct request;
 
-/* Of a node. */
+/* A node's state of this exchange. */
 struct memory_limits {
     bool is_in_use;   /* Some node or shard is known to have a limit. */
-    uint64_t changes; /* Of what peers have reported. */
+    uint64_t changes; /* Counts changes of the peers' reported limits. */
     uint64_t ask_at_ms;
 };
 
-/* Of a leader: the limit at the end of its log, and the knowledge that it was chosen with. */
+/* At a leader: the limit at the end of its log, and the term, reports and map from which it was
+ * computed. */
 struct logged_limit {
     uint64_t bytes;
     raft_term term;
@@ -46,11 +47,11 @@ uint64_t memory_limit_of_shard(const struct groups *groups, group_id group);
 enum memory_verdict {
     MEMORY_FITS,
     MEMORY_REFUSED,
-    MEMORY_NEEDS_TRIAL /* No limit is logged that would stop it (speculation_fits). */
+    MEMORY_NEEDS_TRIAL /* No logged limit would stop it: ask speculation_fits. */
 };
 
-/* For a leader that is about to propose a write of `size` bytes. Unless it fits, *out_limit is the
- * shard's limit. */
+/* Checks a write of `size` bytes that a leader is about to propose. Unless the result is
+ * MEMORY_FITS, *out_limit is the shard's limit. */
 enum memory_verdict memory_limits_admit(struct replica *replica,
                                         const struct request *write,
                                         size_t size,

@@ -15,7 +15,7 @@
 
 struct kept_record {
     struct list link;     /* In its owner's records. */
-    struct list age_link; /* In the node's. */
+    struct list age_link; /* In message_memory.records. */
     struct recent_messages *owner;
     hlc_time stamp;
     size_t size;
@@ -32,7 +32,8 @@ static uint64_t clock_ms(const struct replica *replica)
     return 1 + replica->ctx->env->monotonic_ms(replica->ctx->env->context);
 }
 
-/* A node learns of the finalization before it gets any entry or snapshot that follows it. */
+/* Entries publish messages from cluster version 4 on. A node learns of that version before it gets
+ * any entry or snapshot that uses it. */
 static bool may_have_messages(const struct replica *replica)
 {
     return replica->group != CLUSTER_GROUP_ROOT &&
@@ -50,7 +51,8 @@ static void forget_record(struct message_memory *memory, struct kept_record *rec
     heap_free(record);
 }
 
-/* The newest record of the node stays, whatever its size. */
+/* Adds a record, and evicts the node's oldest ones to fit the limit. The new record stays, whatever
+ * its size. */
 static void keep_record(struct replica *replica, hlc_time stamp, struct bytes encoded)
 {
     struct message_memory *memory = &replica->groups->message_memory;
@@ -104,8 +106,8 @@ uint32_t recent_messages_entry_flags(const struct replica *replica)
     return begins ? REQUEST_STAMP_MESSAGES : 0;
 }
 
-/* A change of leader or members gets an empty record. It ends the readers' polls, so that they
- * advance past what a new replica has got by a snapshot. */
+/* A change of leader or members gets an empty record. That record ends the readers' polls, so that
+ * they advance past the range that a new replica has received by a snapshot. */
 Q_NOINLINE static void note_record(struct replica *replica,
                                    const struct raft_entry *entry,
                                    struct bytes reply)
@@ -149,7 +151,7 @@ bool recent_messages_have_news(struct replica *replica, hlc_time from)
            (!list_is_empty(records) && from <= record_at(records->previous)->stamp);
 }
 
-/* The first record from that stamp on, or the end of the list. */
+/* Returns the first record with a stamp of at least `from`, or the end of the list. */
 static struct list *seek_record(struct recent_messages *messages, hlc_time from)
 {
     struct list *end = &messages->records;

@@ -12,7 +12,7 @@
 #define BLOCK_SIZE_MIN ((size_t)256)
 #define BLOCK_SIZE_MAX ((size_t)32 * 1024)
 
-/* Each is followed by its reply. */
+/* The header of one cached reply; the reply's bytes follow it. */
 struct record {
     struct request_origin origin;
     hlc_time version;
@@ -21,8 +21,8 @@ struct record {
 
 struct reply_block {
     struct list link;
-    hlc_time newest;        /* Version of its last record, ... */
-    uint64_t written_at_ms; /* ... and when that was added. */
+    hlc_time newest;        /* Timestamp of the block's last record. */
+    uint64_t written_at_ms; /* When the last record was added. */
     size_t size;
     size_t capacity;
     uint8_t data[];
@@ -76,8 +76,8 @@ void reply_cache_clear(struct replica *replica)
     replica->outcomes.last = 0;
 }
 
-/* Only a replica that is written to drops replies, so busy shards cannot displace those of one that
- * is electing a leader. */
+/* Only a replica that is written to drops replies, so busy shards cannot displace the replies of a
+ * shard that is electing a leader. */
 static void make_room(struct replica *replica, size_t size)
 {
     const struct groups *groups = replica->groups;
@@ -232,14 +232,14 @@ static bool is_closed(const struct replica *replica)
            ownership->index >= ownership->tables->after.shard_count;
 }
 
-/* The stamp up to which the replica has applied every write that had an effect. */
+/* Returns the timestamp up to which the replica has applied every write that had an effect. */
 static hlc_time applied_to(const struct replica *replica)
 {
     return is_closed(replica) ? OUTCOME_SHARD_GONE : replica->machine.meta.shard_time;
 }
 
-/* Answers the open questions that `found`, a search of replies up to the stamp `end`, settles. For
- * a write that had no effect up to there, the next search begins at `end`. */
+/* Answers the open questions that `found`, a search of the replies up to timestamp `end`, settles.
+ * For a write that had no effect up to there, the next search begins at `end`. */
 static void take_found(struct reply_lookup *found,
                        hlc_time end,
                        struct reply_lookup *questions,
@@ -249,7 +249,7 @@ static void take_found(struct reply_lookup *found,
         if (questions[i].kind != OUTCOME_FORGOTTEN || found[i].kind == OUTCOME_FORGOTTEN) {
             continue;
         }
-        /* Only after ELSEWHERE does a write get another entry. */
+        /* A write gets a further entry only after a redirect reply. */
         const bool is_last_entry = found[i].kind == OUTCOME_APPLIED &&
                                    reply_outcome_of(found[i].reply) != REPLY_OUTCOME_REDIRECT;
         if (is_last_entry || end >= found[i].resolved) {

@@ -13,7 +13,8 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* While a shard is ahead: between two looks at it, and between two polls of the clocks. */
+/* While a shard's time is ahead of cluster time: the interval between checks, and between polls of
+ * the peers' clocks. */
 #define LOOK_MS 50
 #define POLL_MS 1000
 
@@ -21,7 +22,7 @@ hlc_time shard_clock_stamp(struct replica *replica)
 {
     struct links *links = replica->groups->links;
     if (!cluster_clock_is_settled(links)) {
-        return hlc_now(&replica->clock, 0); /* Time stands still. */
+        return hlc_now(&replica->clock, 0); /* Time stands still until it is settled. */
     }
     return hlc_now(&replica->clock, cluster_clock_now(links) + replica->machine.time.offset_ms);
 }
@@ -54,8 +55,9 @@ static bool may_change_offset(const struct raft_entry *entry)
            entry->payload.data[0] == OP_CLOCK;
 }
 
-/* A new leader may not have applied its predecessors' changes of the offset yet. And its samples
- * may be outdated: the monotonic clock of a suspended machine stands still. */
+/* Resets the state in a new term. A new leader may not have applied its predecessors' changes of
+ * the offset yet. Its samples of the peers' clocks may also be outdated, because the monotonic
+ * clock of a suspended machine stands still. */
 static void follow_term(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
@@ -100,7 +102,8 @@ static bool may_purge(const struct replica *replica)
            replica->raft.applied_index >= replica->shard_clock.purge_index;
 }
 
-/* One tick after the other, without the usual pause: a jump may have expired most of the keys. */
+/* Removes expired keys with one tick entry after another, without the usual pause: a jump of the
+ * clock may have expired most of the keys. */
 static void purge_expired(struct replica *replica)
 {
     if (may_purge(replica) && shard_clock_propose(replica, &(struct request){.op = OP_TICK})) {
@@ -109,7 +112,8 @@ static void purge_expired(struct replica *replica)
     }
 }
 
-/* Only samples that were taken after the shard was found to be ahead prove that it is. */
+/* Rewinds the shard if it is ahead of cluster time. Only clock samples taken after it was found to
+ * be ahead count as proof. */
 Q_NOINLINE static void rewind_if_ahead(struct replica *replica)
 {
     struct groups *groups = replica->groups;
@@ -123,7 +127,7 @@ Q_NOINLINE static void rewind_if_ahead(struct replica *replica)
     }
     if (clock->ahead_since_ms == 0) {
         clock->ahead_since_ms = groups->ctx->now_ms;
-        replica_touch(replica); /* For its deadline. */
+        replica_touch(replica); /* So that its deadline is recomputed. */
     }
     if (!shard_clock_is_ahead(replica)) {
         const bool is_due = groups->ctx->now_ms > clock->ahead_since_ms + POLL_MS;
@@ -151,7 +155,8 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
         return true;
     }
     if (op_takes_keys(request->op) && request->b > (int64_t)time->offset_ms) {
-        /* The giver's versions are ahead of its time by that much, and will be here too. */
+        /* The source shard's versions are ahead of its time by `b`, so this shard needs the same
+         * offset. */
         change_offset(replica, &(struct request){.op = OP_CLOCK, .b = request->b});
         return false;
     }
@@ -163,7 +168,7 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
         rewind_if_ahead(replica);
     }
     if (request->request_id.size > 0 && !time->is_stored && !clock->has_begun) {
-        /* From here on the shard records which ids it evicts. */
+        /* From this entry on, the shard records which request ids it evicts. */
         clock->has_begun = shard_clock_propose(replica, &(struct request){.op = OP_CLOCK});
     }
     return !is_changing(replica);

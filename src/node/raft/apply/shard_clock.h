@@ -1,5 +1,8 @@
-/* A leader's side of shard time: it stamps entries with cluster time (cluster_clock.h), and rewinds
- * a shard that is ahead of it (machine/shard_time.h).
+/* Keeps a shard's time, at its leader: stamps log entries with cluster time
+ * (node/links/cluster_clock.h), and rewinds a shard whose time is ahead of cluster time
+ * (db/machine/shard_time.h).
+ *
+ * Stamps never decrease. Shard time is the stamp minus an *offset*, which a rewind increases.
  */
 #ifndef Q_NODE_RAFT_APPLY_SHARD_CLOCK_H
 #define Q_NODE_RAFT_APPLY_SHARD_CLOCK_H
@@ -17,12 +20,12 @@
 struct replica;
 struct request;
 
-/* A replica's part; valid in `term` only. */
+/* A leader's state; valid in `term` only. */
 struct shard_clock {
     raft_term term;
     raft_index change_index; /* The last entry that may change the offset. */
     raft_index purge_index;  /* The last tick that removes expired keys before a rewind. */
-    uint64_t rewind_to_ms;   /* Of the last rewind proposed. */
+    uint64_t rewind_to_ms;   /* Target time of the last rewind proposed. */
     uint64_t compared_at_ms; /* Writes compare shard time with cluster time once per ms. */
     uint64_t ahead_since_ms; /* When the shard was found to be ahead; 0 = it is not. */
     bool has_begun;          /* An OP_CLOCK was proposed. */
@@ -30,17 +33,19 @@ struct shard_clock {
 
 /* The stamp for the leader's next entry. */
 hlc_time shard_clock_stamp(struct replica *replica);
-/* Whether the leader may serve the request now. If not, it is to be parked: cluster time is not
+/* Whether the leader may serve the request now. If not, the request must wait: cluster time is not
  * settled, or the shard's offset is being changed, which this call may have begun. */
 bool shard_clock_admits(struct replica *replica, const struct request *request);
-/* Before an OP_TAKE is stamped: its stamp is to be above the giver's versions and time. */
+/* Call it before stamping an OP_TAKE, which brings keys from another shard in a reshard. Its stamp
+ * must be above the source shard's versions and time. */
 void shard_clock_observe_giver(struct replica *replica, const struct request *take);
-/* The shard is ahead of a confirmed cluster time, and is about to be rewound. */
+/* Whether the shard is ahead of a confirmed cluster time, and is about to be rewound. */
 bool shard_clock_is_ahead(const struct replica *replica);
-/* Proposes an entry of the leader's own that has no arguments. False when the log takes none. */
+/* Proposes an internal entry that has no arguments. Returns false if the log accepts no entry
+ * now. */
 bool shard_clock_propose(struct replica *replica, const struct request *request);
 
-/* After entries were applied. */
+/* Call it after entries were applied. */
 void shard_clock_applied(struct replica *replica);
 void shard_clock_turn(struct replica *replica);
 uint64_t shard_clock_deadline(const struct replica *replica);

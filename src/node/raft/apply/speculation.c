@@ -12,7 +12,7 @@
 #define KEEP_FACTOR      4
 #define KEEP_BYTES       ((size_t)16 * 1024 * 1024)
 #define CLOCK_EVERY      64
-/* Its rows may take this part of the node's limit for one command. */
+/* A speculation's rows may take 1/MEMORY_PART of the node's memory limit for one command. */
 #define MEMORY_PART 8
 
 static int new_above(struct engine *below,
@@ -73,7 +73,7 @@ bool speculation_is_usable(const struct speculation *speculation, const struct r
                : settled < KEEP_ENTRIES_MIN + KEEP_FACTOR * pending;
 }
 
-/* As machine_apply, with another ceiling of memory. */
+/* Like machine_apply, with `ceiling` as the memory ceiling; 0 = none. */
 static int apply_within(struct machine *machine,
                         const struct raft_entry *entry,
                         uint64_t ceiling,

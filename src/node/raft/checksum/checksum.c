@@ -1,4 +1,5 @@
-/* Proposes checksum entries, applies them, and hashes in slices. */
+/* Proposes checksum entries, and hashes the rows that each one (a *step*) covers in a background
+ * scan. A *round* of steps covers a whole group. */
 #include "node/raft/checksum/checksum.h"
 
 #include "base/check.h"
@@ -17,19 +18,19 @@
 #include "node/raft/replica.h"
 #include "store/wal/history.h"
 
-/* Steps that may wait for their turn on a node; each holds a snapshot, hence what the engine would
- * otherwise throw away. */
+/* Limit on the queued steps of a node. Each holds a snapshot, which keeps the engine from
+ * discarding old data. */
 #define CHECKSUMS_MAX 8
-/* So long a leader waits for the results of a step before it proposes the next one. */
+/* A leader waits this long for the results of a step before it proposes the next one. */
 #define RESULTS_WITHIN_MS 5000
-/* A round that is made again because somebody took no part in it waits for twice as long each time,
- * up to so many times. */
+/* A round that is repeated because a replica missed it waits twice as long each time, for up to
+ * this many doublings. */
 #define REPEATS_MAX 10
-/* A node proposes one step in this part of the interval, so that many groups do not come at once.
- */
+/* A node proposes at most one step per 1/SPACING_PART of the interval, so that many groups do not
+ * hash at once. */
 #define SPACING_PART 60
 
-/* A step under way. Steps are done one after the other. */
+/* A step that is queued or being hashed. Steps are hashed one after the other. */
 struct checksum_job {
     struct list link; /* In groups->checksums. */
     struct replica *replica;
@@ -38,12 +39,12 @@ struct checksum_job {
     struct bulk_scan *scan; /* Owned. */
     struct engine *view;
     group_id group;
-    /* Only a running slice uses the rest. */
+    /* Only a running slice of the scan uses the remaining fields. */
     struct engine_iterator *iterator; /* Owned; NULL before the first slice. */
-    bool is_at_end;                   /* Of the group. */
+    bool is_at_end;                   /* The group's last row was reached. */
     uint64_t hash;
     int64_t bytes_left;
-    struct buf last; /* Owned: where it began; when it is done the last key hashed. */
+    struct buf last; /* Owned: the start key, and at the end the last key hashed. */
 };
 
 void checksum_init(struct replica_checksums *checks)
@@ -52,7 +53,7 @@ void checksum_init(struct replica_checksums *checks)
     list_init(&checks->report_link);
 }
 
-/* The first step hurries by as much as others wait behind it. */
+/* Requests a slice for the first queued step, more urgently the more steps wait behind it. */
 static void request_slice(struct groups *groups)
 {
     if (!list_is_empty(&groups->checksums)) {
@@ -102,7 +103,7 @@ void checksum_leave(struct replica *replica)
 
 /* ---- hashing ---- */
 
-/* The step ends behind the last row hashed, or with the group. */
+/* Ends the step after the last row hashed, or at the end of the group, and delivers its result. */
 static void finish_step(struct groups *groups, struct checksum_job *step, bool is_end)
 {
     struct replica *replica = step->replica;
@@ -112,7 +113,7 @@ static void finish_step(struct groups *groups, struct checksum_job *step, bool i
     buf_clear(&checks->cursor);
     if (!is_end) {
         buf_append(&checks->cursor, buf_bytes(&step->last));
-        buf_append_uint(&checks->cursor, 0, 1); /* The smallest key above it. */
+        buf_append_uint(&checks->cursor, 0, 1); /* The smallest key above the last one. */
     }
     checks->result =
         (struct checksum_result){.term = step->term, .index = step->index, .hash = step->hash};
@@ -203,7 +204,7 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
     struct request request;
     if (request_decode(entry->payload, &request, groups->ctx->args) != Q_OK || request.a <= 0 ||
         request.args[0].size + 4 > STORAGE_KEY_MAX) {
-        return; /* Of a version that knows better: each replica leaves it out. */
+        return; /* An entry from a newer version: every replica skips it. */
     }
     checks->step_index = index;
     checks->applied_at_ms = groups->ctx->now_ms;
@@ -220,7 +221,8 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
 
 /* ---- proposing ---- */
 
-/* A single replica has no peer to be compared with, but a restore of its archive is one. */
+/* A single replica has no peer to compare with, but a restore from its archive verifies the
+ * checksums. */
 static bool is_archived(const struct replica *replica)
 {
     return archive_holds_index(replica->groups, replica->group) != WAL_INDEX_NONE &&
@@ -269,7 +271,8 @@ void checksum_propose(struct replica *replica)
     ctx->counters.checksums_proposed++;
 }
 
-/* Every member has been heard lately. In a quiet group their nodes have. */
+/* Whether every member has been heard lately. In a quiesced group, the monitoring of nodes ensures
+ * that. */
 static bool all_are_heard(const struct replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
@@ -285,7 +288,7 @@ static bool all_are_heard(const struct replica *replica)
     return true;
 }
 
-/* Every member has the same for the last step. */
+/* Whether every member has reported the same hash for the last step. */
 static bool step_is_unanimous(const struct replica *replica)
 {
     const struct replica_checksums *checks = &replica->checks;
@@ -294,7 +297,7 @@ static bool step_is_unanimous(const struct replica *replica)
            checksum_compare_is_unanimous(&checks->comparison, &replica->raft.configuration);
 }
 
-/* A step of its own is not applied yet, or results of the last one may still come. */
+/* Whether the last step is not yet applied or hashed here, or results for it may still arrive. */
 static bool step_is_open(const struct replica *replica)
 {
     const struct replica_checksums *checks = &replica->checks;
@@ -307,7 +310,7 @@ static bool step_is_open(const struct replica *replica)
            replica->ctx->now_ms < checks->applied_at_ms + RESULTS_WITHIN_MS;
 }
 
-/* What came of the last step. */
+/* Accounts for the result of the last step in the state of the round. */
 static void conclude_step(struct replica *replica)
 {
     struct replica_checksums *checks = &replica->checks;
@@ -320,8 +323,9 @@ static void conclude_step(struct replica *replica)
 
 enum checksum_request { WISH_NOTHING, WISH_LATER, WISH_STEP };
 
-/* A round is gone through to its end; a new one begins when something was written since the last
- * began, or when that has missed someone who is there now. */
+/* Decides whether a step is needed. A round always runs to its end. A new round begins if something
+ * was written since the last one began, or if a replica missed the last one and all are reachable
+ * now. */
 static enum checksum_request wish_of(const struct replica *replica)
 {
     const struct replica_checksums *checks = &replica->checks;
@@ -334,7 +338,8 @@ static enum checksum_request wish_of(const struct replica *replica)
     return all_are_heard(replica) ? WISH_STEP : WISH_LATER;
 }
 
-/* Nearly always the place is the end of the list. */
+/* Inserts the replica into checks_due by due time. The search starts at the end, which is nearly
+ * always the right place. */
 static void link_due(struct replica *replica, uint64_t wait_ms)
 {
     struct groups *groups = replica->groups;
@@ -370,7 +375,7 @@ void checksum_schedule(struct replica *replica)
     }
 }
 
-/* The replica's time has come. */
+/* Handles a replica whose due time has come. */
 static void propose_if_due(struct replica *replica)
 {
     struct replica_checksums *checks = &replica->checks;

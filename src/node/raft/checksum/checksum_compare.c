@@ -34,7 +34,7 @@ struct checksum_compare_result *checksum_compare_add(struct checksum_compare *co
     return result;
 }
 
-/* Does a majority of the voters have this? */
+/* Whether a majority of the voters has reported `hash`. */
 static bool is_majority(const struct checksum_compare *comparison,
                         const struct raft_configuration *configuration,
                         uint64_t hash)

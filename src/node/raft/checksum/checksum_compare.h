@@ -1,9 +1,9 @@
-/* Results of one checksum entry, side by side: who is right.
+/* Compares the replicas' results for one checksum entry, to find which replicas have diverged.
  *
- * Pure. A result is bound to (term, index) of the entry, which make "the same applied index": those
- * of different entries never mix. What most voters of the group have is right, because what a
- * majority applied alike is what the log says; without a majority nobody can tell. While the group
- * changes its members, that is a majority of the old voters and one of the new.
+ * The module does no I/O. A result is bound to the term and index of its entry, so results of
+ * different entries never mix. The hash that a majority of the voters has counts as correct;
+ * without a majority the comparison is undecided. While the group changes its members, a majority
+ * of the old voters and one of the new voters are both needed.
  */
 #ifndef Q_NODE_RAFT_CHECKSUM_CHECKSUM_COMPARE_H
 #define Q_NODE_RAFT_CHECKSUM_CHECKSUM_COMPARE_H
@@ -17,35 +17,35 @@
 struct checksum_compare_result {
     node_id node;
     uint64_t hash;
-    bool is_told; /* What it came to has been acted on. */
+    bool is_told; /* The leader has acted on the verdict for this result. */
 };
 
-/* All zero: of no entry. */
+/* All zero: no entry is being compared. */
 struct checksum_compare {
     raft_term term;
     raft_index index;
     struct checksum_compare_result results[REPLICAS_MAX];
     size_t count;
-    bool is_split; /* It has been said that nobody can tell. */
+    bool is_split; /* The lack of a majority has been reported. */
 };
 
 enum checksum_compare_answer {
     COMPARISON_OPEN,    /* No majority yet. */
-    COMPARISON_DECIDED, /* A majority of the voters has the same. */
-    COMPARISON_SPLIT    /* All voters have spoken, and no majority agrees. */
+    COMPARISON_DECIDED, /* A majority of the voters has the same hash. */
+    COMPARISON_SPLIT    /* All voters have reported, and no majority agrees. */
 };
 
-/* Begins anew with the entry, unless it is the one under way. */
+/* Starts a new comparison for the entry, unless that entry is already being compared. */
 void checksum_compare_begin(struct checksum_compare *comparison, raft_term term, raft_index index);
-/* Takes a node's result; the first of a node counts. NULL when there is no room. */
+/* Adds a node's result; only the first from each node counts. Returns NULL if there is no room. */
 struct checksum_compare_result *checksum_compare_add(struct checksum_compare *comparison,
                                                      node_id node,
                                                      uint64_t hash);
-/* What it has come to; *out_hash is the majority's when decided. */
+/* Returns the state of the comparison. If it is decided, *out_hash is the majority's hash. */
 enum checksum_compare_answer checksum_compare_decide(const struct checksum_compare *comparison,
                                                      const struct raft_configuration *configuration,
                                                      uint64_t *out_hash);
-/* True when every member has spoken, and all said the same. */
+/* Whether every member has reported, and all hashes are equal. */
 bool checksum_compare_is_unanimous(const struct checksum_compare *comparison,
                                    const struct raft_configuration *configuration);
 

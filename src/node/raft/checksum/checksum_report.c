@@ -1,4 +1,5 @@
-/* Results of checksum entries on their way to the leader, and what comes of them. */
+/* Sends the results of checksum entries to the leader, which compares them and has diverged
+ * replicas quarantined. */
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
@@ -11,8 +12,8 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* A result without an answer is sent again, at growing distances; then it is given up: without a
- * majority the leader has none. */
+/* An unanswered result is resent at doubling intervals, and finally given up: without a majority
+ * the leader never answers. */
 #define AGAIN_FIRST_MS 500
 #define TRIES_MAX      6
 
@@ -73,7 +74,7 @@ static void report_divergence(struct replica *replica,
               (unsigned long long)result->hash, (unsigned long long)hash);
 }
 
-/* Acts on one result of a comparison with a majority. */
+/* Acts on one replica's result, given the majority's `hash`. */
 static void act_on_result(struct replica *replica,
                           struct checksum_compare_result *result,
                           uint64_t hash)
@@ -122,7 +123,8 @@ static void report_split(struct replica *replica)
     comparison->is_split = true;
 }
 
-/* Acts on what is new, and once more on the result of `from`, who has not heard of it. */
+/* Acts on the results that have no verdict yet, and repeats the verdict to `from`, which has
+ * evidently not received it. */
 static void evaluate_results(struct replica *replica, node_id from)
 {
     struct checksum_compare *comparison = &replica->checks.comparison;
@@ -140,7 +142,7 @@ static void evaluate_results(struct replica *replica, node_id from)
     }
 }
 
-/* Is it the entry under comparison, or a later one that this log holds? */
+/* Whether the report is for the entry being compared, or for a later entry that this log holds. */
 static bool is_compared(const struct replica *replica, const struct checksum_report *report)
 {
     const struct checksum_compare *comparison = &replica->checks.comparison;

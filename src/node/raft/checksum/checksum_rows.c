@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "db/machine/keys.h"
 
-/* What a row costs beside its bytes. */
+/* Bytes that a row counts for in addition to its key and value. */
 #define ROW_COST 16
 
 int checksum_rows_open(struct engine *view,

@@ -20,8 +20,8 @@
 #define REQUEST_VALID_MS 30000
 /* Writes wait during a hand-over, also during one that fails. */
 #define HAND_OVER_EVERY_MS 10000
-/* A replica that was rebuilt and is wrong again, so many times within this time, has no sound
- * machine below it. */
+/* If a replica is quarantined this many times within this period, the hardware is assumed to be
+ * faulty, and the node stops. */
 #define RAISES_MAX       3
 #define RAISES_WITHIN_MS ((uint64_t)3600 * 1000)
 
@@ -49,7 +49,7 @@ static void enter_quarantine(struct replica *replica, raft_index at)
     raft_quarantine(&replica->raft, true);
 }
 
-/* True when it has happened too often. */
+/* Counts a quarantine. Returns true if there have been too many. */
 static bool count_raise(struct replica *replica)
 {
     struct quarantine *fence = &replica->fence;
@@ -248,7 +248,8 @@ void quarantine_request_receive(struct replica *replica,
     if (raft->applied_index > request->applied) {
         snapshot_send_rebuild(replica, from);
     } else if (raft->log.last_index == raft->applied_index) {
-        /* Only a state behind its own tells the other one that its own has been replaced. */
+        /* The quarantined replica needs a snapshot past its applied index, so propose an entry to
+         * get there. */
         Q_MARK(FENCE_REQUEST_NEEDS_ENTRY);
         checksum_propose(replica);
     }

@@ -1,22 +1,23 @@
-/* A replica whose state was found to differ from the others': fenced, and rebuilt.
+/* Quarantines a replica whose state was found to differ from the other replicas', and rebuilds it
+ * from a snapshot.
  *
- * DESIGN (docs/internals/checksums.md)
+ * DESIGN (docs/internals/checksums.md) The replica's log is sound, but its state is not. In
+ * quarantine it answers no reads, applies nothing and never leads. It still votes and acknowledges
+ * entries, so that the group loses no voter. It asks the leader for a snapshot of an entry after
+ * its applied index. The snapshot replaces the state, and keeps the log if the log holds that
+ * entry; the replica then applies what follows.
  *
- * Its log is sound, its state is not. While it is fenced it answers no reads, applies nothing and
- * never leads; it goes on to vote and to acknowledge entries, so that the group loses no voter. It
- * asks the leader for a snapshot as of an entry behind its applied index. That replaces the state,
- * and nothing else when the log holds that entry; then it applies what follows.
+ * The quarantine is stored in the group's STATE record, as the index at which applying stopped. A
+ * replica is quarantined as long as its state has not passed that index, which only a snapshot
+ * makes it do. So lifting the quarantine needs no write, and a crash at any moment leaves either
+ * the old state in quarantine or the new state outside it.
  *
- * The fence is durable as the index at which the state stood still, in the group's STATE record: a
- * replica is fenced as long as its state has not gone past that index, which only a snapshot makes
- * it do. So nothing needs to be written to lift it, and a crash at any moment leaves either the old
- * state behind its fence or a new one past it.
- *
- * A replica also finds by itself that its state is wrong, if a copy of it has another number of
- * keys than it has counted (db/machine/key_tally.h). No majority confirms that, and all replicas
- * may have the same fault. So it hands its leadership over first, and enters quarantine only while
- * another node leads: the leader of the highest term always stays in service. If it knows of a
- * quarantined peer, it only hands over, so that a third replica can rebuild that one.
+ * A replica also detects a wrong state by itself, if a copy of the state has a different number of
+ * keys than the replica has counted (db/machine/key_tally.h). No majority confirms that, and all
+ * replicas may have the same fault. So the replica first transfers its leadership, and enters
+ * quarantine only while another node leads: the leader of the highest term always stays in service.
+ * If the replica knows of a quarantined peer, it only transfers leadership, so that a third replica
+ * can rebuild that peer.
  */
 #ifndef Q_NODE_RAFT_CHECKSUM_QUARANTINE_H
 #define Q_NODE_RAFT_CHECKSUM_QUARANTINE_H
@@ -35,11 +36,11 @@ enum miscount_step { MISCOUNT_NONE, MISCOUNT_HAND_OVER, MISCOUNT_QUARANTINE };
 
 struct quarantine {
     bool is_up;
-    raft_index at;    /* Applied index of the state that is not to be trusted; 0 = no fence. */
-    wal_lsn ticket;   /* The fence is durable once the log is so up to here. */
+    raft_index at;    /* Applied index of the untrusted state; 0 = not quarantined. */
+    wal_lsn ticket;   /* The quarantine is durable once the log is synced up to here. */
     struct list link; /* In groups->fenced, also while `miscount` is set. */
     uint64_t ask_at_ms;
-    uint32_t count; /* How often it has gone up since `since_ms`. */
+    uint32_t count; /* Number of quarantines since `since_ms`. */
     uint64_t since_ms;
     enum miscount_step miscount;
     uint64_t hand_over_at_ms; /* A wrong count moves the leadership no sooner. */
@@ -49,25 +50,27 @@ struct quarantine {
 };
 
 void quarantine_init(struct quarantine *fence);
-/* The state differs from the others'. */
+/* Quarantines a replica whose state differs from the other replicas'. */
 void quarantine_raise(struct replica *replica);
 /* A `job` has read the state as of `index`, and its tally differs. */
 void quarantine_report_miscount(struct replica *replica,
                                 raft_index index,
                                 const struct key_tally *tally,
                                 const char *job);
-/* At a start: `at` is what the STATE record says, 0 = nothing. */
+/* Restores the quarantine at startup. `at` is from the STATE record; 0 = none. */
 void quarantine_recover(struct replica *replica, raft_index at);
-/* The state has been replaced. */
+/* Ends the quarantine, after the state has been replaced. */
 void quarantine_lift(struct replica *replica);
-/* A crash now would leave the fence up: the state may be taken away. */
+/* Whether the quarantine would survive a crash, so that the old state may be deleted. */
 bool quarantine_is_durable(const struct replica *replica);
-/* Asks the leader for a snapshot, also without a fence. False when there is nobody to ask now. */
+/* Asks the leader for a snapshot, even if the replica is not quarantined. Returns false if the
+ * request cannot be sent now. */
 bool quarantine_ask_for_snapshot(struct replica *replica);
-/* Asks leaders for new states, and acts on wrong counts. */
+/* Repeats the snapshot requests of the quarantined replicas, and handles replicas whose key count
+ * is wrong. */
 void quarantine_turn(struct groups *groups);
 uint64_t quarantine_deadline(const struct groups *groups);
-/* A fenced replica asks this one for its state. */
+/* Handles a quarantined replica's request for a snapshot. */
 void quarantine_request_receive(struct replica *replica,
                                 node_id from,
                                 const struct rebuild_request *request);

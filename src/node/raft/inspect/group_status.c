@@ -6,8 +6,8 @@
 #include "node/links/cluster_clock.h"
 #include "node/raft/private.h"
 
-/* Ids of a client that is ahead by what it may be are evicted early under load: those don't count.
- */
+/* Returns the next range of times for which request ids are refused. Evictions within the allowed
+ * clock lead of clients (ID_AHEAD_MS) are normal under load, and are not reported. */
 static struct id_range refused_ids(const struct machine *machine, uint64_t now_ms)
 {
     const struct id_range all = {0, machine->meta.id_evicted_ms};

@@ -6,11 +6,11 @@
 #include "core/raft/raft.h"
 #include "node/parts.h"
 
-/* False until this process has heard from the others that its directory is not an old copy: till
- * then it neither hears nor says anything of Raft. */
+/* False until this process has passed the rollback check, in which peers confirm that its data
+ * directory is not an old copy. Until then it neither sends nor accepts Raft messages. */
 bool node_is_active(const struct groups *groups);
 
-/* A group this node has a replica of. */
+/* The status of one local replica. */
 struct node_group_status {
     group_id group;
     node_id leader;
@@ -21,41 +21,44 @@ struct node_group_status {
     raft_index last_index;
     raft_index first_index;
     hlc_time shard_time;
-    uint64_t time_ms;       /* Shard time: the stamp above, less what rewinds have taken off. */
-    uint64_t rewound_by_ms; /* Of the last rewind; 0 = there was none. */
+    uint64_t time_ms;       /* Shard time in ms: `shard_time`, less what rewinds have taken off. */
+    uint64_t rewound_by_ms; /* Size of the last rewind of shard time; 0 = there was none. */
     uint64_t rewound_to_ms;
-    /* The next times, from cluster time on, of which request ids are refused because a clock that
-     * was ahead has used them; 0 = none. */
+    /* The next range of times, from cluster time on, for which request ids are refused because a
+     * clock that was ahead has already used them; 0 = none. */
     uint64_t ids_refused_from_ms;
     uint64_t ids_refused_to_ms;
     bool takes_part;
     bool is_installing;
-    bool holds_expiry;  /* By Q.HOLDEXPIRY. */
-    bool is_converting; /* To the storage layout of cluster version 2. */
+    bool holds_expiry;  /* Expiry is suspended by Q.HOLDEXPIRY. */
+    bool is_converting; /* Converting to the storage layout of cluster version 2. */
 };
 
-/* By place, as node_group_at. */
+/* Returns the status of the replica at index `place`, as in node_group_at. */
 void node_group_status(const struct groups *groups,
                        size_t place,
                        struct node_group_status *out_status);
-/* The groups this node has a replica of, in order of id; place 0..node_group_count - 1. None before
- * it is booted. */
+/* The groups that this node has a replica of, in order of id; `place` is 0..node_group_count - 1.
+ * There are none until the node knows its cluster. */
 size_t node_group_count(const struct groups *groups);
 group_id node_group_at(const struct groups *groups, size_t place);
-/* For the simulator's checkers, of a group that the node has; else an empty follower. Borrowed. */
+/* For the simulator's checkers: the group's Raft state, or that of an empty follower if the node
+ * has no replica. Borrowed. */
 const struct raft *node_raft(const struct groups *groups, group_id group);
-/* True while the node's replica of the group is fenced: its state was found to be wrong. */
+/* True while the node's replica of the group is quarantined, because its state has diverged. */
 bool node_is_quarantined(const struct groups *groups, group_id group);
 /* Hash of a group's applied state (data, request ids, shard time): equal at equal applied index.
- * O(n). 0 while there is no such state: not booted, fenced, or a snapshot is being installed. */
+ * O(n). 0 while there is no such state: no replica, quarantined, or a snapshot is being
+ * installed. */
 uint64_t node_state_hash(struct groups *groups, group_id group);
-/* The earliest time, in ms since 1970, of a group's keys that expire and are still there;
- * UINT64_MAX when there are none, or no state to look at. */
+/* Returns the earliest expiry time, in ms since 1970, of a group's stored keys; UINT64_MAX if no
+ * key expires, or there is no usable replica. */
 uint64_t node_next_expiry(struct groups *groups, group_id group);
-/* The time of a group's log, in ms since 1970: keys are gone by it. 0 when the node has no replica
- * of it. */
+/* Returns the shard time, by which keys expire, in ms since 1970; 0 if the node has no replica of
+ * the group. */
 uint64_t node_shard_ms(const struct groups *groups, group_id group);
-/* A group's stored keys that expire or have fields that do; 0 without a replica of it. */
+/* Returns the number of a group's stored keys that expire or have fields that do; 0 without a
+ * replica. */
 uint64_t node_expiring_keys(const struct groups *groups, group_id group);
 
 #endif

@@ -9,7 +9,7 @@
 struct replica_view {
     const struct raft *raft;
     const struct role_history *history;
-    uint64_t now_ms; /* By the clock of `history`. */
+    uint64_t now_ms; /* By the monotonic clock, like the times in `history`. */
 };
 
 /* False: this node has no Raft replica of the group. */

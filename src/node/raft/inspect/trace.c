@@ -13,7 +13,7 @@ static struct raft_trace *trace_of(const struct replica *replica)
     return trace != NULL && trace->group == replica->group ? trace : NULL;
 }
 
-/* An empty record returns a zeroed event. */
+/* Returns the newest event; a zeroed one if there is none. */
 static struct trace_event *last_event(struct raft_trace *trace)
 {
     return &trace->events[(trace->event_total + TRACE_EVENTS_MAX - 1) % TRACE_EVENTS_MAX];
@@ -37,7 +37,8 @@ static struct trace_state state_of(const struct raft *raft)
     return state;
 }
 
-/* Compaction is not a change. */
+/* Whether the replica's state differs from that in the last event. Log compaction does not
+ * count. */
 static bool has_changed(struct raft_trace *trace, const struct raft *raft)
 {
     const struct trace_state *old = &last_event(trace)->state;

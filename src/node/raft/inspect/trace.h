@@ -1,10 +1,11 @@
 /* A bounded record of one Raft replica's messages, timeouts and changes of state, which the console
- * replays (docs/decisions/0155-raft-replay.md). Only the lab of `quorate dev` turns it on.
+ * replays (docs/decisions/0155-raft-replay.md). Only the demonstration cluster of `quorate dev`
+ * turns it on.
  *
  * The recorder only reads the replica, before and after each input. Every event has the whole state
  * after it, so a reader needs no rules of Raft. Replies are recorded where they arrive. Of a run of
  * heartbeats that change nothing, only the first is recorded. Changes of the election timer, which
- * every heartbeat restarts, have a ring of their own.
+ * every heartbeat restarts, have a ring buffer of their own.
  */
 #ifndef Q_NODE_RAFT_INSPECT_TRACE_H
 #define Q_NODE_RAFT_INSPECT_TRACE_H
@@ -52,7 +53,7 @@ struct trace_event {
 };
 
 struct trace_entry {
-    uint64_t at_us; /* The time of the first event whose tail has it. */
+    uint64_t at_us; /* The time of the first event whose log tail has the entry. */
     struct entry_view view;
 };
 

@@ -7,7 +7,8 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* A spare follower waits at most this many times linger_ms. */
+/* A spare follower (one that the last commit did not need) waits at most this many times
+ * linger_ms. */
 #define SPARE_LINGERS 4
 
 static struct append_batching_peer *peer_at(struct list *link)
@@ -32,8 +33,8 @@ static bool lacks_entries(const struct raft *raft, const struct raft_progress *p
     return progress->next_index <= raft->log.last_index;
 }
 
-/* When the peer's wait began. Each commit restarts the wait of a spare peer, so that it is called
- * upon soon after commits stall. */
+/* Returns when the peer's wait began. Each commit restarts the wait of a spare peer, so that it
+ * gets its entries soon after commits stall. */
 static uint64_t waits_since_ms(const struct groups *groups, const struct append_batching_peer *peer)
 {
     const uint64_t committed_ms = groups->linger.committed_at_ms;
@@ -45,9 +46,9 @@ static uint64_t waits_since_ms(const struct groups *groups, const struct append_
     return committed_ms < latest_ms ? committed_ms : latest_ms;
 }
 
-/* Nagle's rule: under load, only entries that an idle peer is needed for leave at once. A peer that
- * owes an acknowledgement is syncing, and could not begin with more. A spare one holds up no
- * commit, and a commit index alone will probably find entries to go with. */
+/* Like Nagle's algorithm: under load, entries leave at once only for an idle peer that a commit
+ * needs. A peer that owes an acknowledgement is syncing, and could not start on more. A spare peer
+ * holds up no commit. A new commit index alone can probably travel with later entries. */
 static uint64_t due_ms(const struct groups *groups, const struct append_batching_peer *peer)
 {
     if (!peer->is_busy || (peer->is_needed && !peer->owes_ack)) {
@@ -98,7 +99,8 @@ static void note_append(struct replica *replica, const struct raft_progress *pro
     struct append_batching *linger = &replica->groups->linger;
     struct append_batching_peer *peer = find_peer(replica, progress->id);
     if (peer == NULL) {
-        /* The message is dropped, but the leader's save must not wait for it. */
+        /* The peer is unknown, so the message is dropped; the leader's save must not wait for
+         * it. */
         raft_send_delayed(&replica->raft, progress->id);
         replica_touch(replica);
         return;

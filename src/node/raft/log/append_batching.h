@@ -1,10 +1,12 @@
-/* Decides when a node sends the appends of the shards that it leads (decision 0036).
+/* Decides when a node sends the appends of the shards that it leads, so that each message carries
+ * more entries (decision 0036).
  *
  * A message and the sync that it causes cost far more than the entries in them. So the decision is
  * made for each peer, and the waiting appends of all shards leave together: in one write to the
  * socket, for one sync of the peer's log.
  *
- * Only timing is decided here. Raft builds the appends, and holds them until they are released.
+ * Only timing is decided here. Raft builds the appends, and holds them until they are released. A
+ * *spare* follower is one that the last commit did not need.
  */
 #ifndef Q_NODE_RAFT_LOG_APPEND_BATCHING_H
 #define Q_NODE_RAFT_LOG_APPEND_BATCHING_H
@@ -19,15 +21,15 @@ struct replica;
 
 struct append_batching_peer {
     struct list link;    /* In linger.peers while appends wait for the peer. */
-    uint64_t sent_at_ms; /* When entries were last released to it. */
+    uint64_t sent_at_ms; /* When entries were last released to the peer. */
     bool is_busy;        /* The last two releases had entries, and came in close succession. */
-    bool owes_ack;       /* It has not acknowledged the last release. */
+    bool owes_ack;       /* The peer has not acknowledged the last release. */
 
-    /* These describe the appends that wait. */
+    /* The next two fields describe the appends that wait. */
     bool is_needed; /* A commit depends on one of them. */
     bool is_spare;  /* The peer is a spare follower in all their shards. */
 
-    /* These are set only within append_batching_release. */
+    /* The next two fields are set only within append_batching_release. */
     bool is_due;
     bool gets_entries;
 };
@@ -35,14 +37,14 @@ struct append_batching_peer {
 struct append_batching {
     struct list replicas;     /* Leaders with an append that waits. */
     struct list peers;        /* struct append_batching_peer. */
-    uint64_t committed_at_ms; /* The latest commit of a shard that this node leads. */
+    uint64_t committed_at_ms; /* Time of the latest commit of a shard that this node leads. */
 };
 
 /* Registers the replica's waiting appends. Call it after any input to Raft. */
 void append_batching_note(struct replica *replica);
-/* Calls append_batching_note for every touched replica. */
+/* Calls append_batching_note for every touched replica (one that is queued for work). */
 void append_batching_note_touched(struct groups *groups);
-/* Raft has received that peer's reply to an append. */
+/* Call it after Raft has received the peer's reply to an append. */
 void append_batching_note_reply(struct replica *replica, node_id from);
 /* Releases the appends of every peer that is due, and touches their replicas. */
 void append_batching_release(struct groups *groups);

@@ -16,12 +16,12 @@
 /* Retired archives are remembered too, or a node that was down would bring them back. */
 #define TABLE_MAX ((size_t)4 * ARCHIVES_MAX)
 #define TICK_MS   2000
-/* Storing blocks the event loop. So progress is stored rarely, and when the archiver falls silent.
- */
+/* Storing blocks the event loop, so progress is stored only rarely, and when the archiver falls
+ * silent. */
 #define STORE_EVERY_MS  ((uint64_t)10 * 60 * 1000)
 #define STORE_SILENT_MS 30000
-/* Whatever the time of day, a hold lasts so long after a start or a report, unless it is shorter.
- */
+/* A hold lasts at least this long after a start or a report, whatever the wall clock says, unless
+ * its `hold_ms` is shorter. */
 #define GRACE_MS ((uint64_t)10 * 60 * 1000)
 
 enum kind { KIND_HOLDS, KIND_VERSIONS, KIND_VERSIONS_BACK };
@@ -34,14 +34,14 @@ static const struct whole_file FILE_KIND = {.path = "archives",
 
 struct hold {
     struct cluster_name name;
-    uint64_t version;     /* The cluster time of the report, or above the version before. */
-    uint64_t reported_ms; /* Cluster time, like the next. */
+    uint64_t version;     /* Cluster time of the report, or the previous version + 1. */
+    uint64_t reported_ms; /* In cluster time, as is `archived_ms`. */
     uint64_t archived_ms;
     uint64_t hold_ms;               /* 0 = retired. */
     struct buf encoded;             /* Owned; empty = the whole log is held. */
     struct log_positions positions; /* Borrows from `encoded`. */
     uint64_t learnt_at_ms;
-    uint64_t unstored_since_ms; /* 0 = it is stored. */
+    uint64_t unstored_since_ms; /* 0 = the hold is stored. */
     bool has_expired;
 };
 
@@ -75,7 +75,7 @@ static struct hold *find_hold(const struct archive_holds *all, const struct clus
     return NULL;
 }
 
-/* Retired archives leave a full table first, the oldest first. */
+/* Whether `a` is evicted from a full table before `b`: retired archives first, then the oldest. */
 static bool leaves_before(const struct hold *a, const struct hold *b)
 {
     return (a->hold_ms == 0) != (b->hold_ms == 0) ? a->hold_ms == 0 : a->version < b->version;
@@ -100,7 +100,7 @@ static struct hold *place_for(struct archive_holds *all, const struct hold *news
     return place;
 }
 
-/* `positions` are valid or empty. */
+/* Stores a report if it is newer than the table's. `positions` are valid or empty. */
 static void take_positions(struct groups *groups, struct hold news, struct bytes positions)
 {
     struct archive_holds *all = groups->archive_holds;
@@ -109,7 +109,7 @@ static void take_positions(struct groups *groups, struct hold news, struct bytes
         return;
     }
     buf_append(&news.encoded, positions);
-    (void)log_positions_read(buf_bytes(&news.encoded), &news.positions); /* Else they stay zero. */
+    (void)log_positions_read(buf_bytes(&news.encoded), &news.positions); /* Left zero if empty. */
     news.learnt_at_ms = groups->ctx->now_ms;
     news.unstored_since_ms =
         hold->unstored_since_ms > 0 ? hold->unstored_since_ms : groups->ctx->now_ms + 1;

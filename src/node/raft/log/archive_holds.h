@@ -1,8 +1,10 @@
-/* The archives for which this node holds its log (docs/internals/log-feed.md).
+/* Tracks the archives (continuous log backups) for which this node keeps its log
+ * (docs/internals/log-feed.md).
  *
- * An archiver reports its durable positions to any node, which passes them on. Nodes compare their
- * tables now and then, and the latest report of each archive wins. An outdated report only holds
- * more, so this needs no consensus, and the table is stored only now and then.
+ * An archiver reports the log positions that it has stored durably to any node, which passes them
+ * on. Nodes compare their tables periodically, and the latest report of each archive wins. An
+ * outdated report only keeps more log, so this needs no consensus, and the table is stored only
+ * occasionally.
  */
 #ifndef Q_NODE_RAFT_LOG_ARCHIVE_HOLDS_H
 #define Q_NODE_RAFT_LOG_ARCHIVE_HOLDS_H
@@ -11,13 +13,13 @@
 #include "db/archive/log_page.h"
 #include "node/parts.h"
 
-/* That are not retired. */
+/* Limit on the archives that are not retired. */
 #define ARCHIVES_MAX 8
 
 struct archive_status {
     struct cluster_name name;
-    uint64_t lag_ms;    /* Since the latest time that can be restored, or since its first report. */
-    uint64_t silent_ms; /* Since its last report. */
+    uint64_t lag_ms;    /* Time since the latest restorable moment, or the first report. */
+    uint64_t silent_ms; /* Time since the archive's last report. */
     bool is_held;
 };
 
@@ -25,26 +27,28 @@ struct archive_status {
 int node_archive_report(struct groups *groups,
                         const struct cluster_name *name,
                         const struct log_report *report);
-/* False if there is no such archive. */
+/* Stops keeping the log for an archive. Returns false if there is no such archive. */
 bool node_archive_retire(struct groups *groups, const struct cluster_name *name);
-/* False if there are no more than `place` archives. */
+/* Gets the status of the archive at index `place`. Returns false past the last archive. */
 bool node_archive_status(const struct groups *groups,
                          size_t place,
                          struct archive_status *out_status);
 
 /* The index after which archives need the group's entries, or WAL_INDEX_NONE. */
 raft_index archive_holds_index(const struct groups *groups, group_id group);
-/* The same for the archives that have reported within that time. */
+/* Like archive_holds_index, counting only the archives that have reported within `within_ms`. */
 raft_index archive_holds_recent_index(const struct groups *groups,
                                       group_id group,
                                       uint64_t within_ms);
 
 void archive_holds_init(struct groups *groups);
 void archive_holds_deinit(struct groups *groups);
-/* Before the log is opened. A damaged file is ignored: the other nodes have the table too.
- * Q_EIO: a read has failed, and starting without the holds could drop log that an archive needs. */
+/* Loads the table; call it before the log is opened. A damaged file is ignored: the other nodes
+ * have the table too. Returns Q_EIO if a read has failed, because starting without the holds could
+ * drop log that an archive needs. */
 int archive_holds_load(struct groups *groups, char *error, size_t error_size);
-/* Has the peer and this node exchange what either lacks. */
+/* Starts an exchange in which the peer and this node send each other the reports that either
+ * lacks. */
 void archive_holds_compare(struct groups *groups, node_id peer);
 /* PEER_ARCHIVES (docs/formats/log-feed.md). */
 void archive_holds_receive(struct groups *groups, node_id from, struct reader *r);

@@ -4,7 +4,7 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* A lone client has nobody to wait for. */
+/* A single client has no other writes to wait for. */
 #define ANSWERED_MIN 2
 /* A larger batch is worth its syncs, and the disk should work while it is applied. */
 #define ENTRIES_MAX 128

@@ -12,7 +12,8 @@
 #include "node/raft/raft_channel.h"
 #include "store/wal/history.h"
 
-/* A read delivers this part of a window, so that the link has work while the next one runs. */
+/* A read delivers 1/READ_PART of a replication window, so that the link has work while the next
+ * read runs. */
 #define READ_PART 4
 /* A failed read is repeated, because its cause may pass and a snapshot costs far more. */
 #define READ_RETRY_MS 250
@@ -22,10 +23,10 @@
 struct follower {
     node_id id;
     struct replica *leader; /* Borrowed. */
-    raft_term term;         /* In which that replica leads. */
+    raft_term term;         /* The term in which `leader` leads. */
     struct wal_cursor cursor;
-    bool is_reading;        /* The scan has its cursor. */
-    uint32_t read_failures; /* In a row. */
+    bool is_reading;        /* The running scan has this follower's cursor. */
+    uint32_t read_failures; /* Consecutive failed reads. */
     uint64_t read_after_ms;
     uint64_t sent_at_ms;
 };
@@ -35,11 +36,11 @@ struct log_sender {
     size_t count;
     bool has_news;        /* A read may have become due. */
     struct wal_scan scan; /* Running if it has cursors, which are owned. */
-    node_id scan_peer;    /* Of the running scan, or of the last one. */
+    node_id scan_peer;    /* Peer of the running scan, or of the last one. */
     uint64_t sent_bytes;
-    log_scan_done_fn *lent_done; /* Not NULL while the reader is lent. */
+    log_scan_done_fn *lent_done; /* Not NULL while the reader is lent to an archiver. */
     void *lent_context;
-    bool was_lent; /* Followers have had no turn since. */
+    bool was_lent; /* Followers have had no turn since the reader was lent. */
 };
 
 /* ---- the table of followers ---- */
@@ -120,7 +121,8 @@ static struct raft_entry take_entry(struct bytes *records)
                                .payload = entry.payload};
 }
 
-/* Sends one append with as many of the records as fit. Returns the size of those. */
+/* Sends one append with as many of the records as fit. Returns the bytes of `records` that it
+ * used. */
 static size_t send_append(struct follower *follower, struct bytes records)
 {
     struct replica *leader = follower->leader;
@@ -183,7 +185,8 @@ static void serve_follower(struct follower *follower)
 
 /* ---- reading ---- */
 
-/* If the failure lasts, the follower gets a snapshot instead of the entries up to `index`. */
+/* Retries a failed read. If the failure lasts, the follower gets a snapshot instead of the entries
+ * up to `index`. */
 static void read_failed(struct follower *follower, raft_index index, int err)
 {
     struct replica *leader = follower->leader;
@@ -198,7 +201,8 @@ static void read_failed(struct follower *follower, raft_index index, int err)
     replica_touch(leader);
 }
 
-/* Aims the follower's cursor at its next entries. Returns false if it needs no read now. */
+/* Positions the follower's cursor at its next entries. Returns false if the follower needs no read
+ * now. */
 static bool aim_cursor(struct follower *follower)
 {
     struct replica *leader = follower->leader;
@@ -248,7 +252,7 @@ static bool start_read(struct groups *groups, size_t first, size_t end)
     return true;
 }
 
-/* ---- what others call ---- */
+/* ---- public functions ---- */
 
 void log_sender_init(struct groups *groups)
 {
@@ -270,7 +274,8 @@ void log_sender_leave(const struct replica *replica)
 
 bool log_sender_serves(const struct replica *replica)
 {
-    /* A snapshot of the cluster map is small, but would discard entries that an archive lacks. */
+    /* Group 0 normally sends a snapshot, which is small, but that would discard entries that an
+     * archive lacks. */
     return replica->ctx->env->log_read_start != NULL &&
            (replica->group != CLUSTER_GROUP_ROOT ||
             archive_holds_index(replica->groups, replica->group) != WAL_INDEX_NONE);
@@ -314,7 +319,7 @@ void log_sender_send(struct replica *replica)
             all->has_news = true;
         }
         if (!raft_needs_history(raft, progress)) {
-            replica_touch(replica); /* Raft goes on from memory, or with a snapshot. */
+            replica_touch(replica); /* Raft continues from memory, or with a snapshot. */
         }
     }
 }

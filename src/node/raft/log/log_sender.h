@@ -2,8 +2,8 @@
  *
  * One read runs at a time, away from the event loop. It serves one peer, in all of its shards whose
  * next entries are in the oldest segment that it needs, so a peer costs about one pass over the log
- * however many shards it lags in. Peers take turns. What is read for a peer and not acknowledged is
- * limited to one replication window, over all its shards.
+ * however many shards it lags in. Peers take turns. The bytes read for a peer and not yet
+ * acknowledged are limited to one replication window, over all its shards.
  */
 #ifndef Q_NODE_RAFT_LOG_LOG_SENDER_H
 #define Q_NODE_RAFT_LOG_LOG_SENDER_H
@@ -22,19 +22,20 @@ void log_sender_leave(const struct replica *replica);
 
 /* Whether the replica's followers can be served from disk at all. */
 bool log_sender_serves(const struct replica *replica);
-/* Tells Raft how far back the log on disk reaches. Call it before the log in memory is cut. */
+/* Tells Raft how far back the log on disk reaches. Call it before the log in memory is
+ * truncated. */
 void log_sender_refresh(struct replica *replica);
-/* A rejection's hint, lowered past whole terms of the log on disk, as Raft does for that in memory.
- */
+/* Returns a rejection's hint index, lowered past whole terms of the log on disk, as Raft does for
+ * the log in memory. */
 raft_index log_sender_hint(const struct replica *replica, const struct raft_message *rejection);
 /* Sends what has been read for the replica's followers. Call it after Raft's effects. */
 void log_sender_send(struct replica *replica);
 /* Starts the next read, if one is needed. Call it at the end of a turn. */
 void log_sender_turn(struct groups *groups);
-/* The read that env.log_read_start was asked for has ended with the result of wal_scan_run. */
+/* Reports the end of the read that env.log_read_start began. `result` is that of wal_scan_run. */
 void log_sender_read_done(struct groups *groups, int result);
-/* Archivers take turns with followers at the one reader. The scan's cursors were aimed in this
- * turn. */
+/* Archivers borrow the node's one log reader, taking turns with followers. The cursors of `scan`
+ * must have been positioned in the current turn. */
 typedef void log_scan_done_fn(void *context, int result);
 bool log_sender_may_lend_reader(const struct groups *groups);
 void log_sender_lend_reader(struct groups *groups,

@@ -79,8 +79,8 @@ uint64_t log_tails_update(struct groups *groups)
     for (size_t i = groups->log_tails.count; i > 0; i--) {
         const struct log_tail *tail = &groups->log_tails.items[i - 1];
         const raft_index held = archive_holds_index(groups, tail->group);
-        /* An archiver that has all entries of a removed shard must still learn that they are all.
-         */
+        /* The tail of a removed shard stays even if fully archived: the archiver must still learn
+         * that the log has ended. */
         if (held == WAL_INDEX_NONE ||
             (held >= tail->state.committed && !is_removed(groups, tail->group))) {
             log_tails_discard(groups, tail->group);

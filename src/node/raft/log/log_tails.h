@@ -1,28 +1,29 @@
-/* The logs that replicas leave behind for an archive when they move away or their shard is removed.
+/* Keeps a replica's log entries (its *tail*) for archives, after the replica has moved away or its
+ * shard was removed.
  *
  * Such a replica is retired as usual, but its entries stay in the retained log until the archives
- * have them. So no drop, reshard or move waits for an archiver. Its last STATE record has `members`
- * and `committed`, by which a start finds the tail again.
+ * have them. So no drop, reshard or move waits for an archiver. The replica's last STATE record has
+ * `members` and `committed`, by which startup finds the tail again.
  *
- * A node that never had an entry of a removed shard keeps an empty tail without members as the
- * proof. Without it, an archiver would have to assume that the node has discarded entries.
+ * A node that never had an entry of a removed shard keeps an empty tail without members as proof of
+ * that. Without it, an archiver would have to assume that the node has discarded entries.
  */
 #ifndef Q_NODE_RAFT_LOG_LOG_TAILS_H
 #define Q_NODE_RAFT_LOG_LOG_TAILS_H
 
 #include "node/raft/replica.h"
 
-/* With the groups of the largest cluster, this stays below WAL_STREAMS_MAX. */
+/* Together with the groups of the largest cluster, this stays below WAL_STREAMS_MAX. */
 #define LOG_TAILS_MAX 4000
 
 struct log_tail {
     group_id group;
-    struct group_state state; /* Its promise is the last entry. */
-    uint64_t offset_ms;       /* Of shard time; 0 after a restart. */
+    struct group_state state; /* Its promised term and index are those of the last entry. */
+    uint64_t offset_ms;       /* Offset of shard time; 0 after a restart. */
 };
 
 struct log_tails {
-    struct log_tail *items; /* Owned; ascending. */
+    struct log_tail *items; /* Owned; sorted by group. */
     size_t count;
 };
 
@@ -31,7 +32,7 @@ static inline bool group_state_has_tail(const struct group_state *state)
     return state->is_retired && state->members.voter_count > 0;
 }
 
-/* Whether a replica of the group is to leave a tail. */
+/* Whether a replica of the group should leave a tail when it is removed. */
 bool log_tails_want(const struct groups *groups, group_id group);
 size_t log_tails_count(const struct groups *groups);
 void log_tails_add(struct groups *groups, const struct log_tail *tail);

@@ -11,9 +11,10 @@
 #include "node/raft/snapshot/status.h"
 #include "store/wal/history.h"
 
-/* A catch-up that is interrupted keeps its log for so long. */
+/* The log for an interrupted catch-up is kept for this long. */
 #define INTERRUPTION_MAX_MS ((uint64_t)10 * 60 * 1000)
-/* So many segments stay free above the reserve, for what is written until the next check. */
+/* Space for this many segments stays free above the reserve, for what is written until the next
+ * check. */
 #define MARGIN_SEGMENTS 2
 /* Bytes a millisecond by which the retained log shrinks while the disk has room. Deleting a
  * gigabyte at once holds up the log's syncs for longer than an election timeout, on all replicas
@@ -42,7 +43,8 @@ static uint64_t size_after(const struct replica *replica, raft_index index)
     return wal_history_size_after(replica->ctx->wal, replica->group, index);
 }
 
-/* The retained bytes that the group's refills need. Gives up those that need more than `room`. */
+/* Returns the retained bytes that the group's catching-up replicas need. Abandons snapshots that
+ * need more than `room`. */
 static uint64_t size_for_refills(struct replica *replica, uint64_t room)
 {
     const struct raft *raft = &replica->raft;

@@ -1,12 +1,11 @@
-/* How much of the log a node retains on disk for replicas that lag (decision 0113).
+/* Decides how much of the log a node retains on disk for replicas that lag (decision 0113).
  *
  * Entries that every member has are not retained, so a healthy cluster pays nothing. Followers
- * retain the same entries as their leader, because any of them may lead when the member returns.
- *
- * For a member that is away, the limit is the size of the data, past which a snapshot is cheaper.
- * For one that is being refilled, it is only the free space: dropping its log would waste all that
- * was sent. The log never takes the disk's reserve, so a stalled refill cannot stop writes.
- * Archives (archive_holds.h) may take half of the free space.
+ * retain the same entries as their leader, because any of them may lead when the lagging member
+ * returns. For a member that is down, the limit is the size of the data, past which a snapshot is
+ * cheaper. For a member that is catching up, the limit is only the free space: dropping its log
+ * would waste all that was sent. The log never takes the disk's reserve, so a stalled catch-up
+ * cannot stop writes. Archives (archive_holds.h) may take half of the free space.
  */
 #ifndef Q_NODE_RAFT_LOG_RETENTION_H
 #define Q_NODE_RAFT_LOG_RETENTION_H

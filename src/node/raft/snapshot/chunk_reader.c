@@ -4,12 +4,12 @@
 #include "node/context/context.h"
 #include "node/raft/snapshot/message.h"
 
-/* Bytes of rows. LZ4 looks no further back than this. */
+/* Bytes of rows in a chunk. LZ4 looks no further back than this. */
 #define CHUNK_SIZE        ((size_t)64 * 1024)
 #define LEGACY_CHUNK_SIZE ((size_t)256 * 1024)
-/* Of group 0, whose window is small. */
+/* Chunk size for group 0, whose send window is small. */
 #define MAP_CHUNK_SIZE ((size_t)16 * 1024)
-/* An iterator keeps files from being deleted, so a new one is taken after so many bytes. */
+/* An iterator keeps files from being deleted, so a new one is taken after this many bytes. */
 #define ITERATED_SIZE_MAX ((uint64_t)8 * 1024 * 1024)
 
 /* Moves a new iterator to the next chunk's first row. False if there is none. */

@@ -1,5 +1,5 @@
-/* Encodes the rows of a group as chunks (docs/formats/snapshots.md), for snapshots and for backups
- * of rows. It runs in the slices of a pinned bulk scan. */
+/* Encodes the rows of a group as chunks (docs/formats/snapshots.md), for snapshots and backups. It
+ * runs in a worker thread, on a pinned engine snapshot (node/background/bulk_scan.h). */
 #ifndef Q_NODE_RAFT_SNAPSHOT_CHUNK_READER_H
 #define Q_NODE_RAFT_SNAPSHOT_CHUNK_READER_H
 
@@ -15,7 +15,7 @@ struct chunk_reader {
     bool compresses;
     struct buf next_key;              /* Owned: where the next chunk begins; empty at the end. */
     struct engine_iterator *iterator; /* Owned: at that key, or NULL. */
-    uint64_t iterated_size;           /* Bytes of rows from that iterator. */
+    uint64_t iterated_size;           /* Bytes of rows read with that iterator. */
     uint64_t key_count;               /* Rows of the KEY space before `next_key`. */
 };
 
@@ -32,7 +32,7 @@ void chunk_reader_seek(struct chunk_reader *reader, struct bytes key, uint64_t k
 bool chunk_reader_is_at_end(const struct chunk_reader *reader);
 /* Replaces `chunk` with the next one. Returns the engine's errors. */
 int chunk_reader_next(struct chunk_reader *reader, struct buf *chunk, uint32_t *out_rows_size);
-/* Lets the engine delete the files that it has replaced meanwhile. */
+/* Releases the iterator, so that the engine can delete files that compactions have replaced. */
 void chunk_reader_pause(struct chunk_reader *reader);
 
 #endif

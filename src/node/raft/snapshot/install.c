@@ -1,8 +1,9 @@
-/* The replica's side of installing a snapshot, whichever way its rows reach the engine.
+/* Completes the installation of a snapshot in a replica, for both the current and the legacy
+ * transfer format.
  *
- * The replica stands still from the last chunk on. Its log is reset and Raft is told only when the
- * engine shows the snapshot's index as persistent. Until then the staged files remain, so that a
- * start can repeat the installation.
+ * The replica stops applying when the last chunk arrives. Its log is reset, and Raft is told, only
+ * when the engine shows the snapshot's index as persistent. Until then the staged files remain, so
+ * that startup can repeat the installation.
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -14,14 +15,14 @@
 
 #define PERSIST_POLL_MS 10
 
-/* The log on disk follows raft's, which begins behind the snapshot. */
+/* Resets the log on disk to match Raft's log, which begins after the snapshot. */
 static void reset_log(struct replica *replica, raft_index index)
 {
     struct node_context *ctx = replica->ctx;
     replica_sync_payloads(replica);
     (void)wal_append_reset(ctx->wal, replica->group);
     (void)replica_save_state(replica, replica->raft.hard);
-    /* What the log still holds behind the snapshot was voided with the rest: once more. */
+    /* The reset also voided the entries after the snapshot, so log them again. */
     replica_log_entries(replica, index + 1, replica->raft.log.last_index);
     wal_release(ctx->wal, replica->group, index);
 }
@@ -41,7 +42,7 @@ static void install_end(struct groups *groups)
     }
     Q_MARK(SNAPSHOT_INSTALLED);
     replica->machine.purge_max = groups->ctx->options.purge_max;
-    /* A sender of an older version tells no members: they cannot have changed. */
+    /* A snapshot from an older version has no members; they cannot have changed then. */
     machine_set_members(&replica->machine, &replica->raft.base);
     if (installation->keeps_log) {
         Q_MARK(FENCE_KEEPS_LOG);
@@ -71,7 +72,7 @@ static void install_end(struct groups *groups)
     groups->events.snapshot_installed(groups->events.owner, replica, index);
 }
 
-/* Sees to it that the engine flushes; *out_done when it has. */
+/* Requests an engine flush, and sets *out_done once the snapshot is persistent. */
 static int persist_step(struct node_context *ctx, struct installation *installation, bool *out_done)
 {
     if (!installation->is_flushing) {
@@ -83,7 +84,7 @@ static int persist_step(struct node_context *ctx, struct installation *installat
     }
     uint64_t persisted = 0;
     const int err = machine_persisted(&installation->replica->machine, &persisted);
-    /* Nothing is applied that the log on disk lacks. */
+    /* The state must never be ahead of the log on disk. */
     const struct raft *raft = &installation->replica->raft;
     const bool log_is_there = !installation->keeps_log || raft->stable_index >= installation->index;
     *out_done = err == Q_OK && log_is_there && persisted == installation->index;
@@ -94,16 +95,16 @@ enum snapshot_need snapshot_need_of(const struct replica *replica, raft_term ter
 {
     const struct raft *raft = &replica->raft;
     if (!replica->state_durable || raft->durable_term < term) {
-        /* A state without any term in the log looks like a lost log, and no start would accept it.
-         * And with an earlier term than the stream's it would look as if the entries had been lost
-         * that this replica has acknowledged in it and the snapshot takes away (cluster/resume). */
+        /* The stream's term must be durable first. State without any term in the log would look
+         * like a lost log at startup. With an earlier term, the rollback check would take the
+         * acknowledged entries that the snapshot removes for lost. */
         return SNAPSHOT_NEED_LATER;
     }
     if (!replica->fence.is_up) {
         return index <= raft->commit_index ? SNAPSHOT_NEED_NONE : SNAPSHOT_NEED_NOW;
     }
-    /* Of the state of a fenced replica nothing counts; but only a later one tells after a crash
-     * that it has been replaced, and only if the fence is known then. */
+    /* A quarantined replica takes only a snapshot past the quarantine's index, since only that
+     * shows after a crash that the state was replaced. The quarantine must be durable first. */
     if (index <= replica->fence.at) {
         return SNAPSHOT_NEED_NONE;
     }
@@ -185,18 +186,19 @@ int snapshot_prepare_redo(struct node_context *ctx,
     machine_deinit(&machine);
     if (!*out_is_newer) {
         Q_MARK(SNAPSHOT_STAGED_IS_OLD);
-        /* The staged files go next, and an earlier start may have failed to flush. */
+        /* The staged files are deleted next, and an earlier start may have failed to flush. */
         return ctx->engine->ops->flush(ctx->engine, true);
     }
     Q_MARK(SNAPSHOT_INSTALLED_AGAIN);
     log_event(LOG_INFO, "snapshot_recovering", "group=%u index=%llu", group,
               (unsigned long long)index);
-    /* After a kill the names may be in the page cache only. A power failure would then take the
-     * staged snapshot away, after the old state has been deleted. */
+    /* After a kill the directory entries may be in the page cache only. A power failure would then
+     * lose the staged snapshot, after the old state has been deleted. */
     return snapshot_sync_names(ctx);
 }
 
-/* An installation deletes the applied index with the first row, and writes it with the last. */
+/* An installation deletes the applied index first and writes it last, so a nonzero index means that
+ * the state is whole. */
 bool snapshot_may_abandon(struct node_context *ctx, group_id group)
 {
     struct machine machine;

@@ -19,16 +19,16 @@ enum snapshot_data_kind {
 struct snapshot_data {
     enum snapshot_data_kind kind;
     group_id group;
-    uint64_t id;          /* Of the stream; it rises within an incarnation of the sender. */
-    uint32_t round;       /* How often the sender has gone back. */
+    uint64_t id;          /* Stream id; it rises within an incarnation of the sender. */
+    uint32_t round;       /* How often the sender has rewound to retransmit. */
     uint32_t sequence;    /* The number of chunks that precede this message. */
-    uint32_t acked;       /* How many of them the receiver has acknowledged. */
-    raft_term term;       /* In which the sender led when it took the snapshot. */
+    uint32_t acked;       /* How many of those chunks the receiver has acknowledged. */
+    raft_term term;       /* The term in which the sender took the snapshot as leader. */
     raft_index index;     /* The last entry in the snapshot. */
     raft_term index_term; /* That entry's term. */
     raft_index log_start; /* The sender can replicate the entries after this one. */
     uint64_t total;       /* Estimated bytes of `packed` in all chunks. */
-    uint32_t rows_size;   /* Of `packed` once it is decompressed. */
+    uint32_t rows_size;   /* Size of `packed` once it is decompressed. */
     uint64_t checksum;    /* Chained over `packed` of this and all earlier chunks. */
     struct bytes packed;  /* Borrowed: whole rows as one LZ4 block. Empty unless it is a chunk. */
 };
@@ -38,7 +38,7 @@ enum snapshot_reply_kind {
     SNAPSHOT_REPLY_GAP = 1,       /* Chunks before the message were lost. */
     SNAPSHOT_REPLY_RESTARTED = 2, /* Acknowledged chunks were lost in a restart. */
     SNAPSHOT_REPLY_INSTALLED = 3, /* The receiver needs only the entries after `index`. */
-    SNAPSHOT_REPLY_BUSY = 4,      /* Another stream has its turn. */
+    SNAPSHOT_REPLY_BUSY = 4,      /* The receiver is busy with another stream. */
     SNAPSHOT_REPLY_REFUSED = 5    /* Without a `failure`: the stream is outdated or unknown. */
 };
 
@@ -47,30 +47,32 @@ struct snapshot_reply {
     enum snapshot_reply_kind kind;
     group_id group;
     uint64_t id;
-    uint32_t round;   /* Of the message that is answered. */
+    uint32_t round;   /* The `round` of the message that is answered. */
     uint32_t next;    /* The first chunk that the receiver lacks. */
-    uint32_t durable; /* The first that it would lack after a restart. */
-    uint32_t room;    /* Bytes that it can buffer from `next` on. */
+    uint32_t durable; /* The first chunk that it would lack after a restart. */
+    uint32_t room;    /* Bytes that the receiver can buffer from `next` on. */
     raft_index index;
     enum snapshot_failure failure;
 };
 
-/* Writers append. Readers take all of `r`, and return false if it is malformed. */
+/* The _append functions encode a message. The _read functions consume all of `r`, and return false
+ * if it is malformed. */
 void snapshot_data_append(struct buf *out, const struct snapshot_data *data);
 bool snapshot_data_read(struct reader *r, struct snapshot_data *out_data);
 void snapshot_reply_append(struct buf *out, const struct snapshot_reply *reply);
 bool snapshot_reply_read(struct reader *r, struct snapshot_reply *out_reply);
-/* PEER_SNAPSHOT_NOTICE, to the group's other replicas, without rate, attempts and failure.
- * SNAPSHOT_PHASE_WAITING says that the transfer has ended. */
+/* PEER_SNAPSHOT_NOTICE tells the group's other replicas of a transfer, omitting its rate, attempts
+ * and failure. SNAPSHOT_PHASE_WAITING says that the transfer has ended. */
 void snapshot_notice_append(struct buf *out, const struct snapshot_transfer *transfer);
 bool snapshot_notice_read(struct reader *r, struct snapshot_transfer *out_transfer);
 
 /* Replaces the contents of `out` with the compressed rows. */
 void snapshot_pack(struct bytes rows, struct buf *out);
-/* The reverse. False unless the result has exactly `rows_size` bytes. */
+/* Decompresses `packed` into `out`. Returns false unless the result has exactly `rows_size`
+ * bytes. */
 bool snapshot_unpack(struct bytes packed, uint32_t rows_size, struct buf *out);
-/* Takes one row, and puts the group before its key. False if it is cut off, or if the key is not
- * one of a group. */
+/* Reads one row, and prefixes its key with the group. Returns false if the row is truncated, or its
+ * key is not a valid storage key. */
 bool snapshot_row_read(struct reader *r,
                        group_id group,
                        struct storage_key *out_key,

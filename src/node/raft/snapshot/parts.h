@@ -1,7 +1,6 @@
-/* The list of a snapshot's staged parts, with a hash of each part's file. It tells whether a part
- * has changed on disk, and where the stream must resume to replace it.
- * docs/formats/snapshots.md has the encoding.
- */
+/* Lists the parts of a snapshot that the receiver has staged on disk, with a hash of each part's
+ * file. The list tells whether a part has changed on disk, and where the stream must resume to
+ * replace it. docs/formats/snapshots.md has the encoding. */
 #ifndef Q_NODE_RAFT_SNAPSHOT_PARTS_H
 #define Q_NODE_RAFT_SNAPSHOT_PARTS_H
 
@@ -18,10 +17,10 @@ struct snapshot_progress {
     uint64_t id;
     raft_index index;
     raft_term index_term;
-    uint32_t sequence; /* Of the next chunk. */
+    uint32_t sequence; /* Number of the next chunk. */
     uint32_t part_count;
     uint64_t size;     /* Compressed bytes of the chunks so far. */
-    uint64_t checksum; /* Of those chunks. */
+    uint64_t checksum; /* Checksum of those chunks. */
     uint64_t spent_ms; /* How long they took to arrive, without pauses. */
 };
 
@@ -54,8 +53,8 @@ void snapshot_parts_append(struct buf *out, const struct snapshot_parts *parts);
 /* False if the list is malformed or empty. Otherwise the caller must clear `out_parts`. */
 bool snapshot_parts_read(struct bytes in, struct snapshot_parts *out_parts);
 
-/* The following read a whole file, so they are not for the event loop. They return Q_EIO, or
- * Q_ECORRUPT if the file is missing. */
+/* The next two functions read a whole file, so they must not run in the event loop. They return
+ * Q_OK, Q_EIO, or Q_ECORRUPT if the file is missing. */
 int snapshot_part_hash(const struct files *files, uint32_t number, uint64_t *out_hash);
 /* Also Q_ECORRUPT if the file has changed since the part was added. */
 int snapshot_part_verify(const struct files *files,

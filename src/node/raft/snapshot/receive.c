@@ -1,7 +1,6 @@
-/* The receiver of a snapshot: chooses the one stream that it takes at a time, and acknowledges its
+/* Receives snapshots: chooses the one stream that the node accepts at a time, and acknowledges its
  * chunks. A snapshot is committed state, so a stream that a leader has begun stays valid in later
- * terms. staging.h stores the chunks.
- */
+ * terms. staging.h stores the chunks. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
@@ -16,15 +15,17 @@
 
 #include <stdio.h>
 
-/* Chunks that wait for the disk. This also bounds the bytes in flight. */
+/* Bounds of the buffer for chunks that wait for the disk. It also limits the bytes in flight. */
 #define BUFFER_SIZE_MIN ((size_t)2 * 1024 * 1024)
 #define BUFFER_SIZE_MAX ((size_t)32 * 1024 * 1024)
 /* A stalled stream keeps other senders waiting for as long as its chunks took, up to this limit. */
 #define PATIENCE_SPENT_MS_MAX 60000
-/* Added to that: time for a link to reconnect or, if the sender is heard, for a large chunk. */
+/* That wait is extended by the time for a link to reconnect or, if the sender is heard, for a large
+ * chunk to arrive. */
 #define PATIENCE_SILENT_MS 1500
 #define PATIENCE_HEARD_MS  15000
-/* Offers that are further apart than this suggest that this node was cut off from everybody. */
+/* Competing offers that are further apart than this suggest that this node was cut off from all
+ * peers. */
 #define CONTEST_GAP_MS 3000
 /* A longer wait for a chunk is a pause, and does not count as time spent. */
 #define PAUSE_MS 1000
@@ -78,7 +79,7 @@ static void answer_other_stream(struct groups *groups,
     send_reply(groups, to, &reply);
 }
 
-/* Tells the sender of the current stream the position. */
+/* Tells the sender of the current stream the receiver's position. */
 static void acknowledge_position(struct groups *groups, struct snapshot_reply reply)
 {
     struct incoming_snapshot *incoming = &groups->snapshots->incoming;
@@ -123,7 +124,8 @@ enum snapshot_failure snapshot_note_refusal(struct groups *groups,
     return failure;
 }
 
-/* The old state is still untouched, so a replica that stood still for the last chunk goes on. */
+/* Undoes the arrival of the last chunk. The old state is still untouched, so the replica resumes
+ * with it. */
 static void reopen_stream(struct groups *groups)
 {
     if (groups->snapshots->incoming.is_complete) {
@@ -230,8 +232,8 @@ static void continue_stream(struct replica *replica, const struct snapshot_data 
 
 /* ---- other streams ---- */
 
-/* Counts another sender's offer against the current stream. True once that has stalled for longer
- * than starting over would take. */
+/* Counts another sender's offer against the current stream. Returns true once the current stream
+ * has stalled for longer than starting over would take. */
 static bool has_lost_contest(struct groups *groups)
 {
     struct incoming_snapshot *incoming = &groups->snapshots->incoming;
@@ -270,7 +272,7 @@ static void defer_offer(struct groups *groups, node_id from, const struct snapsh
     if (transfer.index == 0) {
         return;
     }
-    /* A sender that has given the current stream up answers this with a cancellation. */
+    /* If the sender has given up the current stream, it answers this with a cancellation. */
     acknowledge_position(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_CONTINUE});
     if (transfer.group == offer->group) {
         transfer_notify(groups, from, &transfer);
@@ -337,7 +339,7 @@ static void consider_stream(struct replica *replica, node_id from, const struct 
     }
 }
 
-/* ---- what others call ---- */
+/* ---- public functions ---- */
 
 void snapshot_receive_data(struct groups *groups, node_id from, struct reader *r)
 {
@@ -378,7 +380,7 @@ void snapshot_receive_tick(struct groups *groups)
         return;
     }
     if (staging_poll(snapshots->staging, &snapshots->incoming.at)) {
-        reopen_stream(groups); /* The reply to the sender's next message makes it go back. */
+        reopen_stream(groups); /* The reply to the sender's next message makes it rewind. */
     }
     const struct staging_status status = staging_status(snapshots->staging);
     if (snapshots->incoming.at.index == 0) {

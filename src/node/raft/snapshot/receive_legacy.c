@@ -1,14 +1,14 @@
 /* Receives the uncompressed snapshots of clusters before version 4, and stages them in the file
- * that releases up to 0.3.0 can install after a rollback. Later clusters send group 0 this way
+ * that releases up to 0.3.0 can install after a downgrade. Later clusters send group 0 this way
  * while receive.c is busy with a shard.
  *
  *   chunks -> snapshots/incoming --(complete, synced, read back)--> rename snapshots/install
  *   install: delete the group's range, write its records in batches, META (applied index) last;
- *   flush; only when the engine shows the index as persisted: reset the log, tell raft, remove
- * file.
+ *   flush; once the engine shows the index as persisted: reset the log, tell Raft, remove the file
  *
- * At start a file `snapshots/install` newer than the engine's applied index is installed again from
- * its beginning, once all of it proved right: docs/formats/storage.md has its form.
+ * At startup, a file `snapshots/install` that is newer than the engine's applied index is verified,
+ * and then installed again from its beginning. The file holds each chunk as a *piece*;
+ * docs/formats/storage.md has the format.
  */
 #include "base/check.h"
 #include "base/hash.h"
@@ -27,7 +27,8 @@
 #define FILE_HEADER    40 /* Magic, index, term, group, checksum of these. */
 #define PIECE_HEADER   16 /* Size, is_last, checksum. */
 #define BYTES_PER_TURN ((size_t)4 * 1024 * 1024)
-/* Nothing for so long, ten times what a sender takes to repeat itself: the stream is no more. */
+/* A stream that is silent for this long, ten times the sender's retransmission interval, counts as
+ * abandoned. */
 #define PATIENCE_MS 3000
 
 enum receive_phase {
@@ -40,7 +41,7 @@ enum receive_phase {
 };
 
 struct legacy_receiver {
-    struct replica *replica; /* Borrowed: whose state it becomes; at a start NULL. */
+    struct replica *replica; /* Borrowed: the replica that gets the state; NULL at startup. */
     group_id group;
     enum receive_phase phase;
     node_id from;
@@ -49,10 +50,10 @@ struct legacy_receiver {
     raft_index index;
     raft_term index_term;
     uint32_t next_sequence;
-    uint64_t checksum;      /* Of the chunks so far, as the leader counts. */
-    uint64_t file_checksum; /* Of the pieces written, or read, so far. */
+    uint64_t checksum;      /* Checksum of the chunks so far, as the sender computes it. */
+    uint64_t file_checksum; /* Checksum of the pieces written, or read, so far. */
     struct file *file;      /* Owned. */
-    uint64_t file_size;     /* Once it is read. */
+    uint64_t file_size;     /* Set once the file is complete. */
     uint64_t offset;        /* Written so far; in INSTALL: read so far. */
     struct buf rest;        /* Owned: records read, not yet parsed. */
     struct buf meta;        /* Owned: the META record's value, written last. */
@@ -101,7 +102,7 @@ static void discard_staged(struct groups *groups)
 {
     legacy_receive_stop(groups);
     (void)groups->ctx->files->remove(groups->ctx->files->context,
-                                     PATH_INCOMING); /* Or at a start. */
+                                     PATH_INCOMING); /* Startup retries. */
 }
 
 void legacy_receive_leave(const struct replica *replica)
@@ -148,8 +149,7 @@ static void abort_stream(
 {
     const struct snapshot_transfer attempt = {
         .group = replica->group, .from = from, .to = replica->ctx->self, .index = index};
-    (void)snapshot_note_refusal(replica->groups, &attempt,
-                                err); /* The reply has no field for it. */
+    (void)snapshot_note_refusal(replica->groups, &attempt, err); /* The ack cannot carry it. */
     send_ack(replica, from, id, 0, SNAPSHOT_REFUSED);
     discard_staged(replica->groups);
 }
@@ -162,7 +162,7 @@ struct install_batch {
     size_t bytes;
 };
 
-/* Takes the records of a piece, which has only whole ones. */
+/* Adds the records of a piece to the batch. A piece holds only whole records. */
 static int parse_records(struct legacy_receiver *receiver, struct install_batch *batch)
 {
     struct storage_key meta;
@@ -194,8 +194,8 @@ static int write_batch(struct node_context *ctx, struct install_batch *batch)
     return err;
 }
 
-/* Fewer bytes than `size` mean that the file ends there: what cannot be read is told from what is
- * not there, for the first may pass. */
+/* Reads fewer than `size` bytes only at the end of the file. Any other short read is Q_EIO, which
+ * may be transient, and must not be mistaken for a truncated file. */
 static int read_file(struct node_context *ctx,
                      struct legacy_receiver *receiver,
                      uint64_t offset,
@@ -209,7 +209,7 @@ static int read_file(struct node_context *ctx,
     return err == Q_OK && is_short ? Q_EIO : err;
 }
 
-/* Reads the next piece of the file into `rest`; *out_last when it is the last one. */
+/* Reads the next piece of the file into `rest`, and sets *out_last if it is the last one. */
 static int read_piece(struct node_context *ctx, struct legacy_receiver *receiver, bool *out_last)
 {
     uint8_t header[PIECE_HEADER];
@@ -225,7 +225,7 @@ static int read_piece(struct node_context *ctx, struct legacy_receiver *receiver
     if (r.failed || size > FRAME_SIZE_MAX || is_last > 1) {
         return Q_ECORRUPT;
     }
-    const size_t before = buf_size(&receiver->rest); /* Of a record that goes on in this piece. */
+    const size_t before = buf_size(&receiver->rest); /* Bytes not yet parsed. */
     err = read_file(ctx, receiver, receiver->offset + sizeof header,
                     buf_reserve(&receiver->rest, size), size, &got);
     if (err != Q_OK) {
@@ -242,7 +242,7 @@ static int read_piece(struct node_context *ctx, struct legacy_receiver *receiver
     return Q_OK;
 }
 
-/* Reads and writes about `limit` bytes; *out_done when that was the end of the file. */
+/* Installs about `limit` bytes, and sets *out_done at the end of the file. */
 static int install_some(struct node_context *ctx,
                         struct legacy_receiver *receiver,
                         size_t limit,
@@ -264,7 +264,7 @@ static int install_some(struct node_context *ctx,
     return err;
 }
 
-/* The record that makes the new state valid, and the request to persist it all. */
+/* Writes the META record, which makes the new state valid. */
 static int write_meta(struct node_context *ctx, struct legacy_receiver *receiver)
 {
     if (buf_size(&receiver->meta) == 0) {
@@ -280,7 +280,7 @@ static int write_meta(struct node_context *ctx, struct legacy_receiver *receiver
     return ctx->engine->ops->write(ctx->engine, &operation, 1);
 }
 
-/* The header, without its checksum. */
+/* Writes the file's header, without its checksum. */
 static void write_header(struct writer *w, const struct legacy_receiver *receiver)
 {
     write_u64(w, FILE_MAGIC);
@@ -289,7 +289,7 @@ static void write_header(struct writer *w, const struct legacy_receiver *receive
     write_u64(w, receiver->group);
 }
 
-/* To the first piece, whose checksum continues that of the header. */
+/* Moves to the first piece, whose checksum continues that of the header. */
 static void rewind_file(struct legacy_receiver *receiver)
 {
     uint8_t header[FILE_HEADER];
@@ -326,7 +326,7 @@ static size_t slice_size(const struct node_context *ctx)
     return rate > 0 ? min_u64(rate / 1000 + 1, BYTES_PER_TURN) : BYTES_PER_TURN;
 }
 
-/* Checks about `limit` more bytes of pieces; *out_done when that was the end of the file. */
+/* Verifies about `limit` more bytes of pieces, and sets *out_done at the end of the file. */
 static int verify_some(struct node_context *ctx,
                        struct legacy_receiver *receiver,
                        uint64_t limit,
@@ -380,8 +380,8 @@ static int install_step(struct node_context *ctx, struct legacy_receiver *receiv
         receiver->phase = RECEIVE_PERSIST;
         return write_meta(ctx, receiver);
     }
-    /* As little as one piece a turn, so that other groups are served in between; but every turn:
-     * the leader has to keep its log until this is done. */
+    /* Install little in each turn, so that other groups are served in between. But do not skip a
+     * turn: the leader has to keep its log until this is done. */
     bool done = false;
     const int err = install_some(ctx, receiver, slice_size(ctx), &done);
     if (err == Q_OK && done) {
@@ -405,7 +405,8 @@ void legacy_receive_tick(struct groups *groups)
         send_ack(receiver->replica, receiver->from, receiver->id, receiver->next_sequence,
                  SNAPSHOT_INSTALLED);
         legacy_receive_stop(groups);
-        /* Not synced: a file that comes back after a crash is seen to be older than the state. */
+        /* The removal is not synced: if a crash brings the file back, startup sees that it is not
+         * newer than the state. */
         (void)groups->ctx->files->remove(groups->ctx->files->context, PATH_INSTALL);
     }
     if (err != Q_OK) {
@@ -498,7 +499,7 @@ static int write_piece(struct node_context *ctx,
 static int receive_data(struct groups *groups, const struct snapshot_chunk *chunk)
 {
     struct legacy_receiver *receiver = groups->snapshots->legacy;
-    /* What is staged is stored once more when it is installed. */
+    /* Staged bytes are stored a second time when they are installed. */
     if (receiver->group != CLUSTER_GROUP_ROOT &&
         !disk_space_fits(groups, receiver->offset + 2 * chunk->data.size)) {
         return Q_ENOSPC;
@@ -516,7 +517,7 @@ static int receive_data(struct groups *groups, const struct snapshot_chunk *chun
     return chunk->last ? receive_complete(groups) : Q_OK;
 }
 
-/* Does the stream under way come from this process of that node? */
+/* Whether the current stream comes from the current incarnation of node `from`. */
 static bool is_same_sender(struct groups *groups, node_id from)
 {
     const struct legacy_receiver *receiver = groups->snapshots->legacy;
@@ -524,9 +525,9 @@ static bool is_same_sender(struct groups *groups, node_id from)
            receiver->from_incarnation == links_peer(groups->links, from)->incarnation;
 }
 
-/* One stream comes in at a time. Another group's goes on until it is installed, or nothing has come
- * of it for so long that it must have been given up; a sender has one stream at a time to a node,
- * so that another one of its own says so as well. */
+/* Only one stream is received at a time. Another group's stream continues until it is installed, or
+ * has been silent for so long that it must have been given up. A sender has one stream at a time to
+ * a node, so a new stream from the same sender also ends the old one. */
 static bool must_wait(const struct replica *replica, node_id from)
 {
     struct groups *groups = replica->groups;
@@ -597,7 +598,7 @@ void snapshot_receive_chunk(struct replica *replica,
     abort_stream(replica, from, chunk->id, chunk->index, err);
 }
 
-/* ---- start ---- */
+/* ---- startup ---- */
 
 /* Replaces the state by the staged one, unless that is older or damaged. */
 static int install_all(struct node_context *ctx, struct legacy_receiver *receiver)
@@ -631,7 +632,7 @@ int legacy_recover(struct node_context *ctx)
     struct legacy_receiver *receiver = heap_alloc(sizeof *receiver);
     int err = files->make_directory(files->context, DIRECTORY);
     if (err == Q_OK) {
-        (void)files->remove(files->context, PATH_INCOMING); /* Never complete. */
+        (void)files->remove(files->context, PATH_INCOMING); /* Never resumed. */
         err = files->open(files->context, PATH_INSTALL, false, &receiver->file);
         if (err == Q_ENOTFOUND) {
             receiver_free(ctx, receiver);

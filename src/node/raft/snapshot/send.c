@@ -1,11 +1,11 @@
-/* The sender of snapshots: which streams run, when they end, and when they are tried again.
+/* Sends snapshots: decides which streams run, when they end, and when they are tried again.
  *
  * There is one stream at a time to each node, so that a slow receiver delays no other, and a few in
- * all. Only a leader begins a stream, but an accepted one continues when it no longer leads.
- * stream.h delivers the chunks.
+ * all. Only a leader begins a stream, but an accepted stream continues after its sender has lost
+ * the leadership. stream.h delivers the chunks.
  *
- * Group 0 does not wait for its turn, which can take hours. It is then sent uncompressed, because
- * the receiver stages that format separately.
+ * Group 0 does not wait for its turn, which can take hours. It is then sent in the uncompressed
+ * legacy format, because the receiver stages that format separately.
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -19,33 +19,37 @@
 #include "node/raft/snapshot/snapshot_private.h"
 #include "node/raft/snapshot/stream.h"
 
-/* Each reads the disk and fills a link. Stalled ones do not count. */
+/* Limit on concurrent streams, each of which reads the disk and fills a link. Stalled streams do
+ * not count. */
 #define STREAMS_MAX 4
 /* A stream without progress for this long is stalled. It ends if nothing of it has arrived. */
 #define STALLED_MS 10000
-/* So long another follower goes first after that: each one asks ten times meanwhile, at least. */
+/* After a stream has failed by silence, other followers go first for this long. Each of them asks
+ * at least ten times meanwhile. */
 #define OTHERS_FIRST_MS 2000
-/* One that receives another group's snapshot is not asked again for so long. */
+/* A node that is receiving another group's snapshot is not asked again for this long. */
 #define BUSY_MS 500
-/* A leader that wants a snapshot for a follower asks with each heartbeat. */
+/* A leader that wants a snapshot for a follower asks with each heartbeat. It loses its place in the
+ * queue after this many heartbeats without asking. */
 #define PATIENCE_HEARTBEATS 10
 #define NOTICE_MS           1000
 
-/* The wait after a failure doubles so many times. */
+/* The wait after a failure starts at RETRY_MS_MIN, and doubles up to RETRY_DOUBLINGS times. */
 #define RETRY_MS_MIN    500
 #define RETRY_DOUBLINGS 4
 /* A further wait keeps the traffic of failed attempts below this many bytes a millisecond. */
 #define WASTE_RATE   2048
 #define WASTE_MS_MAX ((uint64_t)10 * 60 * 1000)
-/* A measured size is used until the estimate has changed by this part. */
+/* A measured size is used until the engine's estimate has changed by 1/REMEASURE_PART. */
 #define REMEASURE_PART 8
-/* Every so many refusals, any fall of the estimate is enough: it may be all that was missing. */
+/* Once in this many refusals, any fall of the estimate causes a new measurement, since a small fall
+ * may be enough. */
 #define REMEASURE_REFUSALS 8
 
 struct snapshot_sender {
     struct list link; /* In groups->streams. */
     struct snapshot_stream stream;
-    raft_term asked_in_term; /* In which Raft asked for it last; 0 = it is for a rebuild. */
+    raft_term asked_in_term; /* The term in which Raft last asked for it; 0 = for a rebuild. */
     uint64_t heard_at_ms;
     uint64_t notice_at_ms; /* When the other replicas are told next; 0 = they never were. */
 };
@@ -88,9 +92,9 @@ static bool is_free(const struct groups *groups, node_id to)
     return count < STREAMS_MAX && sender_to(groups, to) == NULL;
 }
 
-/* Of the replicas that want a stream to that node, or, with NODE_NONE, to any that may have one
- * now. NULL = none. They wait in the order in which they asked first; one that asks no more has
- * lost its place. */
+/* Returns the first replica that wants a stream to node `to` or, with NODE_NONE, to any node that
+ * can take one now; NULL = none. Replicas wait in the order in which they first asked; one that has
+ * stopped asking loses its place. */
 static struct replica *first_waiting(struct groups *groups, node_id to)
 {
     const uint64_t patience_ms = (uint64_t)groups->ctx->options.heartbeat_ms * PATIENCE_HEARTBEATS;
@@ -108,8 +112,8 @@ static struct replica *first_waiting(struct groups *groups, node_id to)
     return NULL;
 }
 
-/* A stream is free: whose turn it is is made to ask again, at once instead of at its next
- * heartbeat. With hundreds of groups to be sent that is most of the time it takes. */
+/* After a stream has ended, makes the next waiting replica ask again at once instead of at its next
+ * heartbeat. With hundreds of groups to send, those waits would take most of the time. */
 static void call_next(struct groups *groups)
 {
     struct replica *first = first_waiting(groups, NODE_NONE);
@@ -127,7 +131,8 @@ static void call_next(struct groups *groups)
 static bool is_its_turn(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
-    /* A node that takes nothing (its disk hangs) must not keep a stream from the others. */
+    /* A node that accepts nothing (its disk hangs) must not occupy a stream that others could
+     * use. */
     if (groups->ctx->now_ms < links_peer(groups->links, to)->raft->stream_after_ms) {
         return false;
     }
@@ -143,7 +148,7 @@ static bool is_its_turn(struct replica *replica, node_id to)
     return is_way_free && is_first;
 }
 
-/* State that is wrong or being replaced here is not sent. */
+/* Whether a stream may begin. State that is quarantined or being replaced here is not sent. */
 static bool may_begin(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
@@ -155,7 +160,8 @@ static bool may_begin(struct replica *replica, node_id to)
 
 /* ---- ending ---- */
 
-/* Any other replica may lead when the snapshot is installed, so all keep the log after it. */
+/* Tells the other replicas of the transfer. Any of them may lead when the snapshot is installed, so
+ * all keep the log after it. */
 static void notify_replicas(struct snapshot_sender *sender,
                             const struct snapshot_transfer *transfer)
 {
@@ -214,7 +220,7 @@ static void complete_stream(struct snapshot_sender *sender, raft_index index)
     finish_stream(sender, index);
 }
 
-/* Ends a stream that is not wanted now. That is no failure, and delays no further attempt. */
+/* Ends a stream that is not wanted now. That is not a failure, and delays no further attempt. */
 static void withdraw_stream(struct snapshot_sender *sender)
 {
     struct groups *groups = sender->stream.replica->groups;
@@ -254,8 +260,9 @@ static void fail_stream(struct snapshot_sender *sender, enum snapshot_failure fa
 
 /* ---- beginning ---- */
 
-/* The engine's estimate counts garbage, and unflushed rows without compression. A receiver must not
- * be refused for ever because of that, so after a refusal for space this returns 0: measure. */
+/* Returns the size to announce for a snapshot. The engine's estimate counts garbage, and unflushed
+ * rows without compression. A receiver must not refuse for ever because of that, so after a refusal
+ * for space this returns a measured size, or 0 to request a measurement. */
 static uint64_t expected_size(const struct replica *replica, node_id to)
 {
     const uint64_t estimate = disk_space_shard_size(replica->groups, replica->group);
@@ -310,7 +317,7 @@ void snapshot_send_start(struct replica *replica, node_id to)
 
 void snapshot_send_rebuild(struct replica *replica, node_id to)
 {
-    (void)find_or_begin(replica, to); /* Else the follower asks again. */
+    (void)find_or_begin(replica, to); /* If it must wait, the follower asks again. */
 }
 
 /* ---- replies ---- */
@@ -381,7 +388,8 @@ void snapshot_send_ack(struct groups *groups, node_id from, const struct snapsho
 
 /* ---- a turn ---- */
 
-/* The cluster map is small, and its history can be replaced, so its streams end with their term. */
+/* Whether a stream continues after its leader's term. The cluster map is small, and its history can
+ * be replaced, so its streams do not. */
 static bool outlasts_term(const struct snapshot_stream *stream)
 {
     return !stream->source.is_legacy && stream->acked_size > 0 &&
@@ -432,7 +440,7 @@ static void tick_sender(struct snapshot_sender *sender)
         const struct raft_progress *progress =
             raft->role == RAFT_LEADER ? raft_progress_of(raft, stream->to) : NULL;
         if (progress != NULL && progress->match_index >= stream->header.index) {
-            complete_stream(sender, stream->header.index); /* Raft has heard of it first. */
+            complete_stream(sender, stream->header.index); /* Raft saw the installation first. */
         } else {
             withdraw_stream(sender);
         }

@@ -1,4 +1,5 @@
-/* What the files of snapshot transfer share. docs/internals/snapshots.md has the design. */
+/* The state and functions that the files of snapshot transfer share. docs/internals/snapshots.md
+ * has the design. */
 #ifndef Q_NODE_RAFT_SNAPSHOT_SNAPSHOT_PRIVATE_H
 #define Q_NODE_RAFT_SNAPSHOT_SNAPSHOT_PRIVATE_H
 
@@ -13,7 +14,7 @@ struct installation {
     struct replica *replica; /* Borrowed; NULL = none is under way. */
     raft_index index;
     raft_term index_term;
-    bool keeps_log; /* The replica is fenced, and its log goes beyond the snapshot. */
+    bool keeps_log; /* The replica is quarantined, and its log goes beyond the snapshot. */
     bool is_flushing;
     uint64_t poll_at_ms;
 };
@@ -23,12 +24,12 @@ struct incoming_snapshot {
     struct snapshot_progress at; /* After the last accepted chunk; index 0 = there is no stream. */
     bool is_complete; /* The last chunk has arrived, so the stream cannot be dropped any more. */
     uint64_t total;
-    uint32_t round;     /* The sender's newest. */
-    uint32_t room_told; /* In the last reply. */
+    uint32_t round;     /* The sender's newest count of rewinds. */
+    uint32_t room_told; /* Buffer space announced in the last reply. */
     uint64_t heard_at_ms;
     uint64_t chunk_at_ms;
-    /* Other senders have made offers from the first of these times to the second, and no chunk has
-     * arrived since. 0 = none has. */
+    /* The times of the first and the latest offer from other senders since the last chunk;
+     * contested_at_ms 0 = there was none. */
     uint64_t contested_since_ms;
     uint64_t contested_at_ms;
 };
@@ -40,10 +41,10 @@ struct transfer_record {
     uint64_t expires_at_ms;
     uint64_t sampled_at_ms; /* The start of the interval that gives the next rate. */
     uint64_t sampled_size;
-    bool has_ended;       /* It is not listed, but holds the log a little longer. */
-    bool is_abandoned;    /* It holds no log. */
-    uint32_t failures;    /* Of this node's attempts. */
-    uint64_t retry_at_ms; /* This node makes no further attempt before. */
+    bool has_ended;       /* The transfer is not listed, but holds the log a little longer. */
+    bool is_abandoned;    /* The transfer holds no log. */
+    uint32_t failures;    /* Failed attempts by this node. */
+    uint64_t retry_at_ms; /* This node makes no further attempt before this time. */
     /* The snapshot's exact size after a refusal for space, and the estimate at that time. */
     uint64_t measured_size;
     uint64_t measured_estimate;
@@ -92,16 +93,16 @@ enum snapshot_need snapshot_need_of(const struct replica *replica,
 void installation_begin(struct replica *replica, raft_index index, raft_term index_term);
 /* Lets the replica go on with its old state, which must be untouched. */
 void installation_cancel(struct groups *groups);
-/* Call once all rows are in the engine, until it returns true: then they are persistent, and the
- * replica runs on them. A failure stops the node. */
+/* Call it once all rows are in the engine, and repeat until it returns true: then the rows are
+ * persistent, and the replica runs on them. A failure stops the node. */
 bool installation_complete(struct groups *groups);
-/* At a start, with a staged snapshot: tells whether it is newer than the group's state, and if so
- * makes its files' names durable, so that the state can be deleted. */
+/* At startup, with a staged snapshot: tells whether the snapshot is newer than the group's state,
+ * and if so syncs the staging directory, so that the old state can be deleted. */
 int snapshot_prepare_redo(struct node_context *ctx,
                           group_id group,
                           raft_index index,
                           bool *out_is_newer);
-/* At a start: whether the group has a whole state, and so can do without its staged snapshot. */
+/* At startup: whether the group has a whole state, and so can do without its staged snapshot. */
 bool snapshot_may_abandon(struct node_context *ctx, group_id group);
 /* Logs that a staged file has failed its verification. */
 void snapshot_note_damage(group_id group, const char *path, int err);
@@ -112,7 +113,7 @@ void legacy_receive_stop(struct groups *groups);
 void legacy_receive_leave(const struct replica *replica);
 /* Drops an uncompressed stream that has stalled. False if one is still going on. */
 bool legacy_receive_yields(struct groups *groups);
-/* At a start: installs snapshots/install, if it is there. */
+/* At startup: installs snapshots/install, if it exists. */
 int legacy_recover(struct node_context *ctx);
 
 /* receive.c */

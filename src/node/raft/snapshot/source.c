@@ -7,10 +7,12 @@
 #include "node/context/context.h"
 #include "store/ingester.h"
 
-/* A restart of the receiver loses at most one of so many parts. */
+/* A snapshot has about this many parts (files at the receiver); a restart of the receiver loses at
+ * most one. */
 #define PART_COUNT    16
 #define PART_SIZE_MAX ((uint64_t)64 * 1024 * 1024)
-/* The chunks of a slice. Their number doubles after a rewind, because another may follow. */
+/* Chunks read in one slice of the scan. The number restarts at the minimum after a rewind, because
+ * another rewind may follow, and then doubles. */
 #define SLICE_COUNT_MIN 4
 #define SLICE_COUNT_MAX 16
 /* The next slice is requested when less than this is ready. */
@@ -21,8 +23,8 @@ struct source_chunk {
     struct list link;
     uint32_t rows_size;
     uint64_t key_count;  /* In it and all chunks before it. */
-    struct buf packed;   /* Owned, like the next. */
-    struct buf next_key; /* Of the row that follows it; empty at the end. */
+    struct buf packed;   /* Owned, as is `next_key`. */
+    struct buf next_key; /* Key of the row after the chunk; empty at the end. */
 };
 
 static struct snapshot_source_position *position_at(struct list *link)
@@ -93,7 +95,7 @@ static void drop_chunks(struct snapshot_source *source)
 
 static int read_chunks(void *owner, struct engine *view)
 {
-    (void)view; /* The reader has it. */
+    (void)view; /* source->reader already has the view. */
     struct snapshot_source *source = owner;
     size_t size = 0;
     for (size_t i = 0; i < source->slice_count_max && !bulk_scan_is_full(source->scan) &&
@@ -197,7 +199,8 @@ void snapshot_source_read_ahead(struct snapshot_source *source)
     }
     if (count < READY_COUNT_MIN && size < READY_SIZE_MIN && bulk_scan_is_idle(source->scan) &&
         !chunk_reader_is_at_end(&source->reader)) {
-        /* The cluster map is small, and a node can do nothing without it. */
+        /* Group 0 skips the rate limit: the cluster map is small, and a node can do nothing without
+         * it. */
         const bool is_map = source->reader.group == CLUSTER_GROUP_ROOT;
         bulk_scan_request(source->scan, is_map ? 0 : BULK_SCAN_PATIENT);
     }
@@ -243,7 +246,7 @@ bool snapshot_source_rewind(struct snapshot_source *source, uint32_t sequence)
     }
     const uint32_t distance = snapshot_source_head(source)->sequence - sequence;
     if (distance == 1 && source->taken != NULL) {
-        list_append(source->ready.next, &source->taken->link); /* It becomes the first. */
+        list_append(source->ready.next, &source->taken->link); /* Back to the front. */
         source->taken = NULL;
     } else if (distance > 0) {
         drop_chunks(source);

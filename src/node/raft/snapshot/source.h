@@ -1,8 +1,9 @@
-/* Numbers the chunks of one group's snapshot, and can go back to an earlier chunk.
+/* Reads and numbers the chunks of one group's snapshot for its sender, and can rewind to an earlier
+ * chunk.
  *
  * Chunks depend only on the snapshot, so lost ones are read again instead of being kept in memory.
- * Only their first keys are kept: of those in flight, and of those that begin a part which the
- * receiver has not made durable yet.
+ * Only first keys are kept: for the chunks in flight, and for each chunk that begins a *part* (a
+ * run of chunks that the receiver stores as one file) which the receiver has not made durable yet.
  */
 #ifndef Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 #define Q_NODE_RAFT_SNAPSHOT_SOURCE_H
@@ -12,15 +13,15 @@
 #include "node/raft/snapshot/chunk_reader.h"
 #include "node/raft/snapshot/message.h"
 
-/* The place before a chunk, or after the last one. */
+/* The position before a chunk, or after the last one. */
 struct snapshot_source_position {
     struct list link;
     uint32_t sequence;
-    uint64_t offset;      /* Bytes of the chunks before it, as sent. */
-    uint64_t part_offset; /* The offset at which its part begins. */
-    uint64_t checksum;    /* Of the chunks before it. */
+    uint64_t offset;      /* Bytes of the preceding chunks, as sent. */
+    uint64_t part_offset; /* The offset at which the chunk's part begins. */
+    uint64_t checksum;    /* Checksum of the preceding chunks. */
     uint64_t key_count;   /* In the chunks before it. */
-    /* For the sender: when the chunk before it was sent, and the bytes then in flight. */
+    /* For the sender: when the preceding chunk was sent, and the bytes then in flight. */
     uint64_t sent_at_ms;
     uint64_t flight_size;
     size_t key_size; /* 0 after the last chunk. */
@@ -30,15 +31,15 @@ struct snapshot_source_position {
 struct snapshot_source {
     const struct node_context *ctx; /* Borrowed. */
     bool is_legacy;                 /* Chunks are not compressed, and there are no parts. */
-    uint64_t total; /* The expected size. Parts depend on it, so it is set before the first. */
-    struct list positions;      /* Owned, ascending; never empty. */
-    struct list ready;          /* Owned: the chunks from the head on that have been read. */
-    struct source_chunk *taken; /* Owned: the chunk before the head, or NULL. */
+    uint64_t total;        /* The expected size. Set before the first chunk: parts depend on it. */
+    struct list positions; /* Owned, ascending; never empty. */
+    struct list ready;     /* Owned: chunks that are read and not yet taken. */
+    struct source_chunk *taken; /* Owned: the chunk that was taken last, or NULL. */
     int err;                    /* Of a read; Q_ECORRUPT with `is_miscounted`. */
     struct key_tally tally;     /* Set by the owner, at the moment of the engine snapshot. */
     bool is_miscounted;         /* The tally differs, so the last chunk is withheld. */
     struct bulk_scan *scan;     /* Owned. */
-    /* Only a running slice uses these. */
+    /* Only a running slice of the background scan uses the remaining fields. */
     struct chunk_reader reader;
     struct list slice; /* Owned chunks. */
     size_t slice_count_max;
@@ -52,21 +53,23 @@ void snapshot_source_init(struct snapshot_source *source,
 void snapshot_source_deinit(struct snapshot_source *source);
 /* The position of the next chunk. */
 struct snapshot_source_position *snapshot_source_head(const struct snapshot_source *source);
-/* NULL if it was not reached, or has been forgotten. */
+/* Returns the position before chunk `sequence`; NULL if it was not reached, or has been
+ * forgotten. */
 struct snapshot_source_position *snapshot_source_find(const struct snapshot_source *source,
                                                       uint32_t sequence);
 bool snapshot_source_is_at_end(const struct snapshot_source *source);
 /* Requests further chunks, unless enough are ready. */
 void snapshot_source_read_ahead(struct snapshot_source *source);
 bool snapshot_source_is_ready(const struct snapshot_source *source);
-/* Takes the next chunk, which is ready. Sets kind, sequence, rows_size, checksum and packed, which
- * is borrowed until the source changes. */
+/* Takes the next chunk, which must be ready. Sets kind, sequence, rows_size, checksum and packed;
+ * `packed` is borrowed until the source changes. */
 void snapshot_source_next(struct snapshot_source *source, struct snapshot_data *chunk);
 /* Makes that chunk the next one. False if its position is not known. */
 bool snapshot_source_rewind(struct snapshot_source *source, uint32_t sequence);
 /* Forgets the positions before `acked`, except where a part begins at `durable` or later. */
 void snapshot_source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable);
-/* Frees the last chunk, and lets the engine delete the files that it has replaced meanwhile. */
+/* Frees the last chunk and the iterator, so that the engine can delete files that compactions have
+ * replaced. */
 void snapshot_source_pause(struct snapshot_source *source);
 
 #endif

@@ -131,7 +131,8 @@ static void note_any_file(void *context, const char *name)
 
 /* ---- jobs ---- */
 
-/* The records go first and durably, so that none can describe the parts of another stream. */
+/* The progress and ingest files are removed first and durably, so that neither can describe the
+ * parts of another stream. */
 static int run_reset(void *argument)
 {
     struct staging_job *job = argument;
@@ -306,9 +307,9 @@ static void note_damaged_part(group_id group, uint32_t number, int err)
     snapshot_note_damage(group, path, err);
 }
 
-/* ---- a start ---- */
+/* ---- startup ---- */
 
-/* Q_ENOTFOUND: the parts have no hashes. */
+/* Verifies all parts. Returns Q_ENOTFOUND if the parts have no hashes. */
 static int verify_committed(struct staging_job *job, const struct snapshot_progress *end)
 {
     int err = load_parts(job);
@@ -409,7 +410,8 @@ void staging_reset(struct staging *staging)
 {
     const enum staging_phase phase = staging->status.phase;
     Q_CHECK(phase == STAGING_RECEIVING || phase == STAGING_INGESTED);
-    /* A replica that is removed next syncs the directory, and must not find this file again. */
+    /* Remove the file now: if the replica is removed next, the directory is synced, and the file
+     * must not survive that. */
     const int err =
         phase == STAGING_INGESTED ? remove_file(staging->ctx->files, INGEST_FILE.path) : Q_OK;
     if (err != Q_OK) {

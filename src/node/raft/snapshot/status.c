@@ -8,7 +8,8 @@
 #define RATE_INTERVAL_MS 2000
 /* Without news for this long, the rate is reported as 0. */
 #define RATE_VALID_MS 6000
-/* A notice holds the log for this long. Senders repeat it every second. */
+/* A notice of another node's transfer makes this node keep the log for this long. Senders repeat it
+ * every second. */
 #define NOTICE_VALID_MS 10000
 /* A failed transfer stays listed for this long, unless it is attempted again. */
 #define FAILURE_KEPT_MS 30000
@@ -60,7 +61,8 @@ struct transfer_record *transfer_update(struct groups *groups, const struct snap
     record->transfer.attempts = before.attempts + is_new;
     record->transfer.failure = before.failure;
     if (before.failure == SNAPSHOT_FAILURE_NO_SPACE && now->bytes_done == 0) {
-        record->transfer.phase = SNAPSHOT_PHASE_WAITING; /* The sender only measures so far. */
+        /* So far the sender only measures the size. */
+        record->transfer.phase = SNAPSHOT_PHASE_WAITING;
     }
     if (now->phase == SNAPSHOT_PHASE_INSTALLING ||
         (now->bytes_total > 0 && now->bytes_total < now->bytes_done)) {
@@ -136,7 +138,7 @@ void snapshot_receive_notice(struct groups *groups, struct reader *r)
     }
     const struct transfer_record *known = transfer_find(groups, notice.group, notice.to);
     if (known != NULL && known->transfer.index > notice.index) {
-        return; /* That stream was replaced, and its sender has not learned of it. */
+        return; /* The notice is for a replaced stream, whose sender does not know yet. */
     }
     if (notice.phase != SNAPSHOT_PHASE_WAITING) {
         transfer_update(groups, &notice)->expires_at_ms = groups->ctx->now_ms + NOTICE_VALID_MS;

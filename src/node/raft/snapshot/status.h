@@ -1,4 +1,5 @@
-/* The snapshot transfers that a node knows of: their progress, and the log that they need. */
+/* Reports the snapshot transfers that a node knows of: their progress, and the log that they
+ * need. */
 #ifndef Q_NODE_RAFT_SNAPSHOT_STATUS_H
 #define Q_NODE_RAFT_SNAPSHOT_STATUS_H
 
@@ -23,8 +24,9 @@ enum snapshot_failure {
 };
 #define SNAPSHOT_FAILURE_LAST SNAPSHOT_FAILURE_LOG_SPACE
 
-/* The refill of one replica, over all of its attempts. This node is `from`, `to`, or another
- * replica of the group. It is listed until it succeeds, or until nobody attempts it any more. */
+/* The transfer of a snapshot to one replica, over all of its attempts. This node is `from`, `to`,
+ * or another replica of the group. The transfer is listed until it succeeds, or until no node
+ * attempts it any more. */
 struct snapshot_transfer {
     group_id group;
     node_id from;
@@ -34,20 +36,20 @@ struct snapshot_transfer {
     uint64_t bytes_done;  /* As sent, which is compressed from cluster version 4 on. */
     uint64_t bytes_total; /* An estimate until the end, but at least bytes_done; 0 = unknown. */
     uint64_t rate;        /* Bytes a second, over the last few seconds. */
-    uint32_t attempts;    /* That this node has seen, including the current one. */
-    enum snapshot_failure failure; /* Of the last attempt that failed. */
+    uint32_t attempts;    /* Attempts that this node has seen, including the current one. */
+    enum snapshot_failure failure; /* Why the last failed attempt ended. */
 };
 
 size_t snapshot_transfer_count(const struct groups *groups);
 struct snapshot_transfer snapshot_transfer_at(const struct groups *groups, size_t place);
-/* A static lower-case phrase; "" for SNAPSHOT_FAILURE_NONE. */
+/* Returns a static lower-case phrase; "" for SNAPSHOT_FAILURE_NONE. */
 const char *snapshot_failure_text(enum snapshot_failure failure);
 
-/* The lowest index after which a transfer to another replica needs the group's log, whichever node
- * sends it. UINT64_MAX = none does. */
+/* Returns the lowest index after which a transfer to another replica needs the group's log,
+ * whichever node sends it; UINT64_MAX if no transfer needs the log. */
 raft_index snapshot_log_needed_after(const struct replica *replica);
-/* The disk has no room for that log. Ends and reports the group's transfers from this node, and
- * keeps no more log for those of other nodes. */
+/* Call it when the disk has no room for the log that transfers need. Ends and reports the group's
+ * transfers from this node, and keeps no more log for those of other nodes. */
 void snapshot_abandon(struct replica *replica);
 
 #endif

@@ -11,9 +11,10 @@
 #include "node/raft/private.h"
 
 #define ASK_MS 300
-/* After the link has refused a chunk. */
+/* Pause after the link has refused a chunk. */
 #define LINK_FULL_MS 10
-/* Up to so many chunks are measured even if there is an estimate, which is poor for few rows. */
+/* Up to this many chunks are read to measure the size even if there is an estimate, which is poor
+ * for few rows. */
 #define MEASURED_COUNT 4
 
 #define WINDOW_COUNT_MIN 4
@@ -30,7 +31,8 @@ static bool prefers_control(const struct snapshot_stream *stream)
            link_channels_are_separate(stream->replica->ctx);
 }
 
-/* A chunk with a large script uses the data channel. It fills the window, so none overtakes it. */
+/* A chunk of group 0 with a large script uses the data channel. It fills the window, so no other
+ * chunk overtakes it. */
 static enum channel channel_of(const struct snapshot_stream *stream)
 {
     const uint64_t flight_size = snapshot_source_head(&stream->source)->offset - stream->acked_size;
@@ -118,7 +120,7 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
     after->sent_at_ms = now_ms;
     after->flight_size = after->offset - stream->acked_size;
     if (stream->source.is_legacy) {
-        /* The timer repeats a lost one. */
+        /* The timer resends a lost chunk. */
         (void)send_legacy_chunk(links, stream->to, channel_of(stream), chunk);
     } else if (!send_data(links, stream->to, channel_of(stream), chunk)) {
         /* The link is full or down. The next reply opens the window again. */
@@ -130,7 +132,8 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
     }
 }
 
-/* A very large chunk overfills the window. The next one then waits, which bounds the memory. */
+/* Requests further chunks. If a very large chunk has overfilled the window, the next read waits,
+ * which bounds the memory. */
 static void read_ahead(struct snapshot_stream *stream)
 {
     const struct pacer *pacer = stream->replica->ctx->pacer;
@@ -177,7 +180,8 @@ static bool is_all_acked(const struct snapshot_stream *stream)
            stream->header.acked == snapshot_source_head(&stream->source)->sequence;
 }
 
-/* Once all chunks are acknowledged, the last one asks whether the installation has ended. */
+/* Rewinds a legacy stream for retransmission. Once all chunks are acknowledged, the last one is
+ * resent to ask whether the installation has ended. */
 static void resend_legacy(struct snapshot_stream *stream)
 {
     const uint32_t first = stream->header.acked - is_all_acked(stream);
@@ -204,12 +208,12 @@ static void ask_for_ack(struct snapshot_stream *stream)
     } else {
         const struct snapshot_data offer = offer_of(stream);
         (void)send_data(stream->replica->groups->links, stream->to, channel_of(stream),
-                        &offer); /* Or next time. */
+                        &offer); /* Retried later. */
     }
 }
 
-/* The chunk's delivery rate times the shortest round trip is what the link holds. Twice that keeps
- * the link full and doubles an unused window, without a long queue. */
+/* The chunk's delivery rate times the shortest round trip is the link's bandwidth-delay product. A
+ * window of twice that keeps the link full and can double each round trip, without a long queue. */
 static void adapt_window(struct snapshot_stream *stream,
                          const struct snapshot_source_position *after)
 {
@@ -224,7 +228,7 @@ static void adapt_window(struct snapshot_stream *stream,
 static void advance_window(struct snapshot_stream *stream, const struct snapshot_reply *reply)
 {
     struct snapshot_source *source = &stream->source;
-    /* Late chunks of an earlier round may have taken the receiver beyond the head. */
+    /* Late chunks from before a rewind may have taken the receiver beyond the sender's position. */
     const struct snapshot_source_position *head = snapshot_source_head(source);
     const uint32_t next = reply->next < head->sequence ? reply->next : head->sequence;
     if (next <= stream->header.acked) {
@@ -357,6 +361,6 @@ struct snapshot_transfer snapshot_stream_transfer(const struct snapshot_stream *
 void snapshot_stream_cancel(struct links *links, node_id to, group_id group, uint64_t id)
 {
     const struct snapshot_data cancel = {.kind = SNAPSHOT_DATA_CANCEL, .group = group, .id = id};
-    /* The receiver asks when another stream is waiting. */
+    /* If this is lost, the receiver asks again when another stream is waiting. */
     (void)send_data(links, to, CHANNEL_DATA, &cancel);
 }

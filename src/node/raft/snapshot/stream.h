@@ -1,9 +1,9 @@
-/* Delivers the chunks of one snapshot to one node: the window, and retransmission.
+/* Delivers the chunks of one snapshot to one node, with flow control and retransmission.
  *
- * The stream finds its size, offers itself, and then sends chunks. Without progress it repeats the
- * offer, which queues behind the chunks. So the receiver reports a gap only if chunks were lost,
- * and a slow link gets no duplicates. Before cluster version 4 there are no offers, and a timer
- * sends the chunks again.
+ * The sender determines the snapshot's size, sends an offer, and then sends chunks. Without
+ * progress it repeats the offer, which queues behind the chunks. So the receiver reports a gap only
+ * if chunks were lost, and a slow link gets no duplicates. Before cluster version 4 there are no
+ * offers, and a timer sends the chunks again.
  */
 #ifndef Q_NODE_RAFT_SNAPSHOT_STREAM_H
 #define Q_NODE_RAFT_SNAPSHOT_STREAM_H
@@ -13,10 +13,11 @@
 enum snapshot_stream_phase { STREAM_MEASURING, STREAM_OFFERING, STREAM_SENDING };
 
 struct snapshot_stream {
-    struct replica *replica; /* Borrowed: whose state it is. */
+    struct replica *replica; /* Borrowed: the replica whose state is sent. */
     node_id to;
     enum snapshot_stream_phase phase;
-    struct snapshot_data header; /* What all messages share, with `round` and `acked` up to date. */
+    /* Fields common to all messages; `round` and `acked` are current. */
+    struct snapshot_data header;
     struct snapshot_source source;
     bool is_exact; /* source.total is, or is being, measured by reading the whole snapshot. */
     uint64_t acked_size;
@@ -24,11 +25,11 @@ struct snapshot_stream {
     uint32_t window_count;  /* Chunks; halved by a loss. */
     uint64_t window_size;   /* Bytes; follows the link's bandwidth-delay product. */
     uint64_t room;          /* Bytes that the receiver can buffer. */
-    uint64_t round_trip_ms; /* The shortest so far. */
+    uint64_t round_trip_ms; /* The shortest round trip so far. */
     uint64_t link_full_until_ms;
     wal_lsn logged_at_start;
-    uint64_t offered_at_ms; /* Of the first offer. */
-    uint64_t ask_at_ms;     /* When a lack of progress is looked into. */
+    uint64_t offered_at_ms; /* Time of the first offer. */
+    uint64_t ask_at_ms;     /* When to ask for an acknowledgement if there is no progress. */
     uint64_t progress_at_ms;
 };
 
@@ -43,7 +44,8 @@ void snapshot_stream_deinit(struct snapshot_stream *stream);
 /* Sends what is due. Returns the engine's errors. */
 int snapshot_stream_tick(struct snapshot_stream *stream);
 uint64_t snapshot_stream_deadline(const struct snapshot_stream *stream);
-/* Takes a CONTINUE, GAP or RESTARTED. False if the stream cannot go back as far as is asked. */
+/* Handles a CONTINUE, GAP or RESTARTED reply. Returns false if the stream cannot rewind as far as
+ * is asked. */
 bool snapshot_stream_acknowledged(struct snapshot_stream *stream,
                                   const struct snapshot_reply *reply);
 struct snapshot_transfer snapshot_stream_transfer(const struct snapshot_stream *stream);

@@ -1,4 +1,5 @@
-/* Passes the node's events to waiters, channels, sessions and queues. */
+/* Passes the node's events to the parts that run blocking commands: waiters and channels at the
+ * client's node, sessions and queues at the leader. */
 #include "node/router/blocking/blocking.h"
 
 #include "base/os/heap.h"
@@ -12,7 +13,8 @@
 #include "node/router/forward/forward_check.h"
 #include "node/router/private.h"
 
-/* Exchanges with itself in one call; the rest waits for the next turn. */
+/* Limit on the rounds of messages that a node exchanges with itself in one call; the rest waits for
+ * the next turn. */
 #define ROUNDS_MAX 8
 
 struct waits *waits_of(struct router *router)
@@ -75,7 +77,8 @@ static void send_on_path(struct router *router,
 void waits_send(struct router *router, node_id to, const struct wait_message *message)
 {
     if (to == router->ctx->self) {
-        /* The reply to a local attempt does not queue behind the loopback. */
+        /* Deliver this at once, because the reply to a local attempt does not queue behind the
+         * loopback. */
         struct waiter *reader =
             message->kind == WAIT_MISSED ? waiter_find(router, message->waiter) : NULL;
         if (reader != NULL) {
@@ -99,7 +102,8 @@ void waits_send(struct router *router, node_id to, const struct wait_message *me
         forward_check_path(router, peer);
     }
     send_on_path(router, to, via, message);
-    /* Missed entries must precede the reply to an attempt, which may take the other path. */
+    /* The stream entries that a reader has missed must precede the reply to its attempt, which may
+     * take the other path. */
     if (message->kind == WAIT_MISSED && waits_may_be_relayed(router, to)) {
         struct wait_message copy = *message;
         copy.epoch = 0; /* No channel has this epoch, so the copy is not counted in one. */
@@ -132,7 +136,7 @@ void blocking_receive(struct router *router,
                                          waits_silence_ms(router->ctx);
         }
     }
-    /* Epochs begin anew in each process. */
+    /* Epochs restart in each process, so messages for an earlier incarnation are dropped. */
     if (header->to_incarnation == router->ctx->identity.incarnation) {
         receive_message(router, from, r);
     }

@@ -5,17 +5,17 @@
 #include "node/links/upgrade.h"
 #include "node/router/private.h"
 
-/* The most by which the registration of a consumer delays its timeout. */
+/* The most by which the registration of a consumer delays the reply to a timed-out XREADGROUP. */
 #define REGISTRATION_TIMEOUT_MS 1000
 /* A consumer that gets an entry within this time is registered by that read. */
 #define REGISTRATION_DELAY_MS 100
-/* In the rank of a timer: it belongs to a registration. */
+/* A flag in a timer's rank: the timer belongs to a registration. */
 #define REGISTRATION_RANK (UINT64_C(1) << 63)
 
 struct registration {
     struct node_request request;
     struct timer timer;                  /* Set until the request is sent. */
-    void (*done)(struct waiter *waiter); /* NULL = it is not awaited. */
+    void (*done)(struct waiter *waiter); /* NULL = the registration is not awaited. */
     bool is_done;
 };
 

@@ -15,14 +15,15 @@
 #include "node/raft/apply/apply.h"
 #include "node/router/private.h"
 
-/* A time u64, and the last index u64 that was logged before it. */
+/* Size of one record in `log_times`: a time u64, and the last index u64 that was logged before that
+ * time. */
 #define LOG_TIME_SIZE 16
 
 struct recording {
     struct hash_entry entry;
     struct list link;
     struct buf log_times;
-    struct list unread; /* The additions of the entry that was applied last. */
+    struct list unread; /* The additions of the last applied entry, not yet read from the stream. */
     raft_index logged;
     uint64_t logged_ms;
     uint64_t until_ms;
@@ -39,7 +40,7 @@ struct kept_stream {
 /* What one log entry has added to one stream. */
 struct addition {
     struct list link;
-    struct list age_link; /* In the history, or among the unread. */
+    struct list age_link; /* In the history's `additions`, or in a recording's `unread`. */
     struct kept_stream *stream;
     struct buf newest; /* The reply of XREVRANGE: the added entries, and one more. */
     raft_index index;
@@ -48,7 +49,7 @@ struct addition {
 
 struct stream_history {
     struct hash_table by_group;
-    struct list recordings; /* Owned; the first ends first. Never empty. */
+    struct list recordings; /* Owned; sorted by end time. Never empty. */
     struct hash_table streams;
     struct list additions; /* Owned; the oldest first. */
     size_t bytes;
@@ -111,7 +112,7 @@ static void count_added(struct stream_history *history,
     last->count++;
 }
 
-/* Drops additions of that list until the history has at most so many bytes. */
+/* Drops additions of `list` until the history has at most `bytes_max` bytes. */
 static void trim_history(struct stream_history *history, const struct list *list, size_t bytes_max)
 {
     for (struct list *at = list->next, *next = at->next; at != list && history->bytes > bytes_max;
@@ -140,7 +141,8 @@ static struct recording *find_recording(const struct stream_history *history, gr
     return at != NULL ? LIST_ITEM(at, struct recording, entry) : NULL;
 }
 
-/* A waiter that has found no leader for so long gets an error. */
+/* Returns how long a recording lasts. A waiter that has found no leader for that long gets an
+ * error. */
 static uint64_t duration_ms(const struct node_context *ctx)
 {
     return ctx->options.request_timeout_ms + waits_silence_ms(ctx);
@@ -304,7 +306,8 @@ raft_index stream_history_index(struct router *router,
     return index;
 }
 
-/* Takes the next entry of a reply. Empty at the end, or unless its id is above `after`. */
+/* Takes the next stream entry of a reply. Returns nothing at the end, or if the entry's id is not
+ * above `after`. */
 static struct bytes take_entry(struct reader *r, stream_id after)
 {
     const uint8_t *start = r->at;
@@ -321,7 +324,8 @@ static struct bytes take_entry(struct reader *r, stream_id after)
     return bytes_of(start, (size_t)(r->at - start));
 }
 
-/* Returns how many kept entries are above `after`. Appends no reply if older ones may be too. */
+/* Appends the kept entries above `after` as a reply, and returns their number. Appends nothing if
+ * older entries may be above `after` too. */
 static size_t read_addition(const struct addition *addition, stream_id after, struct buf *reply)
 {
     struct reader r = reader_of(buf_bytes(&addition->newest));

@@ -1,35 +1,36 @@
-/* The stream entries that a leader has added while blocked readers may be on their way to it.
+/* Keeps the stream entries that a leader adds while blocked XREAD readers may still be
+ * re-registering with it.
  *
- * A reader registers again after a reshard, an election or a lost session. An entry that was added
- * and deleted meanwhile is still owed to it. So for a while after such an event the leader notes
- * when it logs each entry, and keeps what each one adds to streams. Cluster version 4.
+ * A reader registers again after a reshard, an election or a lost session. It must still get an
+ * entry that was added and deleted meanwhile. So for a while after such an event the leader notes
+ * when it logs each log entry, and keeps what each one adds to streams. Needs cluster version 4.
  */
 #ifndef Q_NODE_ROUTER_BLOCKING_STREAM_HISTORY_H
 #define Q_NODE_ROUTER_BLOCKING_STREAM_HISTORY_H
 
 #include "node/router/blocking/waits.h"
 
-/* Of a node's kept entries; less under a memory budget. The oldest are dropped. */
+/* Limit on a node's kept entries; lower under a memory budget. The oldest are dropped. */
 #define STREAM_HISTORY_BYTES_MAX ((size_t)16 * 1024 * 1024)
 /* The least that a memory budget leaves for the history. */
 #define STREAM_HISTORY_BYTES_MIN ((size_t)512 * 1024)
 
 /* Begins or prolongs the recording of a group that this node leads. */
 void stream_history_record(struct router *router, group_id group);
-/* This node leads the group no more. */
+/* Ends the recording of a group that this node no longer leads. */
 void stream_history_end(struct router *router, group_id group);
 /* Ends the recordings that are over by that time. */
 void stream_history_expire(struct router *router, uint64_t now_ms);
 
-/* The events of blocking.h. These need waits->history. */
+/* Handlers for the events of blocking.h. waits->history must not be NULL. */
 void stream_history_logged(struct router *router, const struct replica *replica);
 void stream_history_applied(struct router *router, const struct replica *replica, raft_index index);
 void stream_history_due(struct router *router,
                         struct replica *replica,
                         const struct raft_entry *next);
 
-/* Reads a stream before `next` is applied, into an empty buffer. The commit that added an entry may
- * leave its key frozen, or locked by the next transaction: that does not stop this read. */
+/* Reads a stream before `next` is applied, into an empty buffer. The read succeeds even if the key
+ * is frozen by a reshard, or locked by the next transaction. */
 void stream_history_capture(struct replica *replica,
                             const struct raft_entry *next,
                             const struct request *read,
@@ -39,8 +40,8 @@ void stream_history_capture(struct replica *replica,
 raft_index stream_history_index(struct router *router,
                                 const struct replica *replica,
                                 uint64_t age_ms);
-/* Appends what an XREAD of the key and id in `pair` would first have got after that index, if
- * that is known. */
+/* Appends the first reply that an XREAD of the key and id in `pair` would have got after log index
+ * `since`, if that is known. */
 void stream_history_read(struct router *router,
                          group_id group,
                          const struct bytes pair[2],

@@ -4,8 +4,8 @@
 
 #include "node/router/router.h"
 
-/* Answers the request with `reply`: at once, or if an attempt is under way, when that has found
- * nothing. False if the request does not wait, or has been unblocked before. */
+/* Answers the request with `reply`: at once, or, if a pop for it is under way, when that has found
+ * nothing. Returns false if the request is not blocked, or has been unblocked before. */
 bool router_unblock(struct router *router, struct node_request *request, struct bytes reply);
 
 #endif

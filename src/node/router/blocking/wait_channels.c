@@ -1,7 +1,9 @@
-/* Keeps this node's waiters registered with the leaders of their shards.
+/* Keeps this node's waiters (blocked commands) registered with the leaders of their shards, over
+ * one *channel* for each shard.
  *
- * A channel pings its leader, once for all its waiters. When the session ends, the channel finds
- * the leader with an ordinary linearizable read and registers them all again. */
+ * A channel pings its leader, once for all its waiters. When its session with the leader ends, the
+ * channel finds the leader with an ordinary linearizable read and registers all waiters again.
+ */
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -14,7 +16,8 @@
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
 
-/* Before a search for the leader: a session that fails at once must not keep both nodes busy. */
+/* Pause before a search for the leader, so that a session that fails at once does not keep both
+ * nodes busy. */
 #define SEARCH_PAUSE_MS 10
 
 static struct wait_channel *channel_at(struct list *link)
@@ -102,7 +105,7 @@ static void attach_channel(struct wait_channel *channel, node_id leader)
     channel->heard_ms = router->ctx->now_ms;
     channel->pinged_ms = router->ctx->now_ms;
     for (struct list *link = channel->waiters.next; link != &channel->waiters; link = link->next) {
-        /* One whose attempt is under way registers when that has found nothing. */
+        /* A waiter whose attempt is under way registers when that attempt has found nothing. */
         if (waiter_at(link)->state != WAITER_TRYING) {
             Q_MARK(WAITER_REGISTERED_AGAIN);
             channel_register(waiter_at(link));
@@ -124,7 +127,8 @@ node_id channel_leader_of_read(const struct router *router, const struct node_re
                                                                 : read->forwarded_to;
 }
 
-/* Calls `act` for each waiter that has no step under way. It may end the waiter, or add others. */
+/* Calls `act` for each waiter that has no request under way. `act` may end the waiter, or add
+ * others. */
 static void each_idle_waiter(struct wait_channel *channel, void (*act)(struct waiter *waiter))
 {
     struct list pending;
@@ -173,7 +177,8 @@ static void search(struct wait_channel *channel)
         channel->heard_ms = router->ctx->now_ms;
     }
     if (has_failed) {
-        /* Commands that no leader has answered yet will not be served at once either. */
+        /* The last search has failed, so waiters that no leader has answered yet count as blocked
+         * too. */
         const bool is_cut_off =
             router->ctx->now_ms >= channel->heard_ms + router->ctx->options.request_timeout_ms;
         each_idle_waiter(channel, is_cut_off ? waiter_cut_off : waiter_blocked);
@@ -232,7 +237,8 @@ static void take_grant(struct wait_channel *channel,
                        struct waiter *waiter,
                        const struct wait_message *message)
 {
-    /* So that a node without a replica need not ask for the term before it can write. */
+    /* Record the leader's term, so that a node without a replica need not ask for it before it can
+     * write. */
     struct route *route = groups_route(channel->router->groups, channel->group);
     if (message->term >= route->router->leader_term) {
         route->router->leader_term = message->term;
@@ -264,7 +270,7 @@ void channels_receive(struct router *router, node_id from, const struct wait_mes
     channel->heard_ms = router->ctx->now_ms;
     struct waiter *waiter = waiter_find(router, message->waiter);
     if (waiter == NULL || waiter->channel != channel) {
-        return; /* It has left, and said so. */
+        return; /* The waiter has left, and has told the leader. */
     }
     if (message->kind == WAIT_GRANT) {
         take_grant(channel, waiter, message);

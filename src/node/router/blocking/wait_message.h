@@ -1,12 +1,15 @@
-/* The messages between a node with waiters and a shard's leader (docs/formats/peer-messages.md).
+/* Encodes the messages between a node with blocked commands (*waiters*) and a shard's leader
+ * (docs/formats/peer-messages.md).
  *
  *   group u32, epoch u64, number u64, kind u8, waiter u64, and then by kind:
  *     REGISTER   waited ms u64, is new u8, the encoded condition
  *     GRANT      key u32, term u64, shard time u64
  *     MISSED     the reply (cluster version 3)
  *
- * Each side numbers the messages of an epoch from 0. A gap ends the epoch: the client's node then
- * begins a higher one and registers all its waiters again. So nothing is ever retransmitted.
+ * A waiter registers with the leader, which grants it an *attempt* (the command's non-blocking
+ * form) when its key has elements. Each side numbers the messages of an epoch from 0. A gap ends
+ * the epoch: the client's node then begins a higher one and registers all its waiters again. So
+ * nothing is ever retransmitted.
  */
 #ifndef Q_NODE_ROUTER_BLOCKING_WAIT_MESSAGE_H
 #define Q_NODE_ROUTER_BLOCKING_WAIT_MESSAGE_H
@@ -17,8 +20,9 @@
 
 enum wait_message_kind {
     /* PEER_WAIT, to the leader. */
-    WAIT_REGISTER = 1, /* Also after an attempt that found nothing: the waiter keeps its place. */
-    WAIT_TRYING = 2,   /* The attempt was sent ahead of this message. */
+    /* Also sent after an attempt that found nothing; the waiter keeps its place. */
+    WAIT_REGISTER = 1,
+    WAIT_TRYING = 2, /* The attempt was sent ahead of this message. */
     WAIT_LEAVE = 3,
     WAIT_PING = 4,
     /* PEER_WAIT_REPLY, from the leader. */
@@ -26,7 +30,7 @@ enum wait_message_kind {
     WAIT_GRANT = 6,
     WAIT_MOVED = 7, /* A key of the waiter is not in this shard; it is not registered. */
     WAIT_PONG = 8,
-    WAIT_RESET = 9, /* The epoch is over. Its number means nothing. */
+    WAIT_RESET = 9, /* The epoch is over. The message's `number` is ignored. */
     /* To a stream reader: the entries that woke it. Sent as soon as the stream may have lost any,
      * in place of QUEUED after an attempt that found nothing, before MOVED, and at the end of a
      * session. */
@@ -36,15 +40,15 @@ enum wait_message_kind {
 struct wait_message {
     uint64_t epoch;
     uint64_t number;
-    uint64_t waiter; /* Its id; 0 = none. */
+    uint64_t waiter; /* The waiter's id; 0 = none. */
     group_id group;
     enum wait_message_kind kind;
     /* REGISTER. */
     uint64_t waited_ms;
     struct bytes condition; /* Borrowed. */
-    bool is_new;            /* No leader has queued or granted it so far. */
+    bool is_new;            /* No leader has queued or granted the waiter so far. */
     /* GRANT. */
-    uint32_t key; /* Its index in the condition, or WAIT_ALL_KEYS. */
+    uint32_t key; /* The key's index in the condition, or WAIT_ALL_KEYS. */
     raft_term term;
     hlc_time shard_time;
     /* MISSED. */
@@ -52,7 +56,7 @@ struct wait_message {
 };
 
 void wait_message_write(struct buf *out, const struct wait_message *message);
-/* Takes all that is left. False if it is malformed. */
+/* Consumes all of `r`. Returns false if the message is malformed. */
 bool wait_message_read(struct reader *r, struct wait_message *out_message);
 bool wait_message_is_for_leader(const struct wait_message *message);
 

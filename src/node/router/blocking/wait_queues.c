@@ -16,14 +16,14 @@ struct wait_queue {
     struct list changed_link;
     struct list uncaptured_link;
     struct list places;
-    struct list *last_added; /* Where the search for the next one's place begins. */
+    struct list *last_added; /* Where the search for the next waiter's position begins. */
     /* The session whose granted attempts have yet to arrive, if there are any. */
     const struct wait_session *awaited;
     size_t awaited_count;
-    int64_t demand;      /* Of all its waiters, ... */
-    int64_t promised;    /* ... and of those that were granted this key. */
-    struct bytes key;    /* In `text`, ... */
-    struct bytes detail; /* ... like this. */
+    int64_t demand;      /* Elements that all its waiters want. */
+    int64_t promised;    /* Elements reserved for the waiters that were granted this key. */
+    struct bytes key;    /* Points into `text`. */
+    struct bytes detail; /* Points into `text`. */
     group_id group;
     enum wait_kind kind;
     uint8_t text[];
@@ -40,13 +40,13 @@ struct wait_entry {
     struct hash_link bucket_link;
     struct list session_link;
     struct wait_session *session;
-    struct wait_queue *granted; /* NULL = it waits. */
-    /* A stream reader: the reply that it would have had when it was woken. One reference; NULL =
-     * none. */
+    struct wait_queue *granted; /* The queue that has granted an attempt; NULL = still waiting. */
+    /* For a stream reader: the reply that it would have had when it was woken. One reference; NULL
+     * = none. */
     struct payload *captured;
-    /* An entry of the log from when it came, or began to wait. A later one is committed after its
-     * command began, so even a deposed leader may show it. UINT64_MAX = nothing is captured for it.
-     */
+    /* A log index from when the reader registered, or began to wait. Later entries were committed
+     * after its command began, so even a deposed leader may show them. UINT64_MAX = nothing is
+     * captured for this waiter. */
     raft_index since_index;
     uint64_t waiter;
     int64_t since_ms;
@@ -109,8 +109,8 @@ static struct wait_queue *queue_for(struct waits *waits,
     return queue;
 }
 
-/* Sorted by how long they have waited, so that a new leader restores about the same order. A node
- * registers its waiters oldest first, which makes the search short. */
+/* A queue is sorted by how long its waiters have waited, so that a new leader restores about the
+ * same order. A node registers its waiters oldest first, which makes the search short. */
 static void enqueue_place(struct wait_queue *queue, struct wait_place *place)
 {
     const int64_t since_ms = place->entry->since_ms;
@@ -148,7 +148,7 @@ static void dequeue_place(struct wait_place *place)
     }
 }
 
-/* False if nothing was captured. */
+/* Sends a reader the stream entries captured for it. Returns false if there are none. */
 static bool send_captured(struct wait_entry *entry)
 {
     if (entry->captured == NULL) {
@@ -166,7 +166,7 @@ static bool send_captured(struct wait_entry *entry)
 static void send_captured_once(struct wait_entry *entry)
 {
     if (!entry->is_captured_sent) {
-        (void)send_captured(entry); /* It may be owed nothing. */
+        (void)send_captured(entry); /* There may be nothing to send. */
     }
 }
 
@@ -258,7 +258,8 @@ static void stop_awaiting(struct wait_entry *entry)
     }
 }
 
-/* Its other queues have passed it over meanwhile. */
+/* Revokes a waiter's grant. All its queues are served again, because they skipped it while it had
+ * the grant. */
 static void take_back_grant(struct wait_entry *entry)
 {
     if (entry->granted == NULL) {
@@ -275,7 +276,7 @@ static void take_back_grant(struct wait_entry *entry)
 static void serve_queue(struct replica *replica, struct wait_queue *queue)
 {
     int64_t supply = supply_of(replica, queue);
-    /* As in Redis, only a consumer group's waiters hear that their key has become unusable. */
+    /* As in Redis, only a consumer group's waiters are woken when their key has become unusable. */
     if (supply == WAIT_FAILS && queue->kind == WAIT_GROUP) {
         supply = INT64_MAX;
     }
@@ -306,7 +307,7 @@ void queues_serve(struct router *router)
         struct wait_queue *queue = LIST_ITEM(changed->next, struct wait_queue, changed_link);
         list_remove(&queue->changed_link);
         struct replica *replica = groups_replica(router->groups, queue->group);
-        /* Else its sessions are about to end. */
+        /* Otherwise the replica's sessions are about to end. */
         if (replica != NULL && replica->raft.role == RAFT_LEADER &&
             !snapshot_is_installing(replica)) {
             serve_queue(replica, queue);
@@ -314,8 +315,9 @@ void queues_serve(struct router *router)
     }
 }
 
-/* A command that has just arrived runs at once if it would fail, or if a key has more than the
- * earlier waiters want. It keeps all its keys unless that would let it take theirs. */
+/* A command that has just arrived runs at once if it would fail, or if a key has more elements than
+ * the earlier waiters want. The grant covers all its keys, unless that would let it take elements
+ * that are due to those waiters. */
 static bool grant_on_arrival(struct router *router,
                              struct replica *replica,
                              struct wait_entry *entry)
@@ -343,7 +345,7 @@ static bool wants_capture(const struct wait_entry *entry, raft_index applied)
     return entry->captured == NULL && applied > entry->since_index;
 }
 
-/* Frees the reply. NULL unless it has entries. */
+/* Frees `reply`, and returns a copy of it if it has stream entries; otherwise NULL. */
 static struct payload *keep_entries(struct buf *reply)
 {
     struct payload *found = NULL;
@@ -497,7 +499,8 @@ static bool reads_streams(const struct wait_entry *entry)
     return entry->place_count > 0 && entry->places[0].queue->kind == WAIT_STREAM;
 }
 
-/* Also takes what a stream reader has missed on its way here. */
+/* Starts capturing entries for a stream reader, including those that it has missed before it
+ * registered here. */
 static void begin_capture(const struct replica *replica,
                           struct wait_entry *entry,
                           uint64_t waited_ms)
@@ -519,7 +522,7 @@ static void begin_capture(const struct replica *replica,
     }
 }
 
-/* Removes a waiter that has not left, and so may come back. */
+/* Removes a waiter that has not asked to leave, and so may register again. */
 static void evict_waiter(struct wait_entry *entry)
 {
     if (reads_streams(entry) && !send_captured(entry)) {

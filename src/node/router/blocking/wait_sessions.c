@@ -1,5 +1,6 @@
-/* A leader's sessions with the nodes that have waiters. A session ends, with all its registrations,
- * at a gap in its messages, when its node falls silent, and with the leadership. */
+/* A leader's sessions with the nodes that have blocked commands (waiters). A session ends, with all
+ * its registrations, at a gap in its messages, when its node falls silent, or when the leadership
+ * ends. */
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
@@ -115,7 +116,7 @@ void sessions_receive(struct router *router, node_id from, const struct wait_mes
     if (session != NULL &&
         (message->epoch < session->epoch ||
          (message->epoch == session->epoch && message->number < session->received_count))) {
-        return; /* Delayed, or a copy. */
+        return; /* A delayed or duplicate message. */
     }
     const bool is_next = session != NULL && message->epoch == session->epoch &&
                          message->number == session->received_count;

@@ -1,9 +1,13 @@
-/* A blocking command on the node that has its client's connection.
+/* Runs a blocking command, as a *waiter*, on the node that has its client's connection.
  *
- * Only an attempt takes an element, and only this node sends one. So a waiter that has been
- * cancelled or timed out takes nothing, and one whose attempt is under way ends with that attempt.
- * A waiter's requests may be answered from within router_submit, which may free it: each is sent
- * last. */
+ * The shard's leader *grants* the waiter an *attempt*: the command's non-blocking form. Only an
+ * attempt takes an element, and only this node sends one. So a waiter that has been cancelled or
+ * timed out takes nothing, and one whose attempt is under way ends with that attempt. A waiter with
+ * keys in several shards has a *child* waiter for each key.
+ *
+ * A waiter's requests (*steps*) may be answered from within router_submit, which may free the
+ * waiter. So sending a step is always a function's last action.
+ */
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -16,11 +20,12 @@
 #include "node/router/blocking/waits.h"
 #include "node/router/private.h"
 
-/* What a key of a waiter takes on the leader, besides its bytes. */
+/* Memory that a key of a waiter takes on the leader, besides its bytes. */
 #define KEY_MEMORY 160
-/* Before a waiter whose shard did not answer looks for it again. */
+/* Pause before a waiter whose shard did not answer looks for the shard again. */
 #define PLACE_PAUSE_MS 50
-/* How often a grant is given back while an earlier key has an element for another waiter. */
+/* Limit on how often a grant is given back because an earlier key has an element for another
+ * waiter. */
 #define DEFERRALS_MAX 64
 
 static size_t memory_of(const struct waiter *waiter)
@@ -35,7 +40,7 @@ static size_t child_count(const struct waiter *waiter)
     return waiter->children != NULL ? waiter->blocking.key_count : 0;
 }
 
-/* The one that has the client's request. */
+/* Returns the waiter that owns the client's request: the parent, or the waiter itself. */
 static struct waiter *root_of(struct waiter *waiter)
 {
     return waiter->parent != NULL ? waiter->parent : waiter;
@@ -53,7 +58,7 @@ struct waiter *waiter_find(struct router *router, uint64_t id)
     return NULL;
 }
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void withdraw_waiter(struct waiter *waiter)
 {
@@ -62,7 +67,7 @@ static void withdraw_waiter(struct waiter *waiter)
     hash_link_remove(&waiter->id_link);
 }
 
-/* Afterwards nothing refers to it. */
+/* Removes all references to the waiter. */
 static void detach_waiter(struct waiter *waiter)
 {
     struct waits *waits = waits_of(waiter->router);
@@ -94,7 +99,8 @@ static void finish_waiter(struct waiter *waiter, struct bytes reply)
     waiter_free(waiter);
 }
 
-/* For a reply that has not passed through the client's pipeline, which an error may halt. */
+/* Ends the waiter with a reply that has not passed through the client's pipeline. An error may halt
+ * that pipeline. */
 static void interrupt_pipeline(struct waiter *waiter, struct bytes reply)
 {
     const enum reply_outcome outcome = reply_outcome_of(reply);
@@ -176,7 +182,8 @@ static void locate_last_ids(struct waiter *waiter)
     send_step(waiter, WAITER_LOCATING, read);
 }
 
-/* A leader's silence does not show that nothing is there: it may have been deposed. */
+/* Confirms by a read that no element is there before timing out. The lack of a grant does not show
+ * that, because the leader may have been deposed. */
 static void send_check(struct waiter *waiter)
 {
     if (waiter->children != NULL) {
@@ -194,7 +201,7 @@ static void on_registered(struct waiter *waiter)
     }
 }
 
-/* A consumer is registered before its client hears of the timeout. */
+/* An XREADGROUP's consumer is created before its client is told of the timeout. */
 static void check_before_timeout(struct waiter *waiter)
 {
     if (!registration_await(waiter, on_registered)) {
@@ -226,8 +233,8 @@ static bool pops_first_key(const struct waiter *waiter)
     return kind == WAIT_LIST || kind == WAIT_SORTED_SET;
 }
 
-/* The transaction that filled this key may have filled an earlier one in a shard that commits
- * later. A read of the earlier keys waits for that. */
+/* The transaction that filled this key may also have filled an earlier key, in a shard that commits
+ * later. So the earlier keys are read first, which waits for that commit. */
 static void use_grant(struct waiter *parent, size_t key)
 {
     if (key == 0 || parent->is_overdue || !pops_first_key(parent)) {
@@ -240,7 +247,8 @@ static void use_grant(struct waiter *parent, size_t key)
     send_step(parent, WAITER_TRYING, read);
 }
 
-/* A child is TRYING while it has a grant. True: an attempt for one of them has begun. */
+/* Starts an attempt for the first child that has a grant (such a child is TRYING). Returns true if
+ * there was one. */
 static bool take_next_grant(struct waiter *parent)
 {
     if (parent->granted != NULL) {
@@ -266,7 +274,7 @@ static bool take_next_grant(struct waiter *parent)
     return false;
 }
 
-/* After a step that has not ended it. */
+/* Continues after a step that has not ended the waiter. */
 static void resume_waiting(struct waiter *waiter)
 {
     if (waiter->must_try_all) {
@@ -277,7 +285,7 @@ static void resume_waiting(struct waiter *waiter)
     if (waiter->children == NULL) {
         take_place(waiter);
     } else if (node_keyspace(waiter->router->ctx, waiter->blocking.command.keyspace) == NULL) {
-        send_attempt(waiter, WAIT_ALL_KEYS); /* It is refused. */
+        send_attempt(waiter, WAIT_ALL_KEYS); /* The attempt will be refused. */
         return;
     } else if (take_next_grant(waiter)) {
         return;
@@ -304,7 +312,8 @@ static bool is_in_several_shards(const struct waiter *waiter)
     return false;
 }
 
-/* A new command looks at its keys in order. The first one often decides, without a transaction. */
+/* Splits a waiter into one child for each key. A new command first tries its first key, which often
+ * decides without a transaction. */
 static void add_children(struct waiter *parent)
 {
     struct router *router = parent->router;
@@ -343,8 +352,9 @@ static void add_children(struct waiter *parent)
     }
 }
 
-/* The step did nothing for a passing reason, which a command that has blocked outlasts. A shard
- * without a leader for a whole request timeout is none: its client should ask another node. */
+/* Whether a blocked command should keep waiting after its step has failed for a transient reason. A
+ * shard without a leader for a whole request timeout is not such a reason: the client should ask
+ * another node. */
 static bool can_outlast(const struct waiter *waiter, struct bytes reply)
 {
     const struct pipeline *pipeline = waiter->request->pipeline;
@@ -381,8 +391,8 @@ static void take_location(struct waiter *waiter, struct bytes reply)
     resume_waiting(waiter);
 }
 
-/* An element may be meant for an earlier waiter. If it is still there after a while, this one takes
- * it without a grant. */
+/* Handles the read before a timeout. An element that is there may be meant for an earlier waiter.
+ * If it is still there after a while, this waiter takes it without a grant. */
 static void take_check(struct waiter *waiter, struct bytes reply)
 {
     struct router *router = waiter->router;
@@ -408,7 +418,8 @@ static void take_nothing(struct waiter *waiter)
     }
 }
 
-/* An element of an earlier key is granted either to this waiter, or to one that came before it. */
+/* Handles the read of the earlier keys. An element there will be granted either to this waiter, or
+ * to one that came before it. */
 static void take_look(struct waiter *parent, struct bytes reply)
 {
     if (buf_size(&parent->last_reply) > 0) {
@@ -497,7 +508,7 @@ void blocking_submit(struct router *router, struct node_request *request)
         return;
     }
     if (waiter->blocking.timeout_ms > 0) {
-        /* The clock has counted only part of this millisecond. */
+        /* Add 1, because part of the current millisecond has passed already. */
         timer_heap_set(&waits->timers, &waiter->timer,
                        router->ctx->now_ms + waiter->blocking.timeout_ms + 1);
     }
@@ -526,7 +537,7 @@ void waiter_granted(struct waiter *waiter, uint32_t key)
     if (waiter->parent != NULL) {
         waiter->state = WAITER_TRYING;
         if (waiter->parent->state != WAITER_TRYING) {
-            (void)take_next_grant(waiter->parent); /* There is one. */
+            (void)take_next_grant(waiter->parent); /* Always finds a grant. */
         }
     } else if (waiter->state != WAITER_TRYING) {
         send_attempt(waiter, key);
@@ -540,8 +551,8 @@ void waiter_blocked(struct waiter *waiter)
         waiter->parent->blocked_children++;
     }
     waiter = root_of(waiter);
-    /* A blocked XREAD is owed each new entry, which a leader can keep only once it knows the
-     * reader. */
+    /* A blocked XREAD must get each new entry, which a leader can keep only once it knows the
+     * reader. So it counts as blocked only when all its children are registered. */
     const bool is_registering = waiter->blocking.condition.a == WAIT_STREAM &&
                                 waiter->blocked_children < child_count(waiter);
     if (!waiter->is_blocked && !is_registering) {
@@ -574,7 +585,7 @@ void waiter_cut_off(struct waiter *waiter)
 {
     waiter = root_of(waiter);
     if (waiter->state == WAITER_TRYING) {
-        return; /* It ends with its attempt, or is cut off later. */
+        return; /* The waiter ends with its attempt, or is cut off later. */
     }
     Q_MARK(WAITER_CUT_OFF);
     refuse_waiter(
@@ -593,7 +604,7 @@ void waiter_displace(struct waiter *waiter)
 
 void waiters_place(struct router *router)
 {
-    /* Moved aside first: one that is refused at once goes to the end of the same list. */
+    /* Detach the list first: a waiter that is refused at once goes to the end of the same list. */
     struct list *unplaced = &waits_of(router)->unplaced;
     struct list due;
     list_init(&due);
@@ -622,7 +633,7 @@ void waiters_expire(struct router *router)
         struct waiter *waiter = LIST_ITEM(timer, struct waiter, timer);
         waiter->is_expired = true;
         if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {
-            continue; /* It ends with the step that is under way, or after it. */
+            continue; /* The waiter ends with the step that is under way, or after it. */
         }
         if (waiter->is_overdue) {
             send_attempt(waiter, WAIT_ALL_KEYS);

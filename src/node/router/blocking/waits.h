@@ -1,4 +1,9 @@
-/* The state of blocking commands on one node, and what only the files of this folder call. */
+/* The state of blocking commands on one node, and the functions that only this folder calls.
+ *
+ * A *waiter* is a blocked command at its client's node. It is registered with its shard's leader
+ * over a *channel*; the leader's end of that is a *session*. The leader *grants* a waiter an
+ * *attempt*, the command's non-blocking form. A *step* is any request that a waiter sends.
+ */
 #ifndef Q_NODE_ROUTER_BLOCKING_WAITS_H
 #define Q_NODE_ROUTER_BLOCKING_WAITS_H
 
@@ -7,7 +12,7 @@
 #include "node/router/blocking/wait_message.h"
 #include "node/router/request/requests.h"
 
-/* Made on first use. */
+/* Created on first use. */
 struct waits {
     /* For this node's clients. */
     struct hash_table waiters;  /* By id. */
@@ -17,35 +22,35 @@ struct waits {
     /* The timeouts of waiters. The sorted list of request deadlines would not do: it relies on
      * nearly all of them being equally long. */
     struct timer_heap timers;
-    size_t memory;    /* Of all waiters. */
-    uint64_t last_id; /* Of waiters and epochs. */
+    size_t memory;    /* Bytes of all waiters. */
+    uint64_t last_id; /* The last id given to a waiter or an epoch. */
 
     /* As a leader. */
     struct hash_table sessions; /* By group and node. */
     struct list all_sessions;
     struct hash_table entries;      /* By session and waiter. */
     struct hash_table queues;       /* By key. */
-    struct list changed;            /* Queues to look at. */
+    struct list changed;            /* Queues that may be able to grant. */
     struct list uncaptured;         /* Queues of stream readers whose key has just changed. */
     struct stream_history *history; /* Owned; NULL = no group is recorded. */
 
     struct buf loopback; /* Messages to this node itself: size u32, message. */
-    uint64_t tick_at_ms; /* The next look at channels and sessions; UINT64_MAX = there are none. */
+    uint64_t tick_at_ms; /* Next check of channels and sessions; UINT64_MAX = there are none. */
 };
 
 enum waiter_state {
     WAITER_UNPLACED, /* In waits->unplaced. */
-    WAITER_LOCATING, /* Its read finds the shard, the leader and what "$" means. */
+    WAITER_LOCATING, /* A read finds the shard, the leader and the meaning of XREAD's "$". */
     WAITER_WAITING,
-    WAITER_CHECKING, /* Its time is up, and its read confirms that nothing is there. */
-    WAITER_TRYING    /* Its attempt is under way. */
+    WAITER_CHECKING, /* Timed out; a read confirms that no element is there. */
+    WAITER_TRYING    /* An attempt is under way. */
 };
 
 struct waiter {
     struct router *router;
-    struct node_request *request; /* Borrowed: the client's. */
+    struct node_request *request; /* Borrowed: the client's request. */
     struct blocking blocking;
-    struct node_request step;          /* The read or attempt of its state. */
+    struct node_request step;          /* The read or attempt that is under way. */
     struct registration *registration; /* Owned; NULL until an XREADGROUP has blocked. */
     struct hash_link id_link;
     struct list link;             /* In its channel, or in waits->unplaced. */
@@ -55,7 +60,7 @@ struct waiter {
     struct waiter *children; /* Owned: blocking.key_count, or NULL. */
     struct waiter *parent;
     struct waiter *granted; /* The child for which the attempt is under way; NULL = none. */
-    struct buf last_reply;  /* Of router_unblock, while an attempt is under way. */
+    struct buf last_reply;  /* The reply from router_unblock, while an attempt is under way. */
     struct buf missed;      /* The reply from the first WAIT_MISSED; empty = none has come. */
     uint64_t id;
     uint64_t began_ms;
@@ -67,9 +72,9 @@ struct waiter {
     bool must_try_all; /* A parent that has tried its first key only. */
     bool is_new;       /* No leader has queued or granted it so far. */
     bool must_follow;  /* A stream reader that waits for its connection's earlier commands. */
-    bool is_blocked;   /* The client's request, or a child's parent, has been told so. */
-    bool is_expired;   /* Its time is up, ... */
-    bool is_overdue;   /* ... but there was an element: it ends with its next attempt. */
+    bool is_blocked;   /* The client's request, or a child's parent, was told that it blocks. */
+    bool is_expired;   /* The timeout has passed. */
+    bool is_overdue;   /* Expired, but there was an element: it ends with its next attempt. */
 };
 
 /* This node's waiters of one shard, and their session with its leader. */
@@ -85,7 +90,7 @@ struct wait_channel {
     uint64_t heard_ms;
     uint64_t pinged_ms;
     group_id group;
-    node_id leader; /* NODE_NONE = it has no session. */
+    node_id leader; /* NODE_NONE = the channel has no session. */
     bool is_searching;
 };
 
@@ -93,26 +98,27 @@ struct wait_channel {
 struct waits *waits_of(struct router *router);
 /* Whether that node has lately reached this leader through a relay. */
 bool waits_may_be_relayed(const struct router *router, node_id origin);
-/* A message that cannot be sent is a gap for its receiver. */
+/* Sends a message. If it cannot be sent, the receiver sees a gap and ends the epoch. */
 void waits_send(struct router *router, node_id to, const struct wait_message *message);
-/* Channels and sessions are looked at within `delay_ms`. */
+/* Schedules a check of channels and sessions within `delay_ms`. */
 void waits_tick_within(struct router *router, uint64_t delay_ms);
-/* Between two pings; and the silence after which either side ends a session. */
+/* The interval between pings, and the silence after which either side ends a session. */
 uint64_t waits_ping_ms(const struct node_context *ctx);
 uint64_t waits_silence_ms(const struct node_context *ctx);
 
 /* waiters.c */
 struct waiter *waiter_find(struct router *router, uint64_t id);
 void waiter_granted(struct waiter *waiter, uint32_t key);
-/* It will not be served at once. The last call on it: its client may end it. */
+/* Tells the client's request that the waiter will not be served at once. This may free the
+ * waiter. */
 void waiter_blocked(struct waiter *waiter);
-/* Keeps the reply of a WAIT_MISSED for the end of its next step. Calls nobody back. */
+/* Keeps the reply of a WAIT_MISSED for the end of the waiter's next step. Runs no callback. */
 void waiter_keep_missed(struct waiter *waiter, struct bytes reply);
-/* WAIT_MISSED. The last call on it. */
+/* Handles a WAIT_MISSED. This may free the waiter. */
 void waiter_missed(struct waiter *waiter, struct bytes reply);
-/* No leader has answered for a request timeout: it ends with an error. */
+/* Ends the waiter with an error, because no leader has answered for a request timeout. */
 void waiter_cut_off(struct waiter *waiter);
-/* Takes it out of its channel: it has to find its shard again. */
+/* Takes the waiter out of its channel, so that it has to find its shard again. */
 void waiter_displace(struct waiter *waiter);
 void waiters_place(struct router *router);
 void waiters_expire(struct router *router);
@@ -139,7 +145,7 @@ void channels_stop(struct router *router);
 
 /* wait_sessions.c */
 void sessions_receive(struct router *router, node_id from, const struct wait_message *message);
-/* Keys of the group may have gone to another shard. */
+/* Call it when keys of the group may have migrated to another shard. */
 void sessions_note_migration(struct router *router, group_id group);
 void sessions_end_group(struct router *router, group_id group);
 void sessions_peer_lost(struct router *router, node_id peer);

@@ -19,14 +19,17 @@
 #include "node/router/request/request_body.h"
 #include "node/router/scripts/scripting.h"
 
-/* A request that has met locks so often, in 126 ms, queues for them. */
+/* A request that has met locks this often, which takes WAITED_MS, becomes a transaction to queue
+ * for them. */
 #define LOCKED_TRIES_MAX 6
 #define WAITED_MS        126
-/* The same for a lock on the whole shard, in 638 ms: most pauses of backups end sooner. */
+/* The limit for a lock on the whole shard, reached in 638 ms: most write pauses for backups end
+ * sooner. */
 #define PAUSED_TRIES_MAX 14
-/* Keys share gates by their hash. */
+/* Number of takeover gates (takeover.h); keys share them by hash. */
 #define GATE_COUNT 1024
-/* Writes to single shards that a group takes between two transactions of a pipeline. */
+/* Limit on the single-shard writes that a commit group includes between two transactions of a
+ * pipeline. */
 #define PIPELINE_GAP_MAX 16
 
 struct cross_shard {
@@ -68,8 +71,8 @@ static uint64_t process(void *context)
     return outcome_lookup_process(router->ctx);
 }
 
-/* A refusal that comes long before the call's time is up is about the request, such as a full disk,
- * unless the shard has gone. */
+/* Classifies an error reply. A refusal that comes long before the call's deadline is about the
+ * request itself (a full disk, for example), unless the shard no longer exists. */
 static enum call_outcome outcome_of_error(const struct call *call, struct bytes reply)
 {
     const struct node_context *ctx = call->router->ctx;
@@ -371,7 +374,7 @@ struct cross_shard_stats node_cross_shard_stats(const struct router *router)
 struct spread {
     const struct router *router;
     keyspace_id keyspace;
-    group_id group; /* Of the keys so far; 0 = there was none. */
+    group_id group; /* Group of the keys so far; 0 = there was no key. */
 };
 
 static bool is_in_same_shard(void *context, struct bytes key)
@@ -400,8 +403,8 @@ static bool stays_split(const struct request *request)
     return size > REQUEST_SIZE_MAX || request->arg_count / step > ATOMIC_KEYS_MAX;
 }
 
-/* What is about keys and may be part of a transaction. A weak read of several keys promises no
- * snapshot, and is split instead. */
+/* Whether the request is about keys and may be part of a transaction. A `local` or `causal` read of
+ * several keys promises no snapshot, and is split instead. */
 static bool can_run_across(const struct node_context *ctx, const struct request *request)
 {
     const uint64_t flags = op_infos[request->op].flags;
@@ -443,8 +446,9 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
            node_keyspace(ctx, request->request.keyspace) != NULL;
 }
 
-/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. From
- * cluster version 4 on, it stays in its shard instead (reservations.h). */
+/* Any request that a lock can turn away may queue for it as a transaction, even WATCH and a part of
+ * a split request. From cluster version 4 on, the request stays in its shard instead
+ * (reservations.h). */
 bool cross_shard_takes_over(struct cross_shard *cross_shard,
                             const struct node_request *request,
                             const struct reply_redirect *elsewhere,
@@ -539,8 +543,9 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
         .halts = request->pipeline != NULL && request->pipeline->on_error != ON_ERROR_CONTINUE};
 }
 
-/* A short timeout would cut the time of the other members. HTTP shows the version of each write to
- * a single key. */
+/* Whether the request may join a commit group (grouping.h). One with a short timeout may not,
+ * because it would cut the time of the other members. Nor may one whose client sees the version of
+ * its write, as with HTTP. */
 static bool may_be_member(const struct node_context *ctx, const struct node_request *request)
 {
     const struct pipeline *pipeline = request->pipeline;
@@ -597,7 +602,7 @@ Q_NOINLINE void cross_shard_route(struct router *router,
     if (view_placement(&ctx->view, request->request.keyspace) == NULL) {
         request_refuse_gone(router, request);
     } else if (!ctx->booted) {
-        request->turned_away++; /* Until the cluster's version is known. */
+        request->turned_away++; /* Wait until the cluster's version is known. */
         request_retry_later(router, request);
     } else if (cross_shard_can_take(ctx, request)) {
         cross_shard_take(router->cross_shard, request, gate);
@@ -623,8 +628,9 @@ void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *re
 
 /* ---- pipelines ---- */
 
-/* A write to one shard is cheaper outside a transaction, unless it stands between two. A script
- * behind a transaction is likely to cross shards too. */
+/* Whether a transaction follows soon in the pipeline. A write to one shard is cheaper outside a
+ * commit group, unless it stands between two transactions. A script behind a transaction is likely
+ * to cross shards too. */
 static bool leads_to_transaction(const struct node_request *request)
 {
     for (size_t i = 0; i <= PIPELINE_GAP_MAX && request != NULL; i++) {

@@ -1,16 +1,21 @@
-/* The requests that a transaction sends to its shards, and what their answers mean for it. */
+/* Sends the requests (*calls*) of a transaction to its shards, and records what their answers mean
+ * for it.
+ *
+ * A transaction's *patience* is the time for which a shard keeps its locks without hearing from the
+ * coordinator. A *transfer* moves a large collection between shards, in parts.
+ */
 #include "base/min_max.h"
 #include "db/cross_shard/workspace_group.h"
 #include "node/router/cross_shard/coordination.h"
 
 #include <stdio.h>
 
-/* A transfer asks for so many times the usual patience: an abort would lose all its parts. */
+/* A transfer asks for this multiple of the usual patience: an abort would lose all its parts. */
 #define TRANSFER_PATIENCE_FACTOR 2
-/* Parts grow while their bytes add less than this share of the usual patience to a step, and shrink
- * when they add more than all of it. */
+/* Parts grow while their bytes add less than 1/QUICK_STEP_SHARE of the usual patience to a step,
+ * and shrink when they add more than all of it. */
 #define QUICK_STEP_SHARE 3
-/* They also shrink unless the node has room for so many copies. */
+/* Parts also shrink unless the node has room for this many copies of the transaction's rows. */
 #define PART_COPIES 16
 
 typedef void (*answer_fn)(void *owner, void *detail, const struct call_result *result);
@@ -56,8 +61,8 @@ static void send_with_detail(struct coordination *transaction,
     const uint64_t now_ms = host->now_ms(host->context);
     const uint64_t deadline_ms = transaction->order.deadline_ms;
     const uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 1;
-    /* The patience of a pause includes its whole duration. Waiting that long for one shard would
-     * block the writes of all others. */
+    /* The patience of a write pause (LOCK_WRITES) includes its whole duration. Waiting that long
+     * for one shard would block the writes of all others. */
     const uint32_t bound_ms =
         transaction->head.scope == LOCK_WRITES ? host->patience_ms : transaction->head.patience_ms;
     const bool is_bounded = !transaction->may_be_decided && bound_ms < left_ms;
@@ -106,7 +111,7 @@ static void take_abort(struct coordination *transaction, struct reader *r)
     conclude_call(transaction, VERDICT_RESTART);
 }
 
-/* Anything but ANSWER_OK. */
+/* Handles any result but ANSWER_OK. */
 static void take_setback(struct coordination *transaction,
                          struct workspace_shard *shard,
                          const struct call_result *result)
@@ -143,7 +148,8 @@ static bool is_ok(const struct call_result *result)
     return result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK;
 }
 
-/* False after noting in the transaction why the answer is not taken. */
+/* Whether an answer may be loaded into the workspace. If not, the reason is recorded in the
+ * transaction. */
 static bool may_load(struct coordination *transaction,
                      struct workspace_shard *shard,
                      const struct call_result *result)
@@ -365,7 +371,8 @@ static uint64_t now_ms_of(const struct coordination *transaction)
     return host->now_ms(host->context);
 }
 
-/* True if the answer is ANSWER_OK. Without an answer, the next step repeats the call. */
+/* Returns true if the answer is ANSWER_OK. If there was no answer, the next step repeats the
+ * call. */
 static bool has_succeeded(struct coordination *transaction,
                           struct workspace_shard *shard,
                           const struct call_result *result)
@@ -405,8 +412,8 @@ static void staging_answered(void *owner, void *shard, const struct call_result 
 }
 
 /* Smaller parts do not shorten the latency of busy or distant shards, so only the time for their
- * bytes is judged. Latency counts towards the calls' timeout: parts stop growing when a doubled one
- * would take three quarters of it, and shrink when a step has reached it. */
+ * bytes decides their size. Latency counts towards the calls' timeout: parts stop growing when a
+ * doubled one would take three quarters of it, and shrink when a step has reached it. */
 static void resize_parts(struct coordination *transaction)
 {
     const struct transfer_pace *pace = &transaction->transfer;

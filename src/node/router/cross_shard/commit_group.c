@@ -1,5 +1,7 @@
-/* One group: who is in it, and what its end means for each member. To the coordinator it is a
- * single transaction. */
+/* Runs one commit group: several requests (*members*) that the coordinator commits as a single
+ * transaction (grouping.h). This file chooses the members, and decides what the group's outcome
+ * means for each. A *follower* is a member that was taken from behind another member in a client's
+ * pipeline. */
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/min_max.h"
@@ -8,14 +10,17 @@
 #include "node/router/cross_shard/grouping_private.h"
 
 #define GROUP_BYTES_MAX ((size_t)1024 * 1024)
-/* A group holds up the next one for at most this long, and this part of its own time. */
+/* A group holds up the next one for at most HOLD_MS_MAX, and at most 1/HOLD_PART of its own
+ * remaining time. */
 #define HOLD_MS_MAX 500
 #define HOLD_PART   8
-/* The next group waits for answered clients for at most this long, and this part of the time that
- * their group took. Otherwise the clients would form two groups that take turns. */
+/* The next group waits for the clients that were just answered, for at most LINGER_MS_MAX and
+ * 1/LINGER_PART of the time that their group took. Otherwise the clients would form two groups that
+ * take turns. */
 #define LINGER_MS_MAX 10
 #define LINGER_PART   4
-/* A refused group is tried again in so many parts, until the member to blame is alone. */
+/* A refused group is split into this many parts and tried again, until the member that causes the
+ * refusal is alone. */
 #define RETRY_PARTS 4
 
 static uint64_t time_until(uint64_t at_ms, uint64_t now_ms)
@@ -33,7 +38,7 @@ static enum member_state state_of(const struct commit_group *group, const struct
     return group->count > 1 ? group->shared.members[member->index].state : MEMBER_INCLUDED;
 }
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
 static void group_free(struct commit_group *group)
 {
@@ -47,7 +52,8 @@ static void group_free(struct commit_group *group)
     heap_free(group);
 }
 
-/* A timeout is also the answer of a member that has too little time left for another try. */
+/* Whether the group's outcome is this member's answer. A timeout is, if the member has too little
+ * time left for another try. */
 static bool shares_outcome(const struct commit_group *group,
                            const struct member *member,
                            const struct transaction_end *end,
@@ -74,8 +80,8 @@ static uint32_t next_group_max(const struct commit_group *group, enum transactio
     return (uint32_t)min_u64(2 * served + 1, GROUP_MEMBERS_MAX);
 }
 
-/* Takes the members out that the outcome does not answer. It goes backwards, because each is put at
- * the front of its queue. */
+/* Requeues the members that the outcome does not answer. The walk goes backwards, because each is
+ * put at the front of its queue. */
 static void retry_others(struct commit_group *group,
                          const struct transaction_end *end,
                          uint64_t now_ms)
@@ -117,7 +123,7 @@ static void answer_member(struct commit_group *group,
     } else if (group->count > 1) {
         stats->failed++;
     }
-    end.times.slowest = group->count > 1 ? 0 : end.times.slowest; /* It may be another's. */
+    end.times.slowest = group->count > 1 ? 0 : end.times.slowest; /* It may be another member's. */
     end.times.ms[TIME_LOCK] += (uint32_t)time_until(group->started_ms, member->queued_ms);
     if (is_follower(member) || group->queue->awaited_count == 0) {
         member_free(group->grouping, member);
@@ -144,7 +150,7 @@ static void await_clients(const struct commit_group *group, uint64_t now_ms)
     }
 }
 
-/* An answer may cancel other members, or submit new ones. */
+/* A member's callback may cancel other members, or submit new ones. */
 static void group_done(void *owner, const struct transaction_end *end)
 {
     struct commit_group *group = owner;
@@ -185,7 +191,7 @@ void commit_group_cancel(struct commit_group *group, struct member *member)
     group_free(group);
 }
 
-/* ---- while it runs ---- */
+/* ---- while the group runs ---- */
 
 static uint32_t group_delayed(void *context, void *owner, enum transaction_delay delay)
 {
@@ -217,7 +223,7 @@ static bool names_key(const struct member *member, uint64_t hash)
     return false;
 }
 
-/* Whether all members but the followers name one key. */
+/* Whether all members but the followers name a common key. */
 static bool has_common_key(const struct commit_group *group)
 {
     const struct member *first = member_at(group->members.next);
@@ -234,16 +240,18 @@ static bool has_common_key(const struct commit_group *group)
     return false;
 }
 
-/* A group is stalled when it has stood still for half its remaining time, or for longer than the
- * locks of a dead coordinator last. A slow queue is no stall: splitting would make it longer. */
+/* A group is stalled when it has made no progress for half its remaining time, or for longer than
+ * the locks of a dead coordinator last. A slow lock queue is not a stall: splitting the group would
+ * make that queue longer. */
 static bool is_stalled(const struct commit_group *group, uint64_t now_ms)
 {
     return now_ms > group->moved_ms + min_u64(time_until(group->deadline_ms, group->moved_ms) / 2,
                                               2 * (uint64_t)group->grouping->host->patience_ms);
 }
 
-/* Members must not fail for a shard or a lock that only others need. Members with a common key
- * stay together, because they would wait for each other anyway. */
+/* Decides whether to dissolve a group that is held up. Members must not fail because of a shard or
+ * a lock that only others need. Members with a common key stay together, because they would wait
+ * for each other anyway. */
 static bool group_gives_up(void *owner, group_id unreached)
 {
     struct commit_group *group = owner;
@@ -335,7 +343,8 @@ static void fill_group(struct commit_group *group)
     }
 }
 
-/* The group's writes depend on all that any member has seen. */
+/* Sets up the members' shared workspace. The group's writes get the causal dependencies of all
+ * members. */
 static void share_workspace(struct commit_group *group, struct token *token)
 {
     struct workspace_group *shared = &group->shared;

@@ -1,4 +1,9 @@
-/* The state of a coordinator and of its transactions, for the files that make up the coordinator.
+/* The state of a coordinator and of its transactions, for the files that make up the coordinator
+ * (coordinator.h).
+ *
+ * A *call* is a request to a shard, and a *round* is one series of calls for locks. The *home* is
+ * the shard that records the decision. The *patience* is the time for which a shard keeps locks
+ * without hearing from the coordinator.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_COORDINATION_H
 #define Q_NODE_ROUTER_CROSS_SHARD_COORDINATION_H
@@ -11,18 +16,18 @@ enum phase {
     PHASE_NEW, /* The time for its next attempt. */
     PHASE_READING,
     PHASE_LOCKING,
-    PHASE_QUEUED, /* Its grants; with cluster version 3, the time to ask for them again. */
+    PHASE_QUEUED, /* Lock grants; with cluster version 3, the time to poll for them. */
     PHASE_FETCHING,
     PHASE_WATCHING,
-    PHASE_RUNNABLE, /* Its script's text, its turn, memory, or the end of a long run. */
+    PHASE_RUNNABLE, /* A script's text, its turn to run, memory, or the end of a long script. */
     PHASE_VALIDATING,
-    PHASE_PAUSING, /* coordinator_resume. */
+    PHASE_PAUSING, /* A call of coordinator_resume. */
     PHASE_DECIDING,
     PHASE_IN_DOUBT, /* The time to send DECIDE again. */
     PHASE_COMMITTING
 };
 
-/* What the answers of a step add up to. The highest one counts. */
+/* The combined result of a step's answers. The highest value wins. */
 enum verdict {
     VERDICT_GO_ON,
     VERDICT_WAIT,
@@ -32,10 +37,10 @@ enum verdict {
 };
 
 struct transfer_pace {
-    uint64_t attempt;     /* The number of the attempt that the times are of. */
+    uint64_t attempt;     /* The number of the attempt to which these times belong. */
     uint64_t step_ms;     /* When the last step began. */
-    uint64_t answered_ms; /* When its last call ended. */
-    uint64_t latency_ms;  /* Of the last renewal of the locks, which carries no pages. */
+    uint64_t answered_ms; /* When that step's last call ended. */
+    uint64_t latency_ms;  /* Duration of the last lock renewal, which carries no pages. */
     uint64_t credited_ms; /* The time up to here was added to the deadline. */
     uint32_t round;       /* The last round of locks before that step. */
 };
@@ -58,12 +63,12 @@ struct coordination {
     hlc_time decided_at; /* As in struct node_request. */
     uint64_t due_ms;
     size_t open_count;
-    size_t row_bytes;   /* Of its workspace, as counted in the coordinator. */
+    size_t row_bytes;   /* Bytes of its workspace, as counted in the coordinator. */
     group_id unreached; /* The shard that the last attempt did not reach; 0 = none. */
     uint32_t attempt_count;
-    uint32_t ahead;      /* Of it in the longest queue, by the last round, ... */
-    uint32_t was_ahead;  /* ... and by the one before. */
-    uint32_t idle_count; /* Rounds in which that has not changed. */
+    uint32_t ahead;      /* Waiters ahead of it in its longest lock queue, in the last round. */
+    uint32_t was_ahead;  /* `ahead` of the round before. */
+    uint32_t idle_count; /* Rounds in which `ahead` has not changed. */
     uint32_t key_rounds; /* Runs of this attempt that found new keys; each wait halves it. */
     uint32_t run_ms;
     struct request_times times;
@@ -71,29 +76,29 @@ struct coordination {
     uint64_t polled_ms;        /* When its long script was last asked for the result. */
     uint32_t renewed_round;    /* The last round that asked all shards. */
     uint64_t renewed_ms;       /* When that round began. */
-    uint64_t moved_ms;         /* When its place in the queue last changed; 0 = it is not queued. */
-    uint64_t yields_at_ms; /* When its grant gives way to a compaction that it holds back; or 0. */
+    uint64_t moved_ms;         /* When its place in the lock queue last changed; 0 = not queued. */
+    uint64_t yields_at_ms;     /* When its memory grant yields to a waiting compaction; or 0. */
     uint32_t renewal_delay_ms; /* Added to the time between its renewals, and to its patience. */
-    uint32_t memory_wait_ms;   /* Added to its deadline. */
+    uint32_t memory_wait_ms;   /* Time spent waiting for memory, added to its deadline. */
     bool awaits_memory;
     bool takes_locks;
     bool awaits_grants; /* This attempt sends ACQUIRE and AWAIT in place of LOCK. */
     bool may_hold_locks;
-    bool has_paused; /* A pause that was lost cannot begin again. */
+    bool has_paused; /* A write pause was held; if it is lost, it cannot begin again. */
     bool may_be_decided;
-    bool has_lost_answer; /* To a DECIDE of this attempt. */
+    bool has_lost_answer; /* The answer to a DECIDE of this attempt was lost. */
 };
 
 struct coordinator {
     const struct cross_shard_host *host;
     struct list all;
-    struct list due;  /* By due_ms. */
-    size_t bytes;     /* Of the requests. */
-    size_t row_bytes; /* Of the workspaces. */
+    struct list due;  /* Sorted by due_ms. */
+    size_t bytes;     /* Bytes of all requests. */
+    size_t row_bytes; /* Bytes of all workspaces. */
     uint64_t last_number;
     uint64_t unstalled_ms; /* When a transaction last got its locks after a stall. */
     struct buf finished;   /* Decisions to be forgotten: struct finished. */
-    uint64_t forget_at_ms; /* UINT64_MAX = there are none. */
+    uint64_t forget_at_ms; /* When to send `finished`; UINT64_MAX = it is empty. */
     struct buf head;       /* Scratch for the arguments of a call. */
     struct buf body;
     struct cross_shard_stats stats;
@@ -102,37 +107,39 @@ struct coordinator {
 
 /* ---- coordinator.c ---- */
 
-/* Its next step begins after so long, and once its calls are answered. */
+/* Enters `phase`. The transaction's next step begins after `delay_ms`, once its calls are
+ * answered. */
 void coordination_wait(struct coordination *transaction, enum phase phase, uint64_t delay_ms);
-/* Asks its owner for more time. False: it got none. */
+/* Asks the transaction's owner for more time. Returns false if it got none. */
 bool coordination_extend(struct coordination *transaction, enum transaction_delay delay);
-/* The call is answered, and has been noted. */
+/* Call it when the answer to a call has been recorded. */
 void coordination_answered(struct coordination *transaction);
-/* Whether it may keep an answer of that size. Where the rows of all transactions would exceed
- * WAITING_BYTES_MAX, only the oldest may. */
+/* Whether the transaction may keep an answer of `size` bytes. If the rows of all transactions would
+ * exceed WAITING_BYTES_MAX, only the oldest transaction may. */
 bool coordination_has_room(const struct coordination *transaction, size_t size);
-/* Answers its owner, who hears nothing more. */
+/* Answers the transaction's owner, which gets no further callback. */
 void coordination_answer(struct coordination *transaction,
                          enum transaction_outcome outcome,
                          struct bytes reply);
 void coordination_free(struct coordination *transaction);
-/* All shards have applied it: its home may forget it. */
+/* Call it when all shards have applied the transaction: its home is told to forget the decision. */
 void coordination_forget(const struct coordination *transaction);
 
 /* ---- steps.c ---- */
 
-/* Takes the next step. It may free the transaction. */
+/* Takes the next step. May free the transaction. */
 void coordination_advance(struct coordination *transaction);
-/* Ends it because the node stops. */
+/* Ends the transaction because the node stops. */
 void coordination_stop(struct coordination *transaction);
 
 /* ---- lock_wait.c ---- */
 
-/* True: all shards that were asked have granted their keys. Otherwise it waits in PHASE_QUEUED. */
+/* Returns true if all shards that were asked have granted their keys. Otherwise the transaction
+ * waits in PHASE_QUEUED. */
 bool queue_advance(struct coordination *transaction);
-/* Ignores the answers to its open AWAITs. Call it before the workspace is freed. */
+/* Ignores the answers to the transaction's open AWAITs. Call it before the workspace is freed. */
 void queue_leave(struct coordination *transaction);
-/* Takes what follows an ANSWER_WAIT. */
+/* Records the transaction's place in a lock queue, from the bytes after an ANSWER_WAIT. */
 void queue_note_place(struct coordination *transaction,
                       struct workspace_shard *shard,
                       struct bytes answer);
@@ -140,22 +147,23 @@ void queue_note_place(struct coordination *transaction,
 /* ---- calls.c: each sends one request, and notes its answer in the transaction ---- */
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard);
-/* Notes an answer to that call. */
+/* Records an answer to call_for_rows. */
 void call_take_rows(void *transaction, void *shard, const struct call_result *result);
 /* Renews the locks without touching the rows, which a long script is reading. */
 void call_to_renew(struct coordination *transaction, struct workspace_shard *shard);
 void call_for_pages(struct coordination *transaction, struct workspace_shard *shard);
-/* Stages one part and reads the next. A step that succeeds does not count against the request's
- * time, so a collection may have any size, and a transfer that stalls still ends in time. */
+/* Copies a large collection between shards: stages one part at its destination, and reads the next.
+ * A step that succeeds does not count against the request's time, so a collection may have any
+ * size, and a transfer that stalls still ends in time. */
 void call_to_transfer(struct coordination *transaction);
 void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
-/* Also looks up the request ids of a group. */
+/* Checks WATCHed keys. Also looks up the request ids of a commit group. */
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_decide(struct coordination *transaction);
-/* An answer unloads the shard. */
+/* A successful answer drops the shard's rows from the workspace. */
 void call_to_commit(struct coordination *transaction, struct workspace_shard *shard);
-/* Nobody waits for the answer. */
+/* Releases the locks in a shard, without waiting for the answer. */
 void call_to_release(struct coordination *transaction, const struct workspace_shard *shard);
 void coordination_fail(struct coordination *transaction, const char *prefix, const char *text);
 void coordination_fail_too_big(struct coordination *transaction);

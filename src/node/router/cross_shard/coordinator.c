@@ -1,11 +1,12 @@
-/* The transactions of a coordinator: their beginning, their turns and their end. */
+/* Creates, schedules and ends the transactions of a coordinator. steps.c decides what each does
+ * next. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/router/cross_shard/coordination.h"
 
 #include <stdlib.h>
 
-/* Decisions are forgotten in batches, one entry for each home. */
+/* Decisions are forgotten in batches, with one log entry for each home shard. */
 #define FORGET_AFTER_MS 20
 /* An answer up to this size is kept however much the other transactions hold. */
 #define SMALL_ANSWER_MAX ((size_t)16 * 1024)
@@ -133,7 +134,7 @@ static int compare_finished(const void *a, const void *b)
     return left->id.number < right->id.number ? -1 : 1;
 }
 
-/* If one is lost, the home's leader forgets those decisions later. */
+/* If an OP_FORGET is lost, the home shard's leader forgets those decisions later. */
 static void send_forgets(struct coordinator *coordinator)
 {
     const struct cross_shard_host *host = coordinator->host;
@@ -178,8 +179,9 @@ static bool has_busy_shard(const struct coordination *transaction)
     return false;
 }
 
-/* Only the transaction gets more time. Its calls keep their timeouts, so that it releases the keys
- * of its other shards while it waits. The time of its own script is added where that runs. */
+/* Extends the deadline while a shard is stalled. Only the transaction gets more time. Its calls
+ * keep their timeouts, so that it releases the keys of its other shards while it waits. The time of
+ * its own script is added in steps.c. */
 static void wait_for_busy_shard(struct coordination *transaction, uint64_t now_ms)
 {
     while (transaction->order.deadline_ms < now_ms + BUSY_MARGIN_MS &&
@@ -207,7 +209,7 @@ void coordinator_turn(struct coordinator *coordinator)
     if (coordinator_deadline(coordinator) == UINT64_MAX) {
         return;
     }
-    /* Moved aside first: a step that is answered at once is due again. */
+    /* Detach the due transactions first: one whose step is answered at once is due again. */
     const uint64_t now_ms = now_ms_of(coordinator);
     struct list due;
     list_init(&due);

@@ -1,8 +1,8 @@
-/* The invariants of a coordinator. */
+/* Asserts the invariants of a coordinator of transactions across shards. */
 #include "base/check.h"
 #include "node/router/cross_shard/coordination.h"
 
-/* A transaction that may be decided keeps its locks and its write sets. */
+/* A transaction whose DECIDE may have taken effect keeps its locks and its write sets. */
 static void check_decision(const struct coordination *transaction)
 {
     const enum phase phase = transaction->phase;
@@ -27,7 +27,7 @@ static void check_transaction(const struct coordination *transaction)
 {
     const enum phase phase = transaction->phase;
     const struct workspace *workspace = &transaction->workspace;
-    /* Either an answer or a timer brings its next step. */
+    /* Either an answer or a timer must trigger the next step. */
     Q_CHECK((transaction->open_count > 0) == list_is_empty(&transaction->due_link));
     Q_CHECK(transaction->takes_locks || !transaction->may_hold_locks);
     if (phase == PHASE_NEW) {

@@ -23,7 +23,7 @@ struct key_survey {
     const struct member_order *order;
     uint64_t seed;
     shard_set shards;
-    uint64_t *hashes; /* MEMBER_KEYS_MAX. */
+    uint64_t *hashes; /* Room for MEMBER_KEYS_MAX hashes. */
     uint32_t count;
     bool writes;
 };
@@ -234,8 +234,8 @@ static void queue_free(struct member_queue *queue)
     heap_free(queue);
 }
 
-/* Behind a group that is stalled, all members start: the coordinator watches their deadlines.
- * Returns when the queue is due again. */
+/* Starts the queue's next group if it is due. Behind a stalled group all waiting members start, so
+ * that the coordinator watches their deadlines. Returns when the queue is due again. */
 static uint64_t queue_turn(struct grouping *grouping, struct member_queue *queue, uint64_t now_ms)
 {
     const bool is_running = queue->newest != NULL;

@@ -19,7 +19,8 @@ static uint16_t gated_slot(const struct replica *replica, struct bytes key)
     return is_gated ? slot : SLOT_COUNT;
 }
 
-/* A waiter counts as a holder, because any entry may grant it its keys. `owner` may be NULL. */
+/* Returns the first gated slot among the owner's keys. A waiter counts as a holder, because any
+ * entry may grant it its keys. `owner` may be NULL. */
 static uint16_t first_slot_of(const struct replica *replica, const struct lock_owner *owner)
 {
     uint16_t first = SLOT_COUNT;
@@ -84,7 +85,7 @@ Q_NOINLINE bool lock_gate_admits(struct router *router,
     struct lock_gate *gate = &replica->requests->lock_gate;
     const struct request *entry = &request->request;
     if (entry->op == OP_HAND_OVER && request_is_remote(request)) {
-        /* Its sender has lost the leadership, and does not know the locks since then. */
+        /* The sender has lost the leadership, and does not know of the locks taken since. */
         request_refuse(router, request, "TRYAGAIN", "the shard has another leader");
         return false;
     }
@@ -98,7 +99,7 @@ Q_NOINLINE bool lock_gate_admits(struct router *router,
         return true;
     }
     struct buf reply = {0};
-    (void)answer_moved(&replica->machine, &reply); /* It cannot fail. */
+    (void)answer_moved(&replica->machine, &reply); /* Cannot fail. */
     request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
     return false;

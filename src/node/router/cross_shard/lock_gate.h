@@ -2,7 +2,7 @@
  *
  * The gate is in the memory of a shard's leader, which answers MOVED instead of proposing the lock.
  * Commands, reservations and transactions that already have such a key pass. Correctness does not
- * depend on the gate: a frozen key is never handed over while it is locked.
+ * depend on the gate: a frozen key is never migrated while it is locked.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_LOCK_GATE_H
 #define Q_NODE_ROUTER_CROSS_SHARD_LOCK_GATE_H
@@ -18,18 +18,20 @@ struct replica;
 /* Zeroed = open. */
 struct lock_gate {
     raft_index last_admitted; /* No later entry locks a key behind the gate. */
-    uint16_t from; /* It covers the keys of the slots [from, end) that leave the shard. */
+    uint16_t from; /* The gate covers the keys in slots [from, end) that leave the shard. */
     uint16_t end;
 };
 
 /* Replaces the gate's slots. The shard must take part in a reshard. */
 void lock_gate_close(struct replica *replica, uint16_t from, uint16_t end);
 void lock_gate_open(struct replica *replica);
-/* The gate's first slot with a key that a transaction holds or waits for; SLOT_COUNT = none. */
+/* Returns the gate's first slot with a key that a transaction holds or waits for; SLOT_COUNT =
+ * none. */
 uint16_t lock_gate_first_locked(const struct replica *replica);
 /* Whether an entry that is not applied yet may lock a key behind the gate. */
 bool lock_gate_has_pending(const struct replica *replica);
-/* For a well-formed entry that the leader is about to propose. False after answering it. */
+/* Checks a well-formed entry that the leader is about to propose. Returns false after answering the
+ * request. */
 bool lock_gate_admits(struct router *router, struct replica *replica, struct node_request *request);
 
 #endif

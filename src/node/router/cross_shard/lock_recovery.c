@@ -6,12 +6,12 @@
 
 #define LOOKS_PER_PATIENCE 8
 /* All decisions that a crash has left are due at once, and together they could exceed the memory
- * budget. So all but small ones wait while their class has so many bytes in flight. */
+ * budget. So all but small ones wait while their class has this many bytes in flight. */
 #define IN_FLIGHT_BYTES_MAX ((size_t)1024 * 1024)
 #define SMALL_BYTES_MAX     4096
 #define MEDIUM_BYTES_MAX    (IN_FLIGHT_BYTES_MAX / 4)
 
-/* The calls for one row of a shard. */
+/* The calls that settle one stored lock or decision (a row) of a shard. */
 struct task {
     struct lock_recovery *recovery;
     enum delivery_class size_class;
@@ -56,7 +56,7 @@ static void task_answered(void *owner, void *detail, const struct call_result *r
     heap_free(task);
 }
 
-/* `task` is NULL when nobody waits for the answer. */
+/* `task` is NULL if the answer is ignored. */
 static void send(const struct cross_shard_host *host,
                  struct task *task,
                  group_id group,
@@ -108,21 +108,22 @@ static void send_id(const struct cross_shard_host *host,
     buf_deinit(&encoded);
 }
 
-/* A shard is removed only after its locks and decisions are: one that is gone waits for no writes,
- * and has committed nothing that is still to be delivered. */
+/* Delivers a committed decision, or asks the home shard to abort a lock. A shard is removed only
+ * after its locks and decisions are, so a shard that is gone waits for no writes, and has committed
+ * nothing that is still to be delivered. */
 static void settle_decisions(struct lock_recovery *recovery,
                              const struct machine *machine,
                              const struct lock_owner *row)
 {
     const struct cross_shard_host *host = recovery->host;
     const bool is_committed = row->state == LOCK_COMMITTED;
-    /* Without a claim it cannot fail. */
+    /* Without a claim id, this reservation cannot fail. */
     (void)meter_reserve(host->memory, 0, METER_ENTRY_COPIES * row->deliveries_size, 0);
     struct buf deliveries = {0};
     const int err = is_committed ? lock_owner_read_deliveries(machine, row, &deliveries) : Q_OK;
     if (err != Q_OK) {
         buf_deinit(&deliveries);
-        host->judge_read(host->context, err); /* Else the row is tried again when it is due. */
+        host->judge_read(host->context, err); /* Unless the node stops, it retries later. */
         return;
     }
     struct task *task = heap_alloc(sizeof *task);
@@ -163,7 +164,7 @@ static void check_lock_owner(struct lock_recovery *recovery,
     if (!row->is_settled && (row->kind != OWNER_RESERVES || row->state == LOCK_COMMITTED)) {
         recovery->count++;
         if (class_of(row) != DELIVERY_SMALL) {
-            row->recover_at_ms += host->decision_keep_ms; /* Not while its calls are open. */
+            row->recover_at_ms += host->decision_keep_ms; /* Let its calls end first. */
         }
         settle_decisions(recovery, machine, row);
     } else if (row->state == LOCK_COMMITTED) {
@@ -173,8 +174,8 @@ static void check_lock_owner(struct lock_recovery *recovery,
     }
 }
 
-/* Of the due decisions whose class has room, the one that has waited longest goes first. Otherwise
- * those for a shard that is down would take every turn. False: there is none. */
+/* Delivers the due decision that has waited longest, among those whose class has room. Otherwise
+ * decisions for a shard that is down would take every turn. Returns false if there is none. */
 static bool deliver_oldest(struct lock_recovery *recovery, uint64_t now_ms)
 {
     const struct cross_shard_host *host = recovery->host;

@@ -1,26 +1,29 @@
 /* Finishes the transactions whose coordinator has gone silent, in the shards that a node leads.
  *
- * An idle lock is aborted at its home, and released if that had not committed it. An idle decision
- * is delivered to its other shards, and forgotten when its coordinator can no longer ask for it.
- * An idle reservation is simply released. Acting too early costs an attempt, and never correctness.
+ * A transaction commits by a *decision* in its *home* shard, which then holds the writes
+ * (*deliveries*) for the other shards. An idle lock is aborted at its home, and released if the
+ * home had not committed it. An idle decision is delivered to its other shards, and forgotten when
+ * its coordinator can no longer ask for it. An idle reservation (reservations.h) is simply
+ * released. Acting too early costs an attempt, and never correctness.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_LOCK_RECOVERY_H
 #define Q_NODE_ROUTER_CROSS_SHARD_LOCK_RECOVERY_H
 
 #include "node/router/cross_shard/host.h"
 
-/* Decisions by the size of their deliveries. None waits for a decision of another class. */
+/* Classes of decisions by the size of their deliveries. No decision waits for one of another
+ * class. */
 enum delivery_class { DELIVERY_SMALL, DELIVERY_MEDIUM, DELIVERY_LARGE, DELIVERY_CLASSES };
 
-/* Zeroed but for the host. */
+/* Initially zeroed, except for `host`. */
 struct lock_recovery {
     const struct cross_shard_host *host; /* Borrowed. */
-    uint64_t look_at_ms;                 /* 0 = no shard that is led here has a transaction. */
+    uint64_t look_at_ms; /* Time of the next check; 0 = no shard led here has a transaction. */
     size_t in_flight_bytes[DELIVERY_CLASSES];
-    uint64_t count; /* Of locks and decisions that it has acted on. */
+    uint64_t count; /* Locks and decisions that were acted on. */
 };
 
-/* A shard that is led here has transactions. */
+/* Schedules a check. Call it when a shard that is led here has transactions. */
 void lock_recovery_watch(struct lock_recovery *recovery);
 void lock_recovery_turn(struct lock_recovery *recovery);
 

@@ -1,18 +1,20 @@
-/* A transaction that waits for locks. It logs nothing, and keeps an AWAIT open in each shard.
+/* Makes a transaction wait for locks. It logs nothing meanwhile, and keeps an AWAIT (a long poll)
+ * open in each shard.
  *
- * Where it waits, the answer brings the rows once a release has granted them. Where it holds its
- * keys, the answer says that an older transaction wants them, and it yields with another ACQUIRE.
- * So the oldest transaction always gets through, and there is no deadlock. A leader also answers
- * after a while without news, and the next AWAIT shows it that the coordinator is alive.
+ * In a shard where the transaction waits, the answer brings the rows once a release has granted
+ * them. In a shard where it holds its keys, the answer says that an older transaction wants them,
+ * and it yields with another ACQUIRE. So the oldest transaction always gets through, and there is
+ * no deadlock. A leader also answers after a while without news, and the next AWAIT shows it that
+ * the coordinator is alive.
  *
- * An AWAIT does not count as an open call: the transaction goes on without the remaining answers.
+ * An AWAIT does not count as an open call: the transaction continues without the remaining answers.
  */
 #include "base/os/heap.h"
 #include "node/router/cross_shard/coordination.h"
 
-/* Freed by its answer. */
+/* Freed when the AWAIT is answered. */
 struct open_await {
-    struct coordination *transaction; /* NULL = it has left the queue. */
+    struct coordination *transaction; /* NULL = the transaction has left the queue. */
     struct workspace_shard *shard;
 };
 
@@ -76,7 +78,8 @@ static void send_await(struct coordination *transaction, struct workspace_shard 
     write_u32(&w, await_ms_of(host->patience_ms));
     const struct bytes args[] = {buf_bytes(&coordinator->head), bytes_of(options, sizeof options),
                                  buf_bytes(&coordinator->body)};
-    /* The patience of a pause includes its whole duration. */
+    /* The lock timeout (patience) of a write pause includes its whole duration, so use the usual
+     * one. */
     const uint32_t patience_ms = head.scope == LOCK_WRITES ? host->patience_ms : head.patience_ms;
     shard->lock.asked_ms = host->now_ms(host->context);
     shard->lock.await = heap_alloc(sizeof *shard->lock.await);
@@ -108,7 +111,7 @@ void queue_leave(struct coordination *transaction)
 
 static void ask_shards(struct coordination *transaction)
 {
-    bool is_due = false; /* As soon as no call is open. */
+    bool is_due = false; /* Advance as soon as no call is open. */
     for (size_t i = 0; i < transaction->workspace.shard_count; i++) {
         struct workspace_shard *shard = transaction->workspace.shards[i];
         if (shard->lock.round == 0 || shard->lock.await != NULL) {

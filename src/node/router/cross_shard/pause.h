@@ -1,22 +1,22 @@
-/* Holds up the writes to all shards of a Raft keyspace, so that snapshots which are taken meanwhile
- * are one point in time. Reads go on. */
+/* Pauses the writes to all shards of a Raft keyspace, so that snapshots which are taken meanwhile
+ * show one point in time. Reads continue. */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_PAUSE_H
 #define Q_NODE_ROUTER_CROSS_SHARD_PAUSE_H
 
 #include "core/cluster/map.h"
 #include "node/parts.h"
 
-/* The caller owns it and keeps it until `done` or node_pause_cancel. */
+/* The caller owns this struct, and keeps it until `done` or node_pause_cancel. */
 struct write_pause {
     void (*done)(struct write_pause *pause); /* In: called once, maybe at once. */
     void *owner;                             /* In: for the caller. */
-    bool is_held;    /* Out: writes are paused; after node_pause_end, they were all the time. */
-    bool is_busy;    /* Out: it could not begin because of a long script or transaction. */
-    uint64_t number; /* Out of node_pause_begin, in for node_pause_end; below 2^53. */
+    bool is_held;    /* Out: writes are paused; after node_pause_end: they were throughout. */
+    bool is_busy;    /* Out: a long script or transaction kept the pause from beginning. */
+    uint64_t number; /* Set by node_pause_begin, passed to node_pause_end; below 2^53. */
 };
 
-/* The pause ends by itself after `limit_ms`, which includes the wait for it. The keyspace is there,
- * and the cluster has version 3. */
+/* The pause ends by itself after `limit_ms`, which includes the wait for it to begin. The keyspace
+ * must exist, and the cluster must have version 3. */
 void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,

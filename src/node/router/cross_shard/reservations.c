@@ -10,29 +10,30 @@
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
 
-/* A command tries so often by itself, in 6 ms, which outlasts most locks without a queue. */
+/* A command first retries this often by itself, within 6 ms, which outlasts most locks that have no
+ * queue. */
 #define TRIES_MIN 2
-/* Of one node in one shard. Further commands try again after delays. */
+/* Limit for one node in one shard. Further commands retry after delays. */
 #define RESERVATIONS_MAX 64
-/* Of the keys of one reservation. */
+/* Limit on the bytes of the keys of one reservation. */
 #define KEY_BYTES_MAX ((size_t)64 * 1024)
 
-/* What the call of a reservation is for. */
+/* What the reservation's current request (`call`) is for. */
 enum step {
     STEP_NEW,
     STEP_QUEUED,  /* ACQUIRE, then AWAIT. */
-    STEP_GRANTED, /* An AWAIT behind the commands. Its answer shows that the leader has had them. */
+    STEP_GRANTED, /* An AWAIT sent after the commands. Its answer shows that they have arrived. */
     STEP_RELEASED
 };
 
 struct reservation {
     struct node_request call;
     struct list link;
-    struct lock_head head; /* Its home is the shard. */
-    struct buf keys;       /* Without keys it queues only among locks on the whole shard. */
+    struct lock_head head; /* head.home is the shard. */
+    struct buf keys; /* If empty, the reservation queues only among locks on the whole shard. */
     uint64_t began_ms;
     uint64_t wanted_until_ms;
-    uint64_t kept_until_ms; /* For the pipelines of its commands; 0 = they have none. */
+    uint64_t kept_until_ms; /* Kept until then for pipelined commands; 0 = there are none. */
     keyspace_id keyspace;
     uint32_t id;
     uint32_t ahead;
@@ -66,7 +67,8 @@ static struct reservation *add_reservation(struct router *router,
     all->due_ms = router->ctx->now_ms;
     const uint64_t waited_us = (uint64_t)request->times.ms[TIME_LOCK] * 1000;
     struct reservation *reservation = heap_alloc(sizeof *reservation);
-    /* The node's transactions are numbered under its process id, so these take the complement. */
+    /* The node's transactions are numbered under its process id, so reservations use its
+     * complement. */
     reservation->head =
         (struct lock_head){.id = {all->last_number, ~outcome_lookup_process(router->ctx)},
                            .age = wall_us > waited_us ? wall_us - waited_us : 0,
@@ -82,7 +84,8 @@ static struct reservation *add_reservation(struct router *router,
     return reservation;
 }
 
-/* A shard names one locked key at a time, so a command keeps those of its last reservation. */
+/* A redirect names one locked key at a time, so the list also keeps the keys of the command's last
+ * reservation. */
 static void list_keys(struct router *router,
                       const struct node_request *request,
                       const struct reply_redirect *elsewhere,
@@ -106,7 +109,7 @@ static void list_keys(struct router *router,
     }
 }
 
-/* NULL = the command is to try again by itself. */
+/* Returns NULL if the command is to retry by itself. */
 static struct reservation *find_or_add(struct router *router,
                                        const struct node_request *request,
                                        struct bytes keys)
@@ -198,7 +201,8 @@ static void send_reservation(struct router *router,
                                                             .arg_count = op == OP_COMMIT ? 2 : 3});
     reservation->step = step;
     reservation->call.timeout_ms = reservation->head.patience_ms;
-    reservation->call.is_part = true; /* The commands that wait for it may fill the node. */
+    /* Exempt from the request limit, which its commands may fill. */
+    reservation->call.is_part = true;
     reservation->call.done = call_done;
     reservation->call.owner = router;
     request_submit(router, &reservation->call, reservation->head.home);
@@ -207,8 +211,8 @@ static void send_reservation(struct router *router,
 
 /* ---- steps ---- */
 
-/* The commands behind one in its lane would each have to queue again. They may keep the keys for as
- * long as the transactions before them did. */
+/* Lets the pipelined commands behind `request` use the reservation too; otherwise each would have
+ * to queue again. They may keep the keys for as long as the reservation had to wait. */
 static void add_followers(const struct router *router,
                           struct reservation *reservation,
                           const struct node_request *request)
@@ -235,7 +239,8 @@ static bool is_in_use(const struct router *router, const struct reservation *res
     return false;
 }
 
-/* Gives its commands more time if the queue has moved, and sends them if it is granted. */
+/* Gives the reservation's commands more time if the queue has moved, and sends them if it is
+ * granted. */
 static void update_commands(struct router *router, struct reservation *reservation)
 {
     struct list granted;

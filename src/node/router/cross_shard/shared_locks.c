@@ -6,14 +6,15 @@
 
 #include <stdlib.h>
 
-/* A key is shared after so many reads, ... */
+/* A key is locked as shared after this many reads. */
 #define READS_TO_SHARE 2
-/* ... and a write adds so many, because a wrong prediction costs a round and a run. */
+/* After a write, a key needs this many more reads, because a wrong prediction costs a round of
+ * locks and a run. */
 #define WRITE_PENALTY 6
 
 struct shared_key {
     uint64_t hash;
-    group_id group; /* 0 = it has been asked for as exclusive since. */
+    group_id group; /* 0 = the key has since been requested as exclusive. */
     uint32_t slot;
 };
 
@@ -75,12 +76,12 @@ static int compare_numbers(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* The hashes of the changed keys and the slots of the request ids, sorted. The row of a request id
- * has no lock of its own, so it counts as a write to the keys of its slot. */
+/* Lists the hashes of the changed keys and the slots of the request ids, sorted. The row of a
+ * request id has no lock of its own, so it counts as a write to the keys of its slot. */
 static void list_writes(const struct workspace_shard *shard, struct buf *out)
 {
     struct write_set set = {0};
-    (void)write_set_read(buf_bytes(&shard->writes), &set); /* Its shard refuses a malformed one. */
+    (void)write_set_read(buf_bytes(&shard->writes), &set); /* The shard checks the format. */
     buf_clear(out);
     for (struct reader r = reader_of(set.changes); reader_left(&r) > 0;) {
         const uint64_t hash = hash_bytes(key_change_read(&r).key);
@@ -115,7 +116,7 @@ static bool has_number(const struct buf *sorted, uint64_t number)
     return false;
 }
 
-/* A key that is only ever written takes no place. */
+/* A key that is only ever written gets no entry in the table. */
 static void learn_key_uses(struct key_uses *uses, struct bytes key, const struct buf *writes)
 {
     const uint64_t hash = hash_bytes(key);
@@ -130,7 +131,8 @@ static void learn_key_uses(struct key_uses *uses, struct bytes key, const struct
     }
 }
 
-/* True if the shard has a shared key that is written. It then has no shared keys any more. */
+/* Returns true if a shared key of the shard is written. All keys of that shard then count as
+ * exclusive. */
 static bool upgrade_shared(struct shared_keys *shared, group_id group, const struct buf *writes)
 {
     struct shared_key *keys = (struct shared_key *)(void *)shared->keys.data;

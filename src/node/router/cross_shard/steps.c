@@ -1,23 +1,32 @@
-/* The steps of one transaction: what it does next, given the answers to its last step. */
+/* The state machine of one transaction across shards: what it does next, given the answers to its
+ * last step.
+ *
+ * A transaction's *patience* is the time for which a shard keeps its locks without a *renewal*, a
+ * repeated request for them. A *pause* is a transaction that only blocks writes, for a backup.
+ * Memory is obtained by a *claim* on the node's memory ledger.
+ */
 #include "base/check.h"
 #include "base/min_max.h"
 #include "db/keys/slot_set.h"
 #include "node/router/cross_shard/coordination.h"
 
-/* Between two attempts, and between two requests for a lock unless its queue is stalled. */
+/* Longest delay between two attempts, and between two requests for a lock unless its queue is
+ * stalled. */
 #define PAUSE_MS_MAX 50
 /* A queue that has not moved for this long is stalled. */
 #define STALL_MS 250
-/* Before a DECIDE or a COMMIT is repeated. */
+/* Delay before a DECIDE or a COMMIT is repeated. */
 #define REPEAT_MS 10
 /* After this many rounds that found new keys, a timeout is attributed to them. */
 #define KEY_ROUNDS_MANY 16
-/* Waiting for memory extends a deadline as far as a script may, and by at least this much. It has
- * its own allowance, because the same compactions use up that for busy shards (DELAY_BUSY). */
+/* Waiting for memory extends a deadline as far as a script may, and by at least this much. This
+ * allowance is separate from the one for stalled shards (DELAY_BUSY), because the same compactions
+ * would use up both. */
 #define MEMORY_WAIT_MS 20000
-/* The longest time for which its grant holds a compaction back. */
+/* The longest time for which a transaction's memory grant holds a compaction back. */
 #define HOLD_COMPACTION_MS 500
-/* While the caches are small, renewals wait for flushes, and an abort would lose all its rows. */
+/* A transaction with many rows gets this multiple of the usual patience. While the caches are
+ * small, renewals wait for flushes, and an abort would lose all its rows. */
 #define LARGE_PATIENCE_FACTOR 8
 /* After a renewal of this length, the next one may outlast a claim for memory. */
 #define SLOW_RENEWAL_MS (LEDGER_LAPSE_TICKS * LEDGER_TICK_MS / 2)
@@ -60,7 +69,7 @@ static uint64_t capped(uint64_t pause_ms)
     return min_u64(pause_ms, PAUSE_MS_MAX);
 }
 
-/* ---- ends ---- */
+/* ---- completion ---- */
 
 static void release_locks(struct coordination *transaction)
 {
@@ -131,7 +140,8 @@ static void abandon_transaction(struct coordination *transaction)
     refuse_transaction(transaction);
 }
 
-/* The leaders of its shards finish it or abort it. */
+/* Ends a transaction whose outcome is unknown. The leaders of its shards will finish or abort
+ * it. */
 static void end_in_doubt(struct coordination *transaction)
 {
     buf_clear(&transaction->error);
@@ -157,9 +167,9 @@ void coordination_stop(struct coordination *transaction)
 
 /* ---- gathering rows ---- */
 
-/* `asks_all`: also the shards that have granted everything, so that they can pass the keys to an
- * older transaction. While a shard may be down, only that one is asked: the keys of the others stay
- * free. */
+/* Starts a round of requests for rows and locks. With `asks_all`, the shards that have granted
+ * everything are asked too, so that they can pass the keys to an older transaction. While a shard
+ * may be down, only that one is asked: the keys of the others stay free. */
 static void ask_for_rows(struct coordination *transaction, bool asks_all)
 {
     const struct workspace *workspace = &transaction->workspace;
@@ -285,13 +295,14 @@ static void leave_queue(struct coordination *transaction)
     transaction->moved_ms = 0;
 }
 
-/* Cluster version 3 polls. The next in a queue asks at once, so that its entry follows the release
- * closely. */
+/* Waits for a lock by polling, as in cluster version 3. The next transaction in a queue asks at
+ * once, so that its entry follows the release closely. */
 static void wait_in_queue(struct coordination *transaction)
 {
     const uint32_t ahead = transaction->ahead;
     const uint64_t now_ms = now_ms_of(transaction);
-    /* With nobody ahead, each LOCK does a step of converting or purging a key. */
+    /* With no transaction ahead, each LOCK makes progress: it does a step of converting or purging
+     * a key. */
     if (transaction->moved_ms == 0 || ahead != transaction->was_ahead || ahead == 0) {
         transaction->moved_ms = now_ms;
     }
@@ -320,7 +331,8 @@ static void await_memory(struct coordination *transaction)
     coordination_wait(transaction, PHASE_RUNNABLE, LEDGER_TICK_MS);
 }
 
-/* Writes go on beside the grant, and add to the compaction that it holds back. */
+/* Whether the transaction gives its memory grant up to a waiting compaction. Writes continue
+ * meanwhile, and enlarge the compaction that the grant holds back. */
 static bool yields_to_compaction(struct coordination *transaction, struct memory_ledger *ledger)
 {
     if (ledger->compaction_wanted == 0 || !ledger_renew(ledger, transaction->workspace.claim)) {
@@ -334,7 +346,8 @@ static bool yields_to_compaction(struct coordination *transaction, struct memory
     return false;
 }
 
-/* Rows stay in memory while a transaction waits, so with many it claims the whole limit at once. */
+/* Rows stay in memory while a transaction waits, so one with many rows claims the whole limit at
+ * once. */
 static bool reserve_memory(struct coordination *transaction)
 {
     const struct workspace *workspace = &transaction->workspace;
@@ -394,7 +407,8 @@ static bool confirm_sharing(struct coordination *transaction)
                                 &transaction->workspace);
 }
 
-/* Upgrading a shared lock after the transfer would repeat it. */
+/* Copies a part of a large collection between shards. Shared locks are confirmed first, because
+ * upgrading one afterwards would repeat the transfer. */
 static void transfer(struct coordination *transaction)
 {
     const bool has_begun = transaction->transfer.attempt == transaction->head.id.number;
@@ -455,7 +469,7 @@ static void run(struct coordination *transaction)
     const bool has_ended =
         host->run(host->context, transaction->order.keyspace, &transaction->workspace, &result);
     transaction->polled_ms = now_ms_of(transaction);
-    /* The time of a long script is not that of its shards. */
+    /* The time that a script runs is added to the deadline, up to run_ms_max. */
     const uint64_t took_ms = transaction->polled_ms - from_ms;
     transaction->times.ms[TIME_EXECUTION] += (uint32_t)took_ms;
     transaction->times.slowest = transaction->workspace.slowest;
@@ -489,8 +503,9 @@ static void hold_pause(struct coordination *transaction)
     coordination_answer(transaction, TRANSACTION_DONE, buf_bytes(reply));
 }
 
-/* A DECIDE names only the grants. A replay of the logs can commit from there only if all staged
- * pages precede them (node/offline/replay/order.c). */
+/* A DECIDE names only the lock grants. A replay of the logs can commit from there only if all
+ * staged pages precede those grants (node/offline/replay/order.c), so a transfer must be followed
+ * by a renewal. */
 static bool has_staged_since_renewal(const struct coordination *transaction)
 {
     return transaction->transfer.attempt == transaction->head.id.number &&
@@ -514,9 +529,10 @@ static bool needs_renewal(const struct coordination *transaction)
                 transaction->coordinator->host->patience_ms / 2 + transaction->renewal_delay_ms);
 }
 
-/* A transaction cannot poll its claim for memory during a renewal. If that is slow, the claim
- * lapses and the next compaction overtakes it. So the time between such renewals doubles until a
- * whole wait fits into it. The renewal then tells the shards of the longer patience. */
+/* A transaction cannot poll its claim for memory during a renewal. If the renewal is slow, the
+ * claim lapses and the next compaction overtakes it. So the time between such renewals doubles
+ * until a whole wait for memory fits into it. The renewal then tells the shards of the longer
+ * patience. */
 static void back_off_renewals(struct coordination *transaction)
 {
     const uint64_t latency_ms = transaction->transfer.latency_ms;
@@ -543,7 +559,7 @@ static void advance_transaction(struct coordination *transaction)
         end_transaction(transaction, TRANSACTION_DONE);
     } else if (transaction->phase == PHASE_PAUSING) {
         transaction->has_paused = true;
-        decide_transaction(transaction); /* It commits only if no shard has let go of its lock. */
+        decide_transaction(transaction); /* It commits only if no shard has released its lock. */
     } else if (workspace->long_script != NULL) {
         (needs_renewal(transaction) ? renew_for_script : run)(transaction);
     } else if (needs_renewal(transaction)) {
@@ -637,13 +653,13 @@ static void commit_transaction(struct coordination *transaction)
     end_transaction(transaction, TRANSACTION_DONE);
 }
 
-/* Charges the phase that has ended to what it waited for. */
+/* Adds the duration of the phase that has ended to the request's times, by cause. */
 static void charge_wait(struct coordination *transaction)
 {
     const enum phase phase = transaction->phase;
     const uint32_t ms = (uint32_t)(now_ms_of(transaction) - transaction->waiting_since_ms);
     if (transaction->workspace.long_script != NULL) {
-        return; /* That counts as execution. */
+        return; /* This time counts as execution. */
     }
     if (transaction->unreached != 0 || phase == PHASE_IN_DOUBT) {
         transaction->times.ms[TIME_LEADER] += ms;

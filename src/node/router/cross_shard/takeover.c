@@ -1,6 +1,6 @@
 #include "node/router/cross_shard/takeover.h"
 
-/* Two retries of a command that is turned away (router/request/redirect.c). */
+/* Long enough for two retries of a command that is turned away (router/request/redirect.c). */
 #define GAP_MS UINT64_C(128)
 
 bool takeover_gate_admit(struct takeover_gate *gate, uint64_t now_ms)
@@ -21,8 +21,8 @@ void takeover_gate_enter(struct takeover_gate *gate)
     gate->running++;
 }
 
-/* A longer gap and a single command follow a batch. That command queues behind the batches of other
- * nodes, so their next gaps overlap. */
+/* A batch is followed by a longer gap and then a single command. That command queues behind the
+ * batches of other nodes, so the nodes' next gaps overlap. */
 void takeover_gate_leave(struct takeover_gate *gate, uint64_t now_ms)
 {
     gate->running--;

@@ -1,10 +1,10 @@
-/* Limits takeovers: plain commands that become transactions to queue for a lock. Only a cluster
- * of version 3 has them.
+/* Limits takeovers: plain commands that become transactions in order to queue for a lock. Only a
+ * cluster of version 3 has them.
  *
  * A takeover holds the lock itself and turns other commands away. Without a limit, one stall leaves
  * a hot key in a lasting convoy. So a gate admits one command, and stays closed until a gap after
- * its end, in which the others retry. If they are still turned away after the gap, the key is in
- * constant use by transactions, and the gate admits them all as one batch.
+ * that command has ended; the other commands retry during the gap. If they are still turned away
+ * after it, the key is in constant use by transactions, and the gate admits them all as one batch.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_TAKEOVER_H
 #define Q_NODE_ROUTER_CROSS_SHARD_TAKEOVER_H
@@ -20,10 +20,10 @@ struct takeover_gate {
 };
 
 bool takeover_gate_admit(struct takeover_gate *gate, uint64_t now_ms);
-/* The transaction of an admitted command begins, and ends. */
+/* Call these when the transaction of an admitted command begins and ends. */
 void takeover_gate_enter(struct takeover_gate *gate);
 void takeover_gate_leave(struct takeover_gate *gate, uint64_t now_ms);
-/* It has ended without its lock, which suggests a stall: no batch follows. */
+/* Call it when that transaction has failed, which suggests a stall: no batch follows. */
 void takeover_gate_fail(struct takeover_gate *gate, uint64_t now_ms);
 
 #endif

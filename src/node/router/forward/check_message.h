@@ -1,4 +1,5 @@
-/* The body of PEER_FORWARD_CHECK (docs/formats/peer-messages.md). Cluster version 3.
+/* Encodes PEER_FORWARD_CHECK, by which a node asks a peer about the requests that it has forwarded
+ * there, or about a group's leader (docs/formats/peer-messages.md). Needs cluster version 3.
  *
  *   kind u8, and then by kind:
  *     ASK_PENDING            time u64, last id u64
@@ -17,8 +18,8 @@
 
 enum check_kind {
     CHECK_ASK_PENDING = 1, /* Which forwards up to `last_id` is the receiver still working on? */
-    CHECK_PENDING = 2,     /* The answer. */
-    CHECK_RECONNECTED = 3, /* The same, unasked, as the first message on a new connection. */
+    CHECK_PENDING = 2,     /* The answer to CHECK_ASK_PENDING. */
+    CHECK_RECONNECTED = 3, /* CHECK_PENDING, unasked, as the first message on a new connection. */
     CHECK_ASK_LEADER = 4,
     CHECK_LEADER = 5,
     CHECK_STOPPING = 6, /* The sender will end soon: forward to other replicas. */

@@ -22,7 +22,7 @@ static uint64_t interval_ms(const struct node_context *ctx)
     return ctx->options.election_max_ms / 4 + 1;
 }
 
-/* A path that has not answered for so long is given up, and an older answer proves nothing. */
+/* A path that has not answered for this long is given up, and an older answer proves nothing. */
 static uint64_t patience_ms(const struct node_context *ctx)
 {
     return ctx->options.election_max_ms;
@@ -81,7 +81,7 @@ static bool is_silent(const struct node_context *ctx, const struct peer *peer)
            unanswered_ms(ctx, peer) >= patience_ms(ctx) / 2;
 }
 
-/* No probe has been answered for a whole election timeout, directly or through a relay. */
+/* Whether no probe has been answered for a whole election timeout, directly or through a relay. */
 static bool is_unreachable(const struct node_context *ctx, const struct peer *peer)
 {
     return unanswered_ms(ctx, peer) >= patience_ms(ctx);
@@ -138,7 +138,8 @@ uint64_t forward_check_answered_at_ms(const struct peer *peer)
     return peer->router->path.answered_at_ms;
 }
 
-/* An answer came through `via`. True when requests take that path from now on. */
+/* Handles an answer that came through `via`. Returns true if requests take that path from now
+ * on. */
 static bool choose_path(const struct node_context *ctx,
                         struct peer *peer,
                         node_id via,
@@ -158,7 +159,8 @@ static bool choose_path(const struct node_context *ctx,
 
 /* ---- leaders ---- */
 
-/* Requests wait for a leader that the replica here has not heard for longer than an election. */
+/* Whether requests wait for a leader that the local replica has not heard for longer than an
+ * election. */
 static bool misses_leader(const struct route *route)
 {
     const struct replica *replica = route->replica;
@@ -186,7 +188,8 @@ static void report_leader(struct router *router, node_id to, group_id group)
     }
 }
 
-/* A write that is sent over a dead path ends in doubt, so the path has to answer first. */
+/* Handles a peer's report of the leader. A write sent over a dead path would have an unknown
+ * outcome, so the path has to answer a probe first. */
 static void take_leader(struct router *router, const struct check_message *answer)
 {
     struct route *route = groups_route(router->groups, answer->group);
@@ -274,7 +277,7 @@ struct pending_report {
     const struct check_message *message;
     node_id peer;
     node_id via;
-    bool is_chosen; /* Requests now take this path, and the others are no longer queried. */
+    bool is_chosen; /* Requests now take this path; other paths are no longer queried. */
 };
 
 static bool is_lost(const struct router *router,
@@ -377,8 +380,9 @@ static bool may_build_replies(const struct node_context *ctx,
     return piece_at_ms != 0 && ctx->now_ms < piece_at_ms + timeout_ms / 4;
 }
 
-/* A peer may also hold a request for good: it is deposed without knowing it, or paused. A node
- * without a replica hears of no election that would tell it so. */
+/* Whether to give up a forward that is not known to be lost. A peer may hold a request for ever, if
+ * it is paused or deposed without knowing it. A node without a replica hears of no election that
+ * would reveal that. */
 static bool has_waited_too_long(const struct router *router,
                                 const struct node_request *request,
                                 const void *context)

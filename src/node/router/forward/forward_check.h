@@ -1,14 +1,15 @@
-/* Finds forwards whose request or answer was lost, and a path to a leader that cannot be reached
- * directly (docs/decisions/0091-lost-answers.md).
+/* Detects forwarded requests (*forwards*) whose request or answer was lost, and finds a path to a
+ * leader that cannot be reached directly (docs/decisions/0091-lost-answers.md).
  *
  * When a forward stays unanswered, its node asks the peer which forwards it is still working on.
- * The question follows the forwards and the answer follows their replies, so every other forward is
- * lost: a read is sent again, and a write is repeated by its id or resolved. A node whose
- * connection was replaced sends that list unasked. The control channel has its own questions.
+ * The question travels behind the forwards, and the answer behind their replies, so an unanswered
+ * forward that is not listed is lost. A lost read is sent again; a lost write is repeated under its
+ * request id, or its outcome is looked up. A node whose connection was replaced sends that list
+ * unasked. The control channel has its own questions.
  *
  * When the question stays unanswered too, it is also sent through other nodes (node/links/relay.h).
  * The first path that brings an answer carries the requests, until the direct one answers again. A
- * replica that hears no leader asks the other replicas for the leader's name first.
+ * replica that hears no leader first asks the other replicas who leads.
  *
  * Before cluster version 3 only the time limits of this module apply.
  */
@@ -34,21 +35,22 @@ static inline bool forward_uses_control(const struct node_context *ctx,
            link_channels_are_separate(ctx);
 }
 
-/* Adds request_transfer_ms to the deadline in advance. A caller's own timeout stays. */
+/* Adds request_transfer_ms to the deadline in advance. A timeout that the caller has set is not
+ * changed. */
 void request_allow_transfer(struct router *router, struct node_request *request);
 
 /* Schedules forward_check_tick, because a request now waits for a leader or a reply. */
 void forward_check_arm(struct router *router);
-/* A request needs another path to the peer than the direct one, or uses one. */
+/* Schedules a probe of the paths to the peer, because a request needs or uses a relay. */
 void forward_check_path(struct router *router, struct peer *peer);
 /* Probes the peer through every other node. Does nothing before cluster version 3. */
 void forward_check_probe_indirectly(struct router *router, node_id id);
 /* When the peer last answered a probe, on any path; 0 = never. */
 uint64_t forward_check_answered_at_ms(const struct peer *peer);
 void forward_check_tick(struct router *router);
-/* This node's connection to the peer is new: replies on the old one may be lost. */
+/* Call it when this node's connection to the peer is new: replies on the old one may be lost. */
 void forward_check_reconnected(struct router *router, node_id peer);
-/* PEER_FORWARD_CHECK. */
+/* Handles a PEER_FORWARD_CHECK. */
 void forward_check_receive(struct router *router,
                            node_id from,
                            const struct peer_header *header,

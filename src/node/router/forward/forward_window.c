@@ -17,7 +17,7 @@ bool forward_is_new(struct forwards_taken *taken, uint64_t id)
         bit_set(taken->chainable, taken->id_max, false);
     }
     if (!is_in_window(taken, id)) {
-        return false; /* Too old to tell: the asker will say "outcome unknown". */
+        return false; /* Too old to tell; the sender will report an unknown outcome. */
     }
     const bool seen = bit_is_set(taken->seen, id);
     Q_MARK_IF(FORWARD_COPY, seen);

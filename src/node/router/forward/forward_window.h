@@ -1,4 +1,4 @@
-/* The sliding window of ids by which forwarding.c recognises a repeated forward. */
+/* The sliding window of ids by which forwarding.c recognises a duplicate of a forwarded request. */
 #ifndef Q_NODE_ROUTER_FORWARD_FORWARD_WINDOW_H
 #define Q_NODE_ROUTER_FORWARD_FORWARD_WINDOW_H
 

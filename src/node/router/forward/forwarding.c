@@ -1,4 +1,4 @@
-/* Requests sent on to the leader, and requests taken from other nodes.
+/* Forwards requests to the leader, and handles the requests that other nodes forward here.
  *
  * A FORWARD is sent once and never repeated. Its id and the receiver's incarnation in the header
  * let the receiver refuse copies that the network made. A forwarded request is never forwarded
@@ -6,10 +6,10 @@
  * the leader.
  *
  * A request of a pipeline (node/router/pipeline.h) goes as FORWARD_ORDERED. The leader takes it
- * only if no later one of its stream has arrived. It takes a write only in the term that the write
- * names, and only if it has appended the predecessor that the write names. So a write that is
- * delayed cannot enter the log behind a later one of its connection, under this leader or any
- * other.
+ * only if no later request of its stream has arrived; a stream is a hash of the connection and the
+ * shard. It takes a write only in the term that the write names, and only if it has appended the
+ * predecessor that the write names. So a write that is delayed cannot enter the log behind a later
+ * one of its connection, under this leader or any other.
  *
  * node/router/forward/forward_check.h notices forwards that get no answer, and
  * node/router/forward/outcome_lookup.h finds out what became of such a write.
@@ -54,7 +54,7 @@
 
 /* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
-/* Another, of cluster version 4: request_waited_ms follows, as a u16. */
+/* A flag in the stream number, from cluster version 4: request_waited_ms follows, as a u16. */
 #define STREAM_HAS_WAITED 0x40U
 
 static enum forward_status done_status(const struct remote_request *remote)
@@ -104,7 +104,7 @@ raft_term forward_term(const struct router *router, group_id group)
 {
     const struct route *route = groups_route(router->groups, group);
     const struct raft *raft = route->replica != NULL ? &route->replica->raft : NULL;
-    /* Only a term that has a leader: no earlier leader can commit anything new then. */
+    /* Use only a term that has a leader: no earlier leader can commit anything new then. */
     const raft_term here = raft != NULL && raft->leader != NODE_NONE ? raft->hard.term : 0;
     return here > route->router->leader_term ? here : route->router->leader_term;
 }
@@ -237,7 +237,7 @@ static void forward_retried(struct router *router, struct node_request *request,
     const bool is_useful = links_peer(router->links, hint) != NULL;
     route->hint = is_useful ? hint : NODE_NONE;
     if (hint != request->forwarded_to) {
-        /* A new leader's outcomes may begin after the last commit that is known here. */
+        /* A new leader's reply cache may begin after the last commit that is known here. */
         route->router->committed_at_ms = 0;
     }
     request_unlink_state(router, request);
@@ -245,7 +245,7 @@ static void forward_retried(struct router *router, struct node_request *request,
         return;
     }
     if (route->is_gone) {
-        request_regroup(router, request); /* Its keyspace has other shards now. */
+        request_regroup(router, request); /* The keyspace has other shards now. */
         return;
     }
     /* The limit stops a loop between two nodes that name each other as leader. */
@@ -387,8 +387,8 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
                     rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
 }
 
-/* Moves the selected forwards of the route to `out`. They are gathered before anything is done with
- * them: one that is tried again may be forwarded anew, and would be met a second time. */
+/* Moves the selected forwards of the route to `out`. They are collected before any is handled,
+ * because one that is retried may be forwarded again, and would be met a second time. */
 static void collect_forwards(const struct router *router,
                              struct route *route,
                              forward_filter_fn is_selected,
@@ -485,8 +485,9 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
             list_remove(link);
             list_append(&route->router->forwarded, link);
             if (request->deadline_ms > patience_ms) {
-                /* A leader that handed over still answers what it has in its log; a dead or paused
-                 * one never does, and the client should not wait for it until the end. */
+                /* A leader that transferred its leadership still answers what it has in its log. A
+                 * dead or paused one never does, so the client should not wait for the full
+                 * timeout. */
                 request_set_deadline(router, request, patience_ms);
             }
         }
@@ -522,7 +523,7 @@ static void send_reply(struct router *router,
                        enum forward_status status,
                        struct bytes reply)
 {
-    /* An origin that restarted has nobody waiting. */
+    /* If the origin has restarted, no request waits there. */
     const struct peer *origin = links_peer(router->links, remote->origin);
     if (origin == NULL || origin->incarnation != remote->origin_incarnation) {
         Q_MARK(FORWARD_ORIGIN_GONE);
@@ -695,7 +696,7 @@ static bool admit_ordered(struct router *router,
     const struct replica *replica = groups_replica(router->groups, remote->base.group);
     if (replica == NULL ||
         (replica->raft.role != RAFT_LEADER && op_writes(remote->base.request.op))) {
-        return true; /* Routing sends it back, with the leader's name. */
+        return true; /* Routing sends it back, naming the leader. */
     }
     if (is_in_order(router, replica, remote, order, sender_map_version)) {
         return true;
@@ -704,7 +705,7 @@ static bool admit_ordered(struct router *router,
     return false;
 }
 
-/* The writes that an OP_RESOLVE asks about must not enter the log behind it. */
+/* The writes whose outcome an OP_RESOLVE asks about must not enter the log after it. */
 static void refuse_earlier_forwards(struct forwards_taken *taken, uint64_t id)
 {
     for (size_t i = 0; i < FORWARD_STREAMS; i++) {

@@ -11,14 +11,14 @@
 /* Room for the id, times, status, version and token that precede a reply. */
 #define REPLY_HEAD_MAX (64 + TOKEN_SIZE_MAX)
 #define POLL_MS        20
-/* The time that a released read gets to come back, before the next one is released. */
+/* The time that a released read gets to be sent again, before the next one is released. */
 #define RETURN_MS 200
 
 struct deferred_read {
     struct list link;
     struct remote_request remote; /* Only the fields that address its reply are set. */
     uint64_t check_at_ms;
-    uint64_t until_ms; /* It is released then, even if the queue is still busy. */
+    uint64_t until_ms; /* The read is released then, even if the queue is still busy. */
 };
 
 static struct deferred_read *deferred_at(struct list *link)
@@ -180,7 +180,8 @@ void large_replies_receive(struct router *router, node_id from, node_id via, str
     buf_deinit(&whole);
 }
 
-/* Any read at that peer may be waiting behind the reply that is arriving. */
+/* Extends the deadlines of all reads at the peer, since any may be waiting behind the reply that is
+ * arriving. */
 static void extend_reads(struct router *router, node_id from)
 {
     links_peer(router->links, from)->asked_at_ms = 0;
@@ -195,7 +196,8 @@ static void extend_reads(struct router *router, node_id from)
     }
 }
 
-/* Each piece renews the claim, and the last one ends it. That of an abandoned reply lapses. */
+/* Each piece renews the memory claim, and the last one ends it. The claim of an abandoned reply
+ * lapses. */
 static bool reserve_memory(struct router *router, node_id from, uint64_t id, size_t size)
 {
     struct memory_ledger *ledger = router->ctx->ledger;

@@ -1,9 +1,9 @@
-/* Replies to forwarded reads that travel in pieces (node/links/pieces.h), for both engines.
+/* Sends large replies to forwarded reads in pieces (node/links/pieces.h), for both engines.
  *
  * A peer's queue of pieces is bounded. A reply that finds it full is discarded, and its read is
  * deferred: when the queue is empty, the oldest deferred read is answered with RETRY. Queued and
- * deferred reads count as pending (forward_check.h), so their origin does not repeat them early.
- * The origin extends their deadlines while pieces arrive.
+ * deferred reads count as pending (forward_check.h), so the node that forwarded them, their origin,
+ * does not repeat them early. The origin extends their deadlines while pieces arrive.
  *
  * A reply that is large for the origin's memory budget also goes in pieces. The origin reserves the
  * memory when the first one arrives, and the sender holds the rest back until that is granted.
@@ -27,8 +27,8 @@ bool large_reply_fits(const struct router *router,
 bool large_reply_is_needed(const struct router *router,
                            const struct remote_request *remote,
                            size_t size);
-/* Queues such a reply, which the caller appends to the result. NULL: it cannot be queued. A read is
- * then deferred, and the reply to a write is lost. */
+/* Queues a reply in pieces; the caller appends the reply to the result. Returns NULL if it cannot
+ * be queued: a read is then deferred, and the reply to a write is lost. */
 struct buf *large_reply_begin(struct router *router,
                               const struct remote_request *remote,
                               size_t size);
@@ -38,10 +38,10 @@ void large_replies_turn(struct router *router);
 uint64_t large_replies_deadline(const struct router *router);
 void large_replies_deinit(struct router *router);
 
-/* Takes a PEER_PIECE. */
+/* Handles a PEER_PIECE. */
 void large_replies_receive(struct router *router, node_id from, node_id via, struct reader *r);
-/* Another piece of the reply to forward `id` has arrived. It is declined if its request has ended,
- * or is refused now because `size` bytes exceed this node's limit. */
+/* Call it when a piece of the reply to forward `id` has arrived. The rest is declined if the
+ * request has ended, or is refused now because `size` bytes exceed this node's limit. */
 enum reply_demand large_replies_note_progress(struct router *router,
                                               node_id from,
                                               uint64_t id,

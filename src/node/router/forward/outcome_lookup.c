@@ -19,7 +19,7 @@
 #define PAUSE_MS 20
 /* The interval between queries to the replicas. */
 #define RECALL_EVERY_MS 50
-/* An OP_RESOLVE gets one election time, and twice as long after each failure: the node that it
+/* An OP_RESOLVE gets one election timeout, and twice as long after each failure: the node that it
  * went to may be dead, or slow. */
 #define DOUBLINGS_MAX 2
 
@@ -28,7 +28,7 @@ struct inquiry {
     struct list link;
     struct router *router;
     struct list waiting;   /* Not asked about yet. */
-    struct list asked;     /* In the OP_RESOLVE under way, by sequence. */
+    struct list asked;     /* In the OP_RESOLVE under way; sorted by sequence. */
     struct list recalling; /* No leader can tell: the replicas are asked. */
     struct buf questions;
     struct node_request resolve;
@@ -55,7 +55,8 @@ uint64_t outcome_lookup_process(const struct node_context *ctx)
 struct request_origin outcome_lookup_origin(const struct router *router,
                                             const struct node_request *request)
 {
-    /* Only a pipeline's writes are bound to a term. One with an id is simply repeated. */
+    /* Only a pipeline's writes are bound to a term. A write with a request id is simply
+     * repeated. */
     const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
                              request_is_write(request) && request->request.request_id.size == 0 &&
                              node_has_version(router->ctx, CLUSTER_VERSION_2) &&
@@ -95,7 +96,7 @@ bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id gr
     if (route_knows_leader(route)) {
         return false;
     }
-    /* The outcomes of a replica that a move has added begin at its snapshot. */
+    /* The reply cache of a replica that a move has added begins at its snapshot. */
     const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, group);
     return (shard != NULL && shard->changed > route->router->committed_map_version) ||
            router->ctx->now_ms >
@@ -128,8 +129,8 @@ static bool is_empty(const struct inquiry *inquiry)
            list_is_empty(&inquiry->recalling);
 }
 
-/* Only the former replicas of a shard that is gone can tell. Those of a dropped keyspace are not
- * asked. */
+/* Only the former replicas of a shard that is gone can tell the outcome. If the keyspace was
+ * dropped, they are not asked. */
 static void recall_from_gone(struct inquiry *inquiry, struct node_request *request)
 {
     if (node_keyspace(inquiry->router->ctx, request->request.keyspace) == NULL) {
@@ -222,7 +223,7 @@ static void on_outcomes(struct node_request *resolve, struct bytes reply)
     while (is_answer && !list_is_empty(&inquiry->asked) && read_outcome(&r, &outcome)) {
         outcome.sequence = read_u64(&questions);
         (void)read_u64(&questions);
-        /* Some have been answered or cancelled meanwhile. */
+        /* Some writes have been answered or cancelled meanwhile. */
         struct node_request *request = request_at(inquiry->asked.next);
         if (request->request.origin.sequence == outcome.sequence) {
             request->attempt.resolved = resolve->version.hlc;
@@ -244,7 +245,8 @@ static int compare_sequences(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-/* The first OUTCOME_ROWS_MAX writes of the list, by sequence. The caller frees the array. */
+/* Returns the first OUTCOME_ROWS_MAX writes of the list, sorted by sequence. The caller frees the
+ * array. */
 static struct node_request **sorted_batch(struct list *writes, size_t *out_count)
 {
     struct node_request **batch = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof(struct node_request *));
@@ -293,12 +295,12 @@ static void ask_leader(struct inquiry *inquiry)
 
 /* ---- asking the replicas ---- */
 
-/* Takes the rows that tell an outcome. A row is about one attempt of its write: `resolved` says
- * which. Absence up to another stamp narrows the next question, so that a replica whose memory
- * begins there can answer it. */
+/* Applies the replicas' answers (`rows`). A row is about one attempt of its write, which `resolved`
+ * identifies. If the write is known to be absent only up to another timestamp, the next question
+ * starts there, so that a replica whose cache begins there can answer it. */
 static void take_recalled(struct inquiry *inquiry, struct reply_lookup *rows, size_t count)
 {
-    /* Moved aside first: an answered client may cancel its other writes. */
+    /* Detach the list first: an answered client may cancel its other writes. */
     struct list due;
     list_init(&due);
     while (!list_is_empty(&inquiry->recalling)) {
@@ -341,7 +343,7 @@ static void recall_outcomes(struct inquiry *inquiry)
     }
     heap_free(batch);
     inquiry->recall_at_ms = router->ctx->now_ms + RECALL_EVERY_MS;
-    /* The map does not say who had a replica of a shard that is gone. */
+    /* Ask all peers: the map does not say who had a replica of a shard that is gone. */
     for (size_t i = 0;
          i < links_peer_count(router->links) && node_has_version(router->ctx, CLUSTER_VERSION_3);
          i++) {

@@ -1,17 +1,19 @@
-/* Finds out what became of a write whose answer was lost (docs/decisions/0064).
+/* Looks up the outcome of a write whose answer was lost, so that its client need not get
+ * OUTCOMEUNKNOWN (docs/decisions/0064).
  *
- * A client's write carries its origin: this process and a sequence number. When the write falls in
- * doubt, the node sends OP_RESOLVE to the shard's leader, for all such writes of the shard at once.
- * That is a log entry without effect. Once it is applied, each of the writes either precedes it or
- * can never be committed, and the leader tells which from its recent replies
+ * A client's write carries its origin: this process and a sequence number. When the write's outcome
+ * is in doubt, the node sends OP_RESOLVE to the shard's leader, for all such writes of the shard at
+ * once. That is a log entry without effect. Once it is applied, each of the writes either precedes
+ * it or can never be committed, and the leader tells which from its recent replies
  * (node/raft/apply/reply_cache.h). An applied write gets its original reply; the others are sent
  * again.
  *
  * If the leader has forgotten a write, or a reshard has removed the shard, any replica that
- * remembers can tell. The node asks its own, and its peers with PEER_OUTCOMES
+ * remembers can tell. The node asks its own replica, and its peers with PEER_OUTCOMES
  * (node/router/forward/outcome_message.h), until the write's deadline.
  *
- *   OP_RESOLVE  a = process; one argument: sequence u64 and `after` u64 of each write, ascending
+ *   OP_RESOLVE  a = process; one argument: for each write in ascending order, its sequence u64 and
+ *               a timestamp u64 that precedes its entry
  *   reply       an array with, for each write, [version, its reply], 0 (absent) or nil (unknown)
  */
 #ifndef Q_NODE_ROUTER_FORWARD_OUTCOME_LOOKUP_H
@@ -19,39 +21,40 @@
 
 #include "node/router/request/requests.h"
 
-/* The origin to record in a new request; zero if the request cannot be resolved. */
+/* Returns the origin to record in a new request; zero if its outcome cannot be looked up. */
 struct request_origin outcome_lookup_origin(const struct router *router,
                                             const struct node_request *request);
 /* Whether the request is a local client's write that has an origin. */
 bool outcome_lookup_covers(const struct node_request *request);
 /* This process's id in origins. */
 uint64_t outcome_lookup_process(const struct node_context *ctx);
-/* An attempt is about to be proposed or forwarded. */
+/* Call it before an attempt is proposed or forwarded. */
 void outcome_lookup_note_attempt(const struct router *router,
                                  const struct route *route,
                                  struct node_request *request);
-/* A leader of the group has said that the entry with this stamp is committed. */
+/* Records that a leader of the group has reported the entry with timestamp `time` as committed. */
 void outcome_lookup_note_committed(struct router *router, group_id group, hlc_time time);
-/* The node knows of no recent commit in the group, so a leader that dropped old replies could not
- * tell that a write sent now is absent. */
+/* Whether the node knows of no recent commit in the group. A leader that has dropped old replies
+ * could then not tell that a write sent now is absent. */
 bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id group);
 
-/* Takes over a covered write that was proposed or forwarded. A late answer to its forward is still
- * accepted. */
+/* Starts the lookup for a write (see outcome_lookup_covers) that was proposed or forwarded. A late
+ * answer to its forward is still accepted. */
 void outcome_lookup_begin(struct router *router, struct node_request *request);
-/* The group has left the map. False while writes to it wait for their outcome. */
+/* Call it when the group has left the map. Returns false while writes to it wait for their
+ * outcome. */
 bool outcome_lookup_group_gone(struct router *router, group_id group);
-/* PEER_OUTCOMES. */
+/* Handles a PEER_OUTCOMES. */
 void outcome_lookup_receive(struct router *router,
                             node_id from,
                             const struct peer_header *header,
                             struct reader *r);
 void outcome_lookup_turn(struct router *router);
 uint64_t outcome_lookup_deadline(const struct router *router);
-/* After all requests have been answered. */
+/* Call it after all requests have been answered. */
 void outcome_lookup_deinit(struct router *router);
 
-/* Leader: answers an OP_RESOLVE that has been applied. */
+/* At the leader: answers an OP_RESOLVE that has been applied. */
 void outcome_lookup_answer(struct router *router,
                            struct replica *replica,
                            struct node_request *request);

@@ -1,6 +1,7 @@
-/* The body of PEER_OUTCOMES (docs/formats/peer-messages.md). Cluster version 3.
+/* Encodes PEER_OUTCOMES, by which a node asks its peers for the outcome of writes whose answers
+ * were lost (outcome_lookup.h, docs/formats/peer-messages.md). Needs cluster version 3.
  *
- *   is answer u8, group u32, and a row for each write:
+ *   is answer u8, group u32, and a row (struct reply_lookup) for each write:
  *     question   sequence u64, resolved u64, after u64; in ascending order of sequence
  *     answer     sequence u64, resolved u64, version u64 (0 = absent), size u32 and the reply
  */
@@ -11,13 +12,13 @@
 #include "base/os/buf.h"
 #include "node/raft/apply/reply_cache.h"
 
-/* Rows in one message, and writes in one OP_RESOLVE. */
+/* Limit on the rows in one message, and on the writes in one OP_RESOLVE. */
 #define OUTCOME_ROWS_MAX 4096
 
 struct outcome_message {
     bool is_answer;
     group_id group;
-    struct reply_lookup *rows; /* An answer leaves out those of kind OUTCOME_FORGOTTEN. */
+    struct reply_lookup *rows; /* An answer omits the rows of kind OUTCOME_FORGOTTEN. */
     size_t row_count;
 };
 

@@ -1,4 +1,4 @@
-/* The latest sampled requests that used several keys together. */
+/* Keeps the key sets of the latest sampled requests that used several keys together. */
 #include "base/os/heap.h"
 #include "db/keys/same_point.h"
 #include "db/script/evaluate.h"
@@ -16,11 +16,11 @@ struct sampled_set {
     uint64_t at_ms;
     keyspace_id keyspace;
     uint32_t count;
-    struct buf keys; /* Owned; as in struct key_set_samples. */
+    struct buf keys; /* Owned; the keys, each preceded by its size. */
 };
 
 struct key_sets {
-    size_t next; /* The oldest one of the ring. */
+    size_t next; /* Index of the oldest set in the ring. */
     struct sampled_set ring[KEY_SETS_MAX];
     struct sampled_set open;
 };
@@ -51,7 +51,8 @@ static bool add_key(void *context, struct bytes key)
     return set->count < SET_KEYS_MAX;
 }
 
-/* A script that declares keys of one slot may find others, so it is sampled where it runs. */
+/* A script that declares keys of only one slot may use other keys too, so it is sampled where it
+ * runs. */
 static bool is_sampled_while_running(const struct request *request)
 {
     struct same_point keys = {0};

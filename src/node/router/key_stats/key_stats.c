@@ -5,7 +5,7 @@
 #include "node/groups/groups.h"
 #include "node/router/private.h"
 
-/* A key that was sampled less often is noise. */
+/* A key with fewer samples than this is treated as noise. */
 #define SAMPLES_MIN 2
 
 #define BUSIEST_PERIOD_MS   10000

@@ -1,8 +1,9 @@
-/* The search for the largest keys on a node. It runs only while somebody asks for them.
+/* Searches for the largest keys on a node. The search runs only while a client asks for them.
  *
- * It measures the keys that it has listed and those that were written most, and then scans all keys
- * of the node's replicas. So a growing key is found at once, and an old one in the end. The search
- * pins no state: each step opens a new iterator. */
+ * It measures the keys that are already ranked and those that were written most, and then scans all
+ * keys of the node's replicas. So a growing key is found at once, and an old one eventually. The
+ * search pins no state: each step opens a new iterator.
+ */
 #include "base/os/heap.h"
 #include "db/types/type.h"
 #include "node/context/context.h"
@@ -14,11 +15,11 @@
 #define STEP_MS    2
 #define STEP_KEYS  10000
 #define PAUSE_MS   8
-/* While the node has other work, the search gets one part in so many of the time. It may save up
- * for BURST_MS of work. */
+/* While the node has other work, the search gets 1/TIME_SHARE of the time. It may save up for
+ * BURST_MS of work. */
 #define TIME_SHARE ((uint64_t)200)
 #define BURST_MS   1000
-/* Entries by which a collection's size is estimated, as in MEMORY USAGE. */
+/* Number of elements from which a collection's size is estimated, as in MEMORY USAGE. */
 #define SIZE_SAMPLES 5
 
 struct largest_keys {
@@ -28,12 +29,12 @@ struct largest_keys {
     struct buf reply;           /* Scratch. */
     group_id group;             /* The scan is at this shard, or before the next higher one. */
     bool is_scanning;
-    uint64_t scan_ms; /* Work of the current scan. */
+    uint64_t scan_ms; /* Time spent on the current scan. */
     uint64_t wanted_until_ms;
     uint64_t refresh_at_ms;
     uint64_t scan_at_ms;
     uint64_t step_at_ms;
-    uint64_t paid_until_ms; /* When the work so far is within TIME_SHARE. */
+    uint64_t paid_until_ms; /* From this time on, the work so far is within TIME_SHARE. */
     uint64_t activity;      /* Changes with each request and each write of the node. */
 };
 
@@ -87,7 +88,7 @@ static bool has_data(const struct router *router, group_id group)
                            : groups_leaderless(router->groups, group) != NULL;
 }
 
-/* 0 if the key is gone, or cannot be read: a client's read will report that. */
+/* Returns 0 if the key is gone or cannot be read; a client's read will report such an error. */
 static uint64_t estimate_collection(struct router *router,
                                     struct replica *replica,
                                     struct bytes key)
@@ -169,7 +170,7 @@ static const struct cluster_shard *next_shard(const struct router *router, group
     return next;
 }
 
-/* True at the end of the shard. */
+/* Scans a shard until `until_ms`. Returns true at the end of the shard. */
 static bool scan_shard(struct router *router, const struct cluster_shard *shard, uint64_t until_ms)
 {
     struct largest_keys *largest = router->key_stats.largest;
@@ -224,7 +225,7 @@ static void advance_search(struct router *router, struct largest_keys *largest, 
     }
 }
 
-/* By shards, and within one by the place of the cursor. */
+/* Estimates the scan's progress by shards, and within one shard by the cursor's position. */
 static uint32_t scanned_percent(const struct router *router, const struct largest_keys *largest)
 {
     if (!largest->is_scanning) {
@@ -246,7 +247,7 @@ static uint32_t scanned_percent(const struct router *router, const struct larges
     return count > 0 && sum / count < 99 ? (uint32_t)(sum / count) : 99;
 }
 
-/* ---- what others call ---- */
+/* ---- public functions ---- */
 
 void largest_keys_free(struct largest_keys *largest)
 {

@@ -8,7 +8,7 @@
 #define ENTRY_COUNT (SET_SIZE * SET_COUNT)
 
 struct sketch_entry {
-    uint64_t hash; /* Of keyspace and key, which it stands for. */
+    uint64_t hash; /* Hash of keyspace and key; equal hashes count as one key. */
     uint64_t credit;
     uint64_t count;
     uint64_t earlier_count;

@@ -13,8 +13,8 @@
 /* The caller sets the first two fields and zeroes the rest. */
 struct key_sketch {
     uint64_t period_ms;
-    uint64_t began_ms; /* Of the current period. */
-    size_t key_bytes;  /* Of all entries; at most SKETCH_KEY_BYTES_MAX. */
+    uint64_t began_ms; /* Start of the current period. */
+    size_t key_bytes;  /* Bytes of all entries' keys; at most SKETCH_KEY_BYTES_MAX. */
     bool has_earlier_period;
     struct sketch_entry *entries; /* Owned; NULL until a key is added. */
 };
@@ -22,7 +22,8 @@ struct key_sketch {
 void key_sketch_deinit(struct key_sketch *sketch);
 /* Copies the key, and adds its amount. */
 void key_sketch_add(struct key_sketch *sketch, const struct ranked_key *key, uint64_t now_ms);
-/* The keys that have at least `least`, which is positive. They are borrowed until the next add. */
+/* Ranks the keys whose amount is at least `least`, which must be positive. The keys are borrowed
+ * until the next key_sketch_add. */
 void key_sketch_rank(struct key_sketch *sketch,
                      uint64_t least,
                      uint64_t now_ms,

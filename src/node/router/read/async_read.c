@@ -13,11 +13,12 @@
 #include "node/router/delete_prefetch.h"
 #include "node/router/private.h"
 
-/* Bytes of all fetches under way. Beyond it reads wait in the loop, which holds clients back. */
+/* Limit on the bytes of all fetches under way. Beyond it, reads block the loop, which holds clients
+ * back. */
 #define JOBS_SIZE_MAX ((size_t)1024 * 1024)
 /* After this many misses a read blocks the loop: it may need more than the cache holds. */
 #define MISSES_MAX 32
-/* Marks a read that has made a claim. It waits for no fetch, which would let its grant lapse. */
+/* Marks a read that has claimed memory. It waits for no fetch, which would let its grant lapse. */
 #define MISSES_OF_CLAIM (MISSES_MAX + 1)
 /* A read with more misses than one lookup in a collection needs is treated as a scan. */
 #define SEARCH_MISSES 8
@@ -26,7 +27,7 @@
 #define AHEAD_DOUBLINGS 9
 
 struct job {
-    struct fetch fetch; /* First, so that a struct fetch is a struct job. */
+    struct fetch fetch; /* First, so that a pointer to it can be cast to the job. */
     struct list link;   /* In `jobs`. */
     struct list reads;  /* The reads that wait for this fetch. */
     size_t size;
@@ -78,7 +79,7 @@ static void free_job(struct router *router, struct job *job)
     Q_CHECK(list_is_empty(&job->reads));
     router->fetching.size -= job->size;
     list_remove(&job->link);
-    list_remove(&job->fetch.link); /* A stopped fetcher may still have slices beside it. */
+    list_remove(&job->fetch.link); /* A stopped fetcher may still have it in a list. */
     heap_free(job);
 }
 
@@ -107,8 +108,7 @@ static bool warm_key(void *context, struct bytes key)
     struct engine_value value;
     fetcher->begin_try(fetcher->context);
     if (engine_get(router->ctx->engine, storage_key_bytes(&row), &value) == Q_OK) {
-        engine_value_release(router->ctx->engine,
-                             &value); /* An error is for the real read to report. */
+        engine_value_release(router->ctx->engine, &value); /* The real read reports errors. */
     }
     struct engine_miss miss;
     if (fetcher->end_try(fetcher->context, &miss)) {
@@ -143,8 +143,8 @@ static void wait_before(struct list *place, struct node_request *request)
     request_wait(request, REQUEST_FETCHING, place);
 }
 
-/* A confirmed read stays confirmed: any later state of a replica is as good for it. The others are
- * judged again, by their level. */
+/* A read whose leadership check has passed needs no new one: any later state of a replica is as
+ * good for it. Other reads are routed again, by their level. */
 static void resume_read(struct router *router, struct node_request *request)
 {
     struct replica *replica = groups_replica(router->groups, request->group);
@@ -161,7 +161,7 @@ static void resume_read(struct router *router, struct node_request *request)
     }
 }
 
-/* ---- what others call ---- */
+/* ---- public functions ---- */
 
 void async_read_init(struct router *router)
 {
@@ -317,7 +317,7 @@ void router_fetched(struct router *router, struct fetch *fetch)
     while (!list_is_empty(&job->reads)) {
         struct node_request *request = LIST_ITEM(job->reads.next, struct node_request, link);
         if (fetch->has_failed) {
-            request->attempt.misses = MISSES_MAX; /* It reads for itself, and reports any error. */
+            request->attempt.misses = MISSES_MAX; /* Read directly, which reports any error. */
         }
         if (router->ctx->failure == Q_OK) {
             resume_read(router, request);

@@ -14,8 +14,9 @@
 #include "node/router/private.h"
 #include "node/router/request/timing.h"
 
-/* An attached read names its write's entry in `term` and `index`. Those of a forwarded write are
- * not known, so it has this term and the sequence number of the write's origin. */
+/* An attached read names its write's entry in `term` and `index`. For a forwarded write these are
+ * not known, so `term` is TERM_OF_FORWARD and `index` is the sequence number of the write's
+ * origin. */
 #define TERM_OF_FORWARD 0
 
 static const char LOST[] = "this node's replica cannot serve the read at its place in the pipeline";
@@ -31,7 +32,7 @@ void attached_reads_deinit(struct router *router)
     hash_table_deinit(&router->attached.by_entry);
 }
 
-/* ---- when ---- */
+/* ---- when reads may be attached ---- */
 
 bool attached_reads_accept(const struct node_request *read)
 {
@@ -41,8 +42,8 @@ bool attached_reads_accept(const struct node_request *read)
            (read->request.level == LEVEL_DEFAULT || read->request.level == LEVEL_LINEARIZABLE);
 }
 
-/* The shard keeps its keys and its replicas, and no transaction locks them, as far as this node
- * knows. */
+/* Whether the shard keeps its keys and its replicas, and no transaction locks its keys, as far as
+ * this node knows. */
 static bool is_settled(const struct replica *replica)
 {
     const struct cluster_map *map = replica->ctx->view.map;
@@ -58,7 +59,8 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     /* The write must have exactly one entry: a script may have none, a repeated write several. */
     const bool has_one_entry = !op_has(write->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
                                write->request.request_id.size == 0 && write->turned_away == 0;
-    /* A halt must stop the write if the read fails. */
+    /* If an error halts the pipeline, a failed read must stop the write, so the read cannot be
+     * attached. */
     if (!has_one_entry || write->pipeline->on_error != ON_ERROR_CONTINUE || replica == NULL ||
         !replica_is_running(replica) || replica->fence.is_up || !is_settled(replica)) {
         return false;
@@ -66,7 +68,7 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     if (replica->raft.role == RAFT_LEADER) {
         return request_keys_stay(replica);
     }
-    /* A leader that is reached through another node does not replicate to this one. */
+    /* A leader that is reached only through a relay does not replicate to this node. */
     const struct peer *leader = links_peer(router->links, replica->raft.leader);
     return outcome_lookup_covers(write) && leader != NULL &&
            leader->router->path.via == NODE_NONE &&

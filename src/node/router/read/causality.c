@@ -1,7 +1,9 @@
-/* Causal tokens in Raft shards (docs/decisions/0027).
+/* Implements causal consistency in Raft shards, by the causal tokens that record what a client has
+ * seen (docs/decisions/0027).
  *
  * A shard's time is the timestamp of its last applied entry. A replica that has reached the time in
- * a token has everything that the client has seen of the shard. Other replicas ask the leader.
+ * a token has everything that the client has seen of the shard, and answers itself. Other replicas
+ * ask the leader.
  *
  * A reshard breaks that rule: a lagging replica may have an old value of a key that has left and
  * come back. So a replica answers only if a leader has told it the shard's time since the reshard.
@@ -36,7 +38,7 @@ struct bytes causality_to_send(const struct router *router,
         return request->request.token;
     }
     if (!of->is_bound && of->seen == 0) {
-        return bytes_of(memory, 0); /* request_submit binds it for a leaderless shard. */
+        return bytes_of(memory, 0); /* For a leaderless shard, request_submit sets is_bound. */
     }
     struct writer w = writer_of(memory, TOKEN_SIZE_MAX);
     if (group_is_leaderless(router->groups, request->group)) {

@@ -1,4 +1,4 @@
-/* Reads under the leader's lease (core/raft/lease.h): which may use it, and when it is renewed. */
+/* Serves reads under the leader's lease (core/raft/lease.h), and renews the lease. */
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
@@ -9,8 +9,9 @@
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
 
-/* Only reads of named keys use a lease. Moves and backups ask a majority, so that a wrong clock
- * causes no more than a stale read. Scans and polls rely on the delay of a round. */
+/* Only reads of named keys use a lease. Replica moves and backups ask a majority, so that a wrong
+ * clock causes no more than a stale read. Scans and polls rely on the delay of a ReadIndex
+ * round. */
 static bool may_use_lease(const struct node_request *request)
 {
     return !op_has(request->request.op, COMMAND_OF_SHARD);

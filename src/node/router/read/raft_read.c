@@ -1,4 +1,5 @@
-/* Reads of a Raft shard: confirming leadership, waiting for the state, and answering. */
+/* Serves the reads of a Raft shard: confirms leadership, waits until the state is applied far
+ * enough, and answers. */
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
@@ -94,7 +95,7 @@ static void serve_read(struct router *router,
     uint64_t due_ms = 0;
     async_read_begin_read(router, request);
     replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
-    /* The machine does not count the rows of a scan. */
+    /* The state machine does not count the rows of a scan as work, so scans are always timed. */
     router->timing.work_before =
         machine_work(&replica->machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
     replica->machine.meter.claim = ledger_claim_of(CLAIM_READ, request->id);
@@ -116,7 +117,7 @@ static void serve_read(struct router *router,
 
 /* Reads that are served one after the other share a buffer and their readings of the clock. */
 struct read_batch {
-    struct buf reply;   /* Not the router's: a reply's callback may start another batch. */
+    struct buf reply; /* Taken from the router, since a reply's callback may start another batch. */
     uint64_t origin_ms; /* When router->read_ms would have been 0. */
 };
 
@@ -162,8 +163,8 @@ Q_NOINLINE void request_read_local(struct router *router,
         Q_MARK(REQUEST_LOCAL_INSTALLING);
         request_fail(router, request, "TRYAGAIN", "this replica is installing a snapshot");
     } else if (limit > 0 && age > limit && replica->raft.quiet) {
-        /* A quiet group sends no heartbeats, so the replica does not know its age. A read through
-         * the leader refreshes that on all replicas. */
+        /* A quiesced group sends no heartbeats, so the replica does not know how stale it is. A
+         * read through the leader refreshes that on all replicas. */
         Q_MARK(REQUEST_LOCAL_IN_QUIET);
         request_route(router, request);
     } else if (limit > 0 && age > limit) {
@@ -202,7 +203,8 @@ void request_start_read(struct router *router,
         return;
     }
     raft_index index = 0;
-    /* A local read comes here so that a round tells the replicas their age. */
+    /* A `local` read comes here only so that a ReadIndex round tells the replicas how fresh they
+     * are. */
     if (request->request.level != LEVEL_LOCAL && forward_confirms_read(replica, request, &index)) {
         Q_MARK(READ_CONFIRMED_BY_ORIGIN);
         confirm_read(replica, request, index);
@@ -288,7 +290,7 @@ Q_NOINLINE Q_FLATTEN void requests_serve_ready(struct router *router, struct rep
     struct read_batch batch = begin_batch(router);
     while (link != NULL && request_at(link)->index <= replica->raft.applied_index) {
         if (router_has_read_enough(router)) {
-            replica_touch(replica); /* The rest next turn: a later state is as good. */
+            replica_touch(replica); /* Serve the rest next turn: a later state is as good. */
             break;
         }
         prepared = (prepared > 0 ? prepared : prepare_reads(router, replica)) - 1;

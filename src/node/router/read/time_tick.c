@@ -1,9 +1,10 @@
-/* Shard time while nobody writes: ticks of a leader, and reads that wait for one.
+/* Advances a shard's time while no client writes, so that keys expire: the leader proposes *ticks*,
+ * and reads wait for them.
  *
- * Keys are gone by shard time, which only log entries move (machine/expiry.c). When the leader's
- * clock has passed the time of a key and no entry under way will say so, the leader proposes one
- * that does nothing else. Reads never hide a key by the clock alone: what one leader hides another
- * would show again.
+ * Keys expire by shard time, which only log entries advance (db/machine/expiry.c). When the
+ * leader's clock has passed a key's expiry time, and no pending entry will advance shard time that
+ * far, the leader proposes an entry that does nothing else. Reads never hide a key by the clock
+ * alone: a key that one leader hides, another leader could show again.
  */
 #include "base/mark.h"
 #include "core/hlc/hlc.h"
@@ -36,8 +37,8 @@ static bool may_tick(const struct replica *replica)
            !snapshot_is_installing(replica);
 }
 
-/* When the next key expires, avoiding needless engine reads. UINT64_MAX if a pending entry will
- * advance shard time far enough. */
+/* Returns when the next key expires, avoiding needless engine reads; UINT64_MAX if a pending entry
+ * will advance shard time far enough. */
 static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
 {
     const struct raft *raft = &replica->raft;
@@ -105,8 +106,8 @@ bool time_tick_wait(struct replica *replica, struct node_request *request, uint6
     return true;
 }
 
-/* Whether a DUE read can go on. Its due time may never be reached, because entries with earlier
- * timestamps may have removed the keys that were due. */
+/* Whether a read in the state DUE can continue. Its due time may never be reached, because entries
+ * with earlier timestamps may have removed the keys that were due. */
 static bool has_waited_enough(struct replica *replica, const struct node_request *request)
 {
     if (request->request.op == OP_AWAIT) {
@@ -116,7 +117,7 @@ static bool has_waited_enough(struct replica *replica, const struct node_request
         return true;
     }
     uint64_t next_ms = 0;
-    /* The read meets an error of the engine again, and reports it. */
+    /* After an engine error the read continues, meets the error again, and reports it. */
     return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
 }
 
@@ -140,7 +141,8 @@ void time_tick_applied(struct router *router, struct replica *replica)
     while (link != NULL) {
         struct node_request *request = request_at(link);
         list_remove(link);
-        /* After a rewind, the time that the read began with would move the shard ahead again. */
+        /* After a rewind of shard time, the time that the read began with would move the shard
+         * ahead again. */
         const bool is_rewound = request->read_now_ms > clock_ms;
         request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
         if (is_rewound || has_waited_enough(replica, request)) {

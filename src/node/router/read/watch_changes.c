@@ -15,7 +15,7 @@ static uint64_t silence_max_ms(const struct node_context *ctx)
     return (uint64_t)2 * ctx->options.election_max_ms;
 }
 
-/* A quiet group has no heartbeats, and loses its leader when that node falls silent. */
+/* A quiesced group has no heartbeats, but forgets its leader when that node falls silent. */
 static bool follows_leader(const struct replica *replica)
 {
     return replica->raft.leader != NODE_NONE &&
@@ -132,7 +132,7 @@ void changes_answer_nothing(struct router *router, struct node_request *request)
 {
     struct replica *replica = groups_replica(router->groups, request->group);
     if (replica != NULL && (request->request.flags & CHANGES_AS_MESSAGES) != 0) {
-        answer_messages(router, replica, request); /* Its reader advances past the other entries. */
+        answer_messages(router, replica, request); /* Lets the reader advance past other entries. */
         return;
     }
     const struct change_page nothing = {0};

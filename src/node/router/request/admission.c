@@ -12,13 +12,14 @@
 
 #include <stdio.h>
 
-/* With less in flight a slow write is no sign of overload, and refusing others would not help. */
+/* With fewer bytes in flight, a slow write is no sign of overload, and refusing others would not
+ * help. */
 #define OVERLOAD_BYTES ((size_t)32 * 1024 * 1024)
 /* How many of the oldest requests the overload check examines. */
 #define OVERLOAD_LOOK_MAX 16
 
-/* With a memory budget, what one argument counts against the share of requests in flight. An
- * argument takes many times its size while it is applied. */
+/* With a memory budget, the bytes that one argument counts for against the limit on requests in
+ * flight. An argument takes many times its size while it is applied. */
 #define BYTES_PER_ARGUMENT 56
 
 static bool has_few_arguments(const struct node_context *ctx, const struct request *request)
@@ -67,7 +68,7 @@ bool admission_takes_arguments(struct node_context *ctx, struct node_request *re
 }
 
 /* Whether the log has no memory left, or logged writes have used a third of their timeout, so that
- * another might end in doubt. */
+ * a further write might time out with an unknown outcome. */
 static bool is_overloaded(const struct router *router)
 {
     if (router->ctx->log_awaits_flush && log_is_full(router->ctx)) {
@@ -90,7 +91,7 @@ static bool is_overloaded(const struct router *router)
     return false;
 }
 
-/* The lock with which a backup pauses writes. */
+/* Whether the request is the lock with which a backup pauses writes. */
 static bool is_pause(const struct request *request)
 {
     if (!op_has(request->op, COMMAND_LOCKS)) {
@@ -100,7 +101,7 @@ static bool is_pause(const struct request *request)
     return lock_head_read(&head).scope == LOCK_WRITES;
 }
 
-/* False for entries that only keep the shard itself going. */
+/* False for internal entries that only maintain the shard. */
 static bool is_client_write(const struct node_request *request)
 {
     return request->group != CLUSTER_GROUP_ROOT && !op_has(request->request.op, COMMAND_UPKEEP) &&
@@ -124,7 +125,7 @@ static bool has_space_in(struct router *router, struct node_request *request, gr
 struct space_search {
     const struct router *router;
     keyspace_id keyspace;
-    group_id group; /* Of the last key. */
+    group_id group; /* Group of the last key. */
 };
 
 static bool key_has_space(void *context, struct bytes key)

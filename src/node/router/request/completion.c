@@ -1,7 +1,7 @@
-/* How a request ends: answered, refused, or in doubt; and what is tried once more instead.
+/* Ends requests as answered, refused or in doubt, or retries them instead.
  *
- * "Refused" promises that nothing was done and nothing will be. Where an earlier attempt may still
- * take effect it would be a lie, and the answer is "outcome unknown".
+ * A refusal promises that nothing was done and nothing will be. If an earlier attempt may still
+ * take effect, that promise would be false, so the answer is OUTCOMEUNKNOWN.
  */
 #include "base/check.h"
 #include "base/inline.h"
@@ -91,8 +91,8 @@ Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
         request_redirect(router, request, &elsewhere);
         return;
     }
-    /* The state machine refused an id that is too old to be known: it did nothing now, but cannot
-     * say what became of an earlier attempt. */
+    /* The state machine refused a request id that is too old to be known: it did nothing now, but
+     * cannot say what became of an earlier attempt. */
     if (request->maybe_executed && outcome == REPLY_OUTCOME_ID_EXPIRED) {
         Q_MARK(REQUEST_FORGOTTEN_AFTER_DOUBT);
         request->maybe_executed = false;
@@ -181,7 +181,7 @@ void request_handle_unknown(struct router *router, struct node_request *request)
 {
     Q_CHECK(request_is_write(request));
     timing_charge(router, request, TIME_LEADER);
-    /* With an idempotency id a second try cannot do it twice. */
+    /* With a request id, a second attempt cannot apply the write twice. */
     if (request->request.request_id.size > 0 && !request_is_remote(request)) {
         Q_MARK(REQUEST_SECOND_TRY);
         request->maybe_executed = true;

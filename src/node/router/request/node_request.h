@@ -1,4 +1,5 @@
-/* A request as a caller submits it to the node (router_submit), with the node's state of it. */
+/* A request as a caller submits it to the node (router_submit), with the state that the node keeps
+ * for it. Fields marked "In" are set by the caller, and those marked "Out" by the node. */
 #ifndef Q_NODE_ROUTER_REQUEST_NODE_REQUEST_H
 #define Q_NODE_ROUTER_REQUEST_NODE_REQUEST_H
 
@@ -18,17 +19,18 @@
 struct node_request {
     struct request request; /* In: its bytes are copied during router_submit (request_body.h). */
     uint32_t timeout_ms;    /* In: 0 = the node's default. */
-    group_id decided_in; /* Out: the home of a transaction across shards that has published, ... */
-    hlc_time decided_at; /* ... and a stamp by which it had the decision; else 0. */
+    group_id decided_in;    /* Out: the home shard of a transaction that has published messages. */
+    hlc_time decided_at;    /* Out: a timestamp by which that shard had the decision; else 0. */
     /* In: called exactly once, maybe from within router_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
     void *owner; /* In: for the caller. */
-    /* In: the caller has just submitted another request, whose reading of the clock is good for the
-     * deadline of this one. */
+    /* In: the caller has just submitted another request, whose reading of the clock also serves for
+     * this request's deadline. */
     bool shares_clock;
-    bool only_here; /* In, leaderless SCAN: shards without a copy here are left out. */
-    /* In: the shard of a CHANGES, an ACKNOWLEDGED or a DBSIZE; 0 = the whole keyspace. */
+    bool only_here; /* In, leaderless SCAN: skip the shards without a local replica. */
+    /* In: the shard of an OP_CHANGES, an OP_ACKNOWLEDGED (WAIT) or an OP_DBSIZE; 0 = the whole
+     * keyspace. */
     group_id only_group;
     /* In: the slots (db/keys/slot_set.h) that SCAN, DBSIZE, KEYS and RANDOMKEY cover; NULL = all. A
      * script or transaction borrows them for as long as the node runs. */
@@ -36,7 +38,7 @@ struct node_request {
     /* In and out: the client's causal token, which the reply advances. Borrowed until `done`; may
      * be NULL. */
     struct token *token;
-    struct dot version; /* Out: of the key that was written or found; hlc 0 = none. */
+    struct dot version; /* Out: version of the key that was written or found; hlc 0 = none. */
     /* Out, leaderless read: the merged version vector of the replicas that answered. May be
      * NULL. */
     struct vector *seen;
@@ -46,15 +48,15 @@ struct node_request {
     /* In: called at most once, when a blocking command starts to wait; it may call router_unblock.
      * NULL = the command never waits, as in a transaction. */
     void (*blocked)(struct node_request *request);
-    /* In, may be NULL: a transaction across shards names the version of its writes in each shard,
-     * before they can appear in a change feed. Another attempt names new ones. */
+    /* In, may be NULL: a transaction across shards reports the version of its writes in each shard,
+     * before they can appear in a change feed. A further attempt reports new versions. */
     void (*stamped)(struct node_request *request, group_id shard, hlc_time version);
-    /* In, leaderless: how the node retries it (leaderless/rounds/retry.h). Borrowed until
+    /* In, leaderless: how the node retries the request (leaderless/rounds/retry.h). Borrowed until
      * `done`; NULL = it waits for the first replica that it reaches. */
     const struct retry_policy *retry;
     struct request_times times; /* Out: the node adds to it. */
 
-    /* Private to the node from here. */
+    /* The remaining fields are private to the node. Capitals name states (request_state.h). */
     struct list link;          /* In the list of its state. */
     struct list deadline_link; /* In router->deadlines. */
     struct hash_link id_link;  /* In router->forwarded, or in the table of attached reads. */
@@ -67,24 +69,24 @@ struct node_request {
     uint32_t reservation;    /* UNSETTLED: cross_shard/reservations.h; 0 = it has met no lock. */
     struct payload *payload; /* One reference. NULL only for a small read (request_body.h). */
     size_t body_size;        /* The request's share of router->request_bytes. */
-    uint64_t key_place;      /* Cached key_place of a read's key; 0 = not computed. */
+    uint64_t key_place;      /* Cached position of a read's key in storage; 0 = not computed. */
     struct bytes *heap_args; /* Owned: request.args, unless they fit in `inline_args`. */
     raft_index index;
     raft_term term;
     uint64_t read_context;
     uint64_t confirms;      /* Causal read: the keyspace version that the leader confirms. */
-    uint32_t attempts;      /* Guesses at a node with a replica. */
+    uint32_t attempts;      /* Times that a node with a replica was guessed. */
     uint32_t turned_away;   /* Rejections because keys had moved or were locked. */
-    uint64_t again_ms;      /* UNSETTLED: the next try. */
+    uint64_t again_ms;      /* UNSETTLED: time of the next try. */
     uint64_t read_now_ms;   /* The leader's clock at the first try of a read; 0 = none. */
     uint64_t due_ms;        /* DUE: the shard time it waits for. */
     node_id forwarded_to;   /* The last recipient, or NODE_NONE. Callers may read it. */
     size_t reply_start;     /* COMPLETING: offset in replica_batch_replies. */
     size_t reply_size;      /* COMPLETING: SIZE_MAX = the entry was overwritten. */
     uint32_t hops;          /* Consecutive leader hints followed. */
-    uint32_t extended_ms;   /* Added to its deadline for a busy node or a paused shard. */
-    uint32_t charged_at_ms; /* See timing.h. */
-    bool waits_for_script;  /* That is why it is PARKED. */
+    uint32_t extended_ms;   /* Added to the deadline for a stalled node or a paused shard. */
+    uint32_t charged_at_ms; /* When waiting time was last accounted (timing.h). */
+    bool waits_for_script;  /* PARKED because a script holds it up. */
     bool is_part;           /* Part of an admitted request, so exempt from the limits. */
     node_id only_to;        /* The node to inspect, or the leaderless replica to try first. */
     bool maybe_executed;    /* An earlier attempt may take effect. */
@@ -93,16 +95,16 @@ struct node_request {
     void *counting;         /* COUNTING: the count under way. */
     union {
         void *parts;           /* SCATTERED: the state of the module that runs the parts. */
-        struct member *member; /* TRANSACTING: NULL = it cannot be in a group. */
+        struct member *member; /* TRANSACTING: NULL = it cannot be in a commit group. */
     };
     request_cancel_fn cancel_parts; /* SCATTERED: cancels the parts. */
     struct waiter *waiter;          /* BLOCKED: owned. */
-    /* From here on, nothing is read before it is written. */
+    /* The remaining fields are written before they are read, so they need no zeroing. */
     struct bytes inline_args[REQUEST_INLINE_ARGS];
     uint8_t inline_bytes[REQUEST_INLINE_BYTES]; /* The arguments of a small read. */
 };
 
-/* As assigning {.request = *asked}, but cheaper. */
+/* Like assigning {.request = *asked}, but cheaper. */
 static inline void node_request_init(struct node_request *request, const struct request *asked)
 {
     const size_t from = sizeof request->request;

@@ -27,8 +27,8 @@
 #define DOUBLINGS_MAX 6
 /* How many groups are tried without a delay. */
 #define HOPS_MAX 3
-/* With cluster version 3 a smaller write is logged although its key is locked: the release may be
- * in the log before it. */
+/* With cluster version 3, a write below this size is logged although its key is locked: the lock's
+ * release may precede it in the log. */
 #define LARGE_WRITE_SIZE ((size_t)64 * 1024)
 
 void redirect_init(struct router *router)
@@ -39,7 +39,7 @@ void redirect_init(struct router *router)
     router->unsettled_at_ms = UINT64_MAX;
 }
 
-/* Where the keys of a request are. */
+/* Finds the group that has the keys of a request. */
 struct finder {
     const struct router *router;
     keyspace_id keyspace;
@@ -78,8 +78,9 @@ static bool find_group(struct finder *finder, const struct request *request)
                             REQUEST_ARGS_MAX - request->arg_count, is_there_too, finder);
 }
 
-/* The successor of a leaderless shard has other slots: a SCAN that it ended would skip those
- * between. Of a Raft group each run ends where its keys did. */
+/* Whether a SCAN's leaderless shard is gone. The shard that replaces it has other slots, so
+ * continuing there would skip keys. A Raft shard needs no such check: each run of its slots ends
+ * where its keys did. */
 static bool is_scan_without_shard(const struct node_context *ctx,
                                   const struct node_request *request)
 {
@@ -95,7 +96,8 @@ void request_retry_later(struct router *router, struct node_request *request)
         router->ctx->now_ms + (UINT64_C(1) << (tries < DOUBLINGS_MAX ? tries : DOUBLINGS_MAX));
     if (tries > 0 && request->reservation != 0 && request->reservation != RESERVATION_NONE) {
         request->again_ms = router->ctx->now_ms + RESERVED_RETRY_MS;
-        /* A try that the deadline cuts short would end without its cause, or in doubt. */
+        /* Skip a try that the deadline would cut short: it would end with a less helpful error, or
+         * in doubt. */
         if (request->again_ms + RESERVED_RETRY_MS > request->deadline_ms) {
             request->again_ms += 2 * RESERVED_RETRY_MS;
         }
@@ -220,8 +222,8 @@ bool redirect_if_migrated(struct router *router,
         machine->has_locks && request_is_write(request) &&
         (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE ||
          node_has_version(router->ctx, CLUSTER_VERSION_4));
-    /* Outside a handover, requests for moved keys are too rare to check for. But a write's keys
-     * must be known to be here before another write may follow it into the log. */
+    /* Outside a slot migration, requests for moved keys are too rare to check for. But a write's
+     * keys must be known to be here before another write may follow it into the log. */
     if ((machine->ownership.tables == NULL && !checks_locks) ||
         (!request_is_write(request) && migration_is_settled(&machine->ownership))) {
         return false;

@@ -34,7 +34,8 @@ Q_NOINLINE Q_FLATTEN static void encode(struct node_request *request)
     replace_payload(request, payload);
 }
 
-/* False, with the arguments unchanged, unless it is a read whose arguments fit into the request. */
+/* Copies the arguments of a small read into the request itself. Returns false, with the arguments
+ * unchanged, for any other request. */
 static bool copy_inline(struct node_request *request)
 {
     struct request *asked = &request->request;

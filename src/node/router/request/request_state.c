@@ -16,7 +16,7 @@
 /* The states in which a read is served. */
 #define SERVING (IN(SUBMITTED) | IN(READY) | IN(DUE))
 
-/* For each state, those from which a request may enter it. */
+/* For each state, the states from which a request may enter it. */
 static const uint32_t SOURCES[] = {
     [REQUEST_NEW] = 0,
     [REQUEST_SUBMITTED] = IDLE | IN_FLIGHT,

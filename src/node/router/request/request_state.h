@@ -1,32 +1,32 @@
 /* The states of a request, and the one function that changes them.
  *
- * A request is idle (NEW, DONE), in flight, or a whole that other requests carry out (BLOCKED,
- * SCATTERED, TRANSACTING). A request in flight is counted, owns its payload and is in the list of
- * deadlines. It begins as SUBMITTED and goes from there into a state in which it waits. Any of
- * those leads back to SUBMITTED (request_unlink_state), from where the request is routed again or
- * ends. docs/internals/request-path.md has the diagram.
+ * A request is idle (NEW, DONE), in flight, or carried out by other requests (BLOCKED, SCATTERED,
+ * TRANSACTING). A request in flight is counted, owns its payload and is in the list of deadlines.
+ * It begins as SUBMITTED and goes from there into a state in which it waits. Each waiting state
+ * leads back to SUBMITTED (request_unlink_state), from where the request is routed again or ends.
+ * docs/internals/request-path.md has the diagram.
  *
- * state        waits for                          entered by            list
- * HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
- * ATTACHED     the next write to be applied       attached_reads_add    attached.all
- * PARKED       a leader; nothing was done         request_park          shard.parked
- * UNSETTLED    its keys to move or be unlocked    request_regroup       unsettled
- * FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
- * PROPOSED     its entry to be applied            propose               replica.proposed
- * RESOLVING    the outcome of a write in doubt    outcome_lookup_begin        an inquiry's
- * COMPLETING   the end of its apply batch         requests_applied      replica.completing
- * READING      a ReadIndex round                  request_start_read    replica.reading
- * READY        `index` to be applied              request_make_ready    replica.ready
- * DUE          shard time, a change or followers  time_tick_wait, polls  replica.due_reads
- * FETCHING     the disk, or memory                async_read_end_read     a fetch's
- * COUNTING     its count of keys to end           key_count_begin        counting
- * RUNNING      its long script to end             scripts/long_script_runs.c   the script's
- * COORDINATED  leaderless replicas                round_new             none
+ *   state        waits for                          entered by            list
+ *   HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
+ *   ATTACHED     the next write to be applied       attached_reads_add    attached.all
+ *   PARKED       a leader; nothing was done         request_park          shard.parked
+ *   UNSETTLED    its keys to move or be unlocked    request_regroup       unsettled
+ *   FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
+ *   PROPOSED     its entry to be applied            propose               replica.proposed
+ *   RESOLVING    the outcome of a write in doubt    outcome_lookup_begin  the lookup's
+ *   COMPLETING   the end of its apply batch         requests_applied      replica.completing
+ *   READING      a ReadIndex round                  request_start_read    replica.reading
+ *   READY        `index` to be applied              request_make_ready    replica.ready
+ *   DUE          shard time, a change or followers  time_tick_wait, polls replica.due_reads
+ *   FETCHING     the disk, or memory                async_read_end_read   the fetch's
+ *   COUNTING     its count of keys to end           key_count_begin       counting
+ *   RUNNING      its long script to end             long_script_runs.c    the script's
+ *   COORDINATED  leaderless replicas                round_new             none
  *
  * "shard" and "replica" are struct router_shard and struct router_replica (state.h).
  *
- * A read is served in the state that it had: READY and DUE mean that a leader has confirmed it,
- * SUBMITTED that the replica answers for itself.
+ * A read keeps its state while it is served: READY and DUE mean that a leader has confirmed it,
+ * SUBMITTED that the replica answers without confirmation.
  */
 #ifndef Q_NODE_ROUTER_REQUEST_REQUEST_STATE_H
 #define Q_NODE_ROUTER_REQUEST_REQUEST_STATE_H
@@ -55,19 +55,19 @@ enum request_state {
     REQUEST_RUNNING,
     REQUEST_COORDINATED,
     REQUEST_BLOCKED,     /* A blocking command: its waiter submits requests (blocking/waiters.c). */
-    REQUEST_SCATTERED,   /* Done by requests to several shards (scatter.c, scan.c). */
-    REQUEST_TRANSACTING, /* Runs as a transaction across shards, or in a group (cross_shard/). */
+    REQUEST_SCATTERED,   /* Split into requests to several shards (scatter.c, scan.c). */
+    REQUEST_TRANSACTING, /* Runs as a transaction across shards (cross_shard/). */
     REQUEST_DONE
 };
 
 bool request_move_is_legal(enum request_state from, enum request_state to);
-/* The move must be legal. */
+/* Changes the request's state. The move must be legal. */
 void request_move(struct node_request *request, enum request_state to);
-/* request_move that also relinks the request before `place`. Pass a list's head to append. */
+/* Like request_move, and also relinks the request before `place`. Pass a list's head to append. */
 void request_wait(struct node_request *request, enum request_state to, struct list *place);
 /* Stops the requests that serve `whole`, which gets no reply. */
 typedef void (*request_cancel_fn)(void *parts, struct node_request *whole);
-/* Moves it to SCATTERED. */
+/* Moves `whole` to SCATTERED. */
 void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts);
 /* Whether the request is a write that may be in a log or get there, and so must not be refused. */
 bool request_may_be_logged(const struct node_request *request);

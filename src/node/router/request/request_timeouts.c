@@ -1,4 +1,5 @@
-/* Requests that end without an answer: their deadline has passed, or the node stops. */
+/* Handles request deadlines: extends them, or ends the requests when they pass or the node
+ * stops. */
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/groups/changes.h"
@@ -21,7 +22,7 @@
 
 #define PARKED_RETRY_MS 50
 #define EXTENSION_MS    1000
-/* Request timeouts that a moving queue for a lock may add to a deadline. */
+/* A lock queue that keeps moving may extend a deadline by up to this many request timeouts. */
 #define QUEUE_TIMEOUTS_MAX 11
 
 /* Drops the hint to a leader that has not answered and may be paused. A node without a replica
@@ -52,7 +53,7 @@ void request_wait_for_pause(struct router *router, struct node_request *request)
     }
     extend_deadline(router, request);
     if (request->pipeline != NULL) {
-        request->pipeline->progress_ms = router->ctx->now_ms; /* The commands behind it wait too. */
+        request->pipeline->progress_ms = router->ctx->now_ms; /* The later commands wait too. */
     }
 }
 
@@ -74,7 +75,8 @@ uint32_t request_advance_in_queue(struct router *router, struct node_request *re
 }
 
 /* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
- * as long as a script and its writes can take with half a core. A caller's own timeout stays. */
+ * as long as a script and its writes can take with half a core. A timeout that the caller has set
+ * is not extended. */
 uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request)
 {
     if ((request->timeout_ms > 0 && !request_is_remote(request)) ||
@@ -85,8 +87,9 @@ uint32_t request_wait_for_busy_node(struct router *router, struct node_request *
     return EXTENSION_MS;
 }
 
-/* Coordinators and reshards repeat their entries after their own timeouts. The earlier copies would
- * pile up at a leader that kept them. */
+/* Extends the deadline of a request that a stalled node holds up. Entries of coordinators and
+ * reshards get no more time: their senders repeat them, so the copies would pile up at the
+ * leader. */
 static bool waits_for_busy_node(struct router *router, struct node_request *request)
 {
     const enum op op = request->request.op;
@@ -112,7 +115,8 @@ void request_allow_transfer(struct router *router, struct node_request *request)
     }
 }
 
-/* A large write that is on its way gets time to cross slow links. A caller's own timeout stays. */
+/* A large write that is on its way gets time to cross slow links. A timeout that the caller has set
+ * is not extended. */
 static bool waits_for_transfer(struct router *router, struct node_request *request)
 {
     if (!request_may_be_logged(request) || !has_transfer_time_left(request)) {
@@ -133,7 +137,8 @@ static void end_poll(struct router *router, struct node_request *request)
     }
 }
 
-/* The sender of a poll repeats it after CLUSTERDOWN, and passes any other error on to clients. */
+/* Polls are excluded, because the sender of a poll repeats it after CLUSTERDOWN, but passes any
+ * other error on to clients. */
 static bool is_behind_busy_leader(const struct router *router, const struct node_request *request)
 {
     return !op_has(request->request.op, COMMAND_POLLS) &&
@@ -240,7 +245,7 @@ void requests_stop(struct router *router)
     struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
-        /* COMPLETING here: committed, and then storage failed. */
+        /* A request that is COMPLETING here was committed, and then storage failed. */
         if (request_may_be_logged(request) && request->state != REQUEST_RUNNING) {
             Q_MARK(REQUEST_STOPPED_IN_DOUBT);
             request_finish_unknown(router, request);

@@ -1,23 +1,24 @@
-/* Where a request's time went, for the slow log. The rest of it was spent in queues and on the
- * network. Times are whole milliseconds, because the node reads that clock anyway. */
+/* Records where a request's time went, for the slow log. The time that is not recorded was spent in
+ * queues and on the network. Times are whole milliseconds, because the node reads that clock
+ * anyway. */
 #ifndef Q_NODE_ROUTER_REQUEST_REQUEST_TIMES_H
 #define Q_NODE_ROUTER_REQUEST_REQUEST_TIMES_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The order is that of FORWARD_TIMED. */
+/* The times are sent in this order in a FORWARD_TIMED reply. */
 enum time_cause {
     TIME_EXECUTION,
-    TIME_DISK,   /* For a quorum's disks, or for a read from disk. */
-    TIME_LOCK,   /* For a transaction, a script, or keys that are moving. */
-    TIME_LEADER, /* For an election, or for a leader that did not answer. */
+    TIME_DISK,   /* Waiting for a quorum's disks, or for a read from disk. */
+    TIME_LOCK,   /* Waiting for a transaction, a script, or keys that are moving. */
+    TIME_LEADER, /* Waiting for an election, or for a leader that did not answer. */
     TIME_CAUSE_COUNT
 };
 
 struct request_times {
     uint32_t ms[TIME_CAUSE_COUNT];
-    /* Of a transaction: the command, from 1, that did much of its work; 0 = none. */
+    /* For a transaction: the number, from 1, of the command that did much of its work; 0 = none. */
     uint32_t slowest;
 };
 
@@ -29,7 +30,8 @@ static inline void request_times_add(struct request_times *sum, const struct req
     sum->slowest = more->slowest != 0 ? more->slowest : sum->slowest;
 }
 
-/* For the parts of a request that wait at the same time. */
+/* Combines the times of a request's parts, which wait concurrently: execution adds up, and each
+ * wait is the maximum. */
 static inline void request_times_merge(struct request_times *whole,
                                        const struct request_times *part)
 {

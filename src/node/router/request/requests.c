@@ -1,4 +1,5 @@
-/* Admits a request: copies its bytes, and gives it an id, a deadline and a place in its lane. */
+/* Admits a request: copies its bytes, and gives it an id, a deadline and a place in its
+ * connection's pipeline. */
 #include "node/router/request/requests.h"
 
 #include "base/check.h"
@@ -44,8 +45,9 @@ static size_t large_bytes(const struct router *router)
     return router->large_request != NULL ? router->large_request->body_size : 0;
 }
 
-/* One large request is left out, because it reserves from the memory ledger. Otherwise it would be
- * refused beside any other, and all others would be refused while it waits. */
+/* One large request is not counted, because it reserves from the memory ledger. Otherwise it would
+ * be refused whenever another request is in flight, and all others would be refused while it
+ * waits. */
 Q_NOINLINE static bool exceeds_bytes(struct router *router,
                                      const struct node_request *request,
                                      size_t bytes_max)
@@ -194,7 +196,7 @@ Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_re
     request_submit(router, request, request->only_group);
 }
 
-/* False after refusing a request that this node cannot afford to copy. */
+/* Returns false after refusing a request that this node lacks the memory to copy. */
 Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node_request *request)
 {
     const uint64_t copies = request_is_write(request) ? METER_ENTRY_COPIES_MIN : METER_REPLY_COPIES;

@@ -12,7 +12,7 @@
 
 /* state.c */
 struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups);
-/* After requests_stop, and after the replicas have gone. */
+/* Call it after requests_stop, and after the replicas have been freed. */
 void router_free(struct router *router);
 /* Allocate and free this part's state of a peer. */
 void router_peer_added(struct peer *peer);
@@ -33,13 +33,14 @@ struct request_load {
     size_t count;
     size_t poll_count; /* Long polls among them. */
     size_t bytes;
-    size_t large_bytes;    /* Of those, the one large request that their limit leaves out. */
-    uint64_t served_total; /* All that were ever submitted for clients' data. */
+    /* The part of `bytes` that one large request, exempt from the limit, takes. */
+    size_t large_bytes;
+    uint64_t served_total; /* Requests for clients' data that were ever submitted. */
 };
 struct request_load requests_load(const struct router *router);
 /* Submits a request to one existing group, without the checks of router_submit. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
-/* Also moves the request to its place in `deadlines`. */
+/* Sets the deadline, and moves the request to its place in `deadlines`. */
 void request_set_deadline(struct router *router,
                           struct node_request *request,
                           uint64_t deadline_ms);
@@ -49,9 +50,9 @@ void request_set_deadline(struct router *router,
 void request_route(struct router *router, struct node_request *request);
 /* Makes an unlisted request wait for a leader. */
 void request_park(struct router *router, struct node_request *request);
-/* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
- * requests go to their new groups. False while writes wait for their outcome: the route must stay.
- */
+/* Call it when the group has left the map, by a reshard or with its keyspace, and its replica is
+ * gone. Its requests go to their new groups. Returns false while writes wait for their outcome: the
+ * route must then stay. */
 bool requests_group_gone(struct router *router, group_id group);
 
 /* raft_events.c */
@@ -62,17 +63,18 @@ void requests_applied(struct router *router,
                       raft_index index,
                       raft_term term,
                       size_t reply_start);
-/* The replica is about to apply an entry, or to serve a read that is attached to it. */
+/* Call it before the replica applies an entry, or serves a read that is attached to one. */
 void requests_entry_due(struct router *router, const struct replica *replica);
-/* Counts a slice of that entry as its request's execution. */
+/* Counts a slice of the suspended entry `index` as execution time of its request. */
 void requests_entry_suspended(struct router *router, struct replica *replica, raft_index index);
 /* Delivers the replies of a batch that has been written to the storage engine. */
 void requests_deliver(struct router *router, struct replica *replica);
 /* Reroutes unconfirmed reads and parked requests after a change of leadership. */
 void requests_role_changed(struct router *router, struct replica *replica);
-/* Reroutes or refuses the reads of a replica that has been fenced. */
+/* Reroutes or refuses the reads of a replica that has been quarantined. */
 void requests_on_quarantine(struct router *router, struct replica *replica);
-/* A snapshot at `index` has been installed: the proposals up to there are in doubt. */
+/* Call it when a snapshot at `index` has been installed: the outcome of the proposals up to there
+ * is unknown. */
 void requests_on_snapshot(struct router *router, struct replica *replica, raft_index index);
 /* Answers or reroutes all requests of a replica that is being removed. */
 void requests_leave(struct router *router, struct replica *replica);
@@ -91,11 +93,11 @@ void requests_continue_reads(struct router *router, struct replica *replica);
 /* request_timeouts.c */
 /* Answers everything that is in flight. */
 void requests_stop(struct router *router);
-/* Refuses all requests with `text`. Only parked ones may be in flight. */
+/* Refuses all requests with `text`. Only requests that wait for a leader may be in flight. */
 void requests_refuse_all(struct router *router, const char *text);
 void requests_tick(struct router *router);
 uint64_t requests_deadline(const struct router *router);
-/* Parked requests are tried again in this turn. */
+/* Makes the requests that wait for a leader retry in this turn. */
 void requests_retry_parked(struct router *router);
 
 /* lease_read.c */
@@ -113,7 +115,7 @@ void request_refuse(struct router *router,
                     struct node_request *request,
                     const char *prefix,
                     const char *text);
-/* Ends the request and calls `done`, unless the reply is ELSEWHERE or out of pipeline order. */
+/* Ends the request and calls `done`, unless the reply is a redirect or out of pipeline order. */
 void request_finish(struct router *router, struct node_request *request, struct bytes reply);
 void request_fail(struct router *router,
                   struct node_request *request,
@@ -138,19 +140,20 @@ uint64_t redirect_deadline(const struct router *router);
 struct remote_request {
     struct node_request base;
     node_id origin;
-    node_id via; /* The node that relayed it, and will relay the reply; NODE_NONE = none. */
+    node_id via; /* The node that relayed it and will relay the reply, or NODE_NONE. */
     uint64_t origin_incarnation;
     uint64_t origin_id;
     bool is_ordered;    /* It may be proposed when it arrives, and never later. */
     bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
-    uint16_t waited_ms; /* An ordered write: request_waited_ms at its origin. */
-    /* A read: the term of the origin's replica when it was sent; 0 = none. */
+    uint16_t waited_ms; /* For an ordered write: request_waited_ms at its origin. */
+    /* For a read: the term of the origin's replica when it was sent; 0 = none. */
     raft_term origin_term;
-    struct token token; /* base.token, where the request brought one. */
-    struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
+    struct token token; /* Storage for base.token, the causal token. */
+    struct buf hint;    /* Owned: encoded hinted-handoff data for the reply; empty = none. */
 };
 bool request_is_remote(const struct node_request *request);
-/* For how long the request has held up its client; 0 if it is behind another one of its lane. */
+/* Returns for how long the request has held up its client; 0 if it is behind another request of its
+ * pipeline. */
 uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request);
 /* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
 bool forward_send(struct router *router, struct node_request *request, node_id to);
@@ -165,12 +168,13 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
 void forward_send_retry(struct router *router, const struct remote_request *remote);
 /* Answers a remote request with RETRY and frees it. */
 void forward_reply_retry(struct router *router, struct node_request *request);
-/* The peer restarted or its connection broke: what was forwarded there is in doubt. */
+/* Call it when the peer has restarted or its connection has broken: the outcome of what was
+ * forwarded there is unknown. */
 void forward_peer_lost(struct router *router, node_id peer);
 
 /* watch_changes.c */
 /* Answers OP_CHANGES at once. For a leaderless shard, adds the reported writes to the request's
- * token. */
+ * causal token. */
 void changes_answer(struct router *router,
                     const struct changes *changes,
                     struct node_request *request,
@@ -193,7 +197,7 @@ uint64_t time_tick_clock_ms(const struct router *router, const struct replica *r
 void time_tick_turn(struct router *router, struct replica *replica);
 /* When time_tick_turn will have something to do; UINT64_MAX when nothing is known to be due. */
 uint64_t time_tick_deadline(struct router *router, struct replica *replica);
-/* Resumes the DUE reads whose wait may be over. */
+/* Resumes the reads in the state DUE whose wait may be over. */
 void time_tick_applied(struct router *router, struct replica *replica);
 
 #endif

@@ -1,15 +1,17 @@
 /* Fills in a request's times (request_times.h).
  *
- * Waiting is charged by the state that a request leaves, on a clock that stops while the node
- * executes a long command. Execution is timed only if the state machine has counted much work, so
- * small commands read no clock, and are not blamed when the process was descheduled. */
+ * The cause of a wait is given by the state that the request leaves. Waits are measured on a clock
+ * that stops while the node executes a long command. Execution is timed only if the state machine
+ * has counted much work, so small commands read no clock, and are not blamed when the process was
+ * descheduled.
+ */
 #ifndef Q_NODE_ROUTER_REQUEST_TIMING_H
 #define Q_NODE_ROUTER_REQUEST_TIMING_H
 
 #include "node/context/context.h"
 #include "node/router/private.h"
 
-/* The machine_work from which on a command is timed. */
+/* A command is timed if its machine_work is at least this. */
 #define TIMED_WORK_MIN ((int64_t)16 * 1024)
 
 static inline uint32_t timing_wait_clock(const struct router *router)
@@ -17,7 +19,7 @@ static inline uint32_t timing_wait_clock(const struct router *router)
     return (uint32_t)(router->ctx->now_ms - router->timing.executed_ms);
 }
 
-/* Charges the time since the last charge. TIME_CAUSE_COUNT drops it. */
+/* Adds the time since the last charge to `cause`. With TIME_CAUSE_COUNT that time is dropped. */
 void timing_charge(const struct router *router,
                    struct node_request *request,
                    enum time_cause cause);
@@ -30,12 +32,14 @@ static inline void timing_leave_state(const struct router *router, struct node_r
     }
 }
 
-/* The node has just spent so long on the request, which is NULL if it is another node's. */
+/* Records that the node has just spent `ms` executing the request, which is NULL if it is another
+ * node's. */
 void timing_note_execution(struct router *router, struct node_request *request, uint64_t ms);
-/* The same for the time since router->timing.began_ms. */
+/* Like timing_note_execution, for the time since router->timing.began_ms. */
 void timing_end_long_command(struct router *router, struct node_request *request);
 
-/* The machine has just run the request. If that is NULL, the machine is not used. */
+/* Records the slowest command of a transaction that the machine has just run. If `request` is NULL,
+ * `machine` is not used. */
 static inline void timing_note_slowest(const struct machine *machine, struct node_request *request)
 {
     if (request != NULL && request->request.op == OP_EXEC &&
@@ -44,7 +48,8 @@ static inline void timing_note_slowest(const struct machine *machine, struct nod
     }
 }
 
-/* router->timing.began_ms and work_before were set before the command ran. */
+/* Call it after a command. router->timing.began_ms and work_before must have been set before the
+ * command ran. */
 static inline void timing_end_command(struct router *router,
                                       const struct machine *machine,
                                       struct node_request *request,

@@ -1,8 +1,8 @@
-/* DBSIZE, and the keys of a slot.
+/* Counts keys, for DBSIZE and for one hash slot.
  *
  * A Raft shard keeps a count of its keys (db/machine/layout.h). Where that is not complete, and for
- * a slot or a leaderless shard, a bulk scan counts the keys in a snapshot of the engine, outside
- * the event loop. A client waits for it, so its slices do not wait for the pacer.
+ * a slot or a leaderless shard, a background scan counts the keys in a snapshot of the engine,
+ * outside the event loop. A client waits for the scan, so its slices are not rate-limited.
  */
 #include "base/inline.h"
 #include "base/mark.h"
@@ -13,7 +13,7 @@
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
 
-/* One slice ends after so many keys, or so many bytes of their rows. */
+/* One slice ends after this many keys, or this many bytes of their rows. */
 #define SLICE_KEYS 20000
 #define SLICE_SIZE ((size_t)4 * 1024 * 1024)
 
@@ -26,8 +26,8 @@ struct key_count_job {
     bool is_of_slot;
     uint16_t slot;
     uint64_t now_ms;                 /* Shard time of the snapshot, for expiry. */
-    struct slot_ownership ownership; /* Owned: which keys the shard had then. */
-    /* A running slice changes these. */
+    struct slot_ownership ownership; /* Owned: which keys the shard had at the snapshot. */
+    /* A running slice changes the remaining fields. */
     struct engine_iterator *iterator; /* Owned; NULL before the first slice. */
     int64_t count;
     bool is_done;

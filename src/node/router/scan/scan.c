@@ -1,16 +1,17 @@
-/* SCAN over the groups of a keyspace, in one of the orders of node/router/scan/scan_cursor.h.
+/* Runs SCAN over the groups of a keyspace, in one of the orders of node/router/scan/scan_cursor.h.
  *
- * A key that is there from the first call to the last is returned at least once.
+ * A key that exists from the first call to the last is returned at least once. A key's *place* is
+ * its position in storage order, derived from its hash.
  *
- * By place and by shard, the cursor names one group. A group that has nothing more passes on to the
- * next; one call walks through them until it has COUNT keys, up to a limit.
+ * In the orders SCAN_BY_PLACE and SCAN_BY_SHARD, the cursor names one group. When a group has no
+ * more keys, the scan continues with the next; one call walks through groups until it has COUNT
+ * keys, up to a limit.
  *
  * A merged page asks every group (node/router/scan/scan_page.h). During a reshard it asks each
  * twice: a key moves at most once, so if it moved during the first pass, the second finds it.
  *
- * A page counts only if the keyspace has not changed meanwhile; else it is read
- * again. A shard that knows of a newer reshard than this node does not answer
- * (node/router/request/redirect.c).
+ * A page counts only if the keyspace has not changed meanwhile; otherwise it is read again. A shard
+ * that knows of a newer reshard than this node does not answer (node/router/request/redirect.c).
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -26,10 +27,10 @@
 #include "node/router/scan/scan_cursor.h"
 #include "node/router/scan/scan_page.h"
 
-/* How many groups one call may pass. */
+/* How many groups one call may walk through. */
 #define GROUPS_MAX 64
-/* How many keys one call may examine in such groups, which may all be local and answer in one turn.
- * It is enough for one call to cover as many shards as the first keyspace has. */
+/* How many keys one call may examine in those groups, which may all be local and answer in one
+ * turn. The limit lets one call cover as many shards as the first keyspace has. */
 #define KEYS_MAX 160000
 
 /* Groups that a merged page asks at a time. */
@@ -47,24 +48,24 @@ struct scan {
     struct buf pattern;         /* Owned copy. */
     bool has_pattern;
     struct slot_set *slots; /* Owned copy; NULL = all. */
-    struct request request; /* As the client's, but for the pattern. */
+    struct request request; /* The client's request, without the pattern. */
     uint64_t deadline_ms;
     uint64_t cursor; /* Where the page begins. */
     enum scan_order order;
     bool is_merged;        /* The page asks every group. */
-    uint64_t changed;      /* Of the keyspace, when the page began. */
-    struct scan_stop stop; /* What the cursor means; of a merged page, only the place. */
-    group_id *groups;      /* Owned: those to be asked for the page. */
+    uint64_t changed;      /* The keyspace's version when the page began. */
+    struct scan_stop stop; /* The decoded cursor; for a merged page, only `place` is set. */
+    group_id *groups;      /* Owned: the groups to ask for the page. */
     size_t group_count;
     size_t ask_count;    /* Requests sent for this page. */
     size_t ask_total;    /* Requests needed: one for each group, two during a reshard. */
     size_t open_count;   /* Parts without an answer. */
-    size_t walked_count; /* Groups passed. */
-    struct buf found;    /* Their keys, encoded. */
+    size_t walked_count; /* Groups walked through. */
+    struct buf found;    /* The keys of those groups, encoded. */
     size_t found_count;
     bool is_going_on; /* Guards advance_scan against reentry from a reply. */
     struct scan_page page;
-    struct buf reply; /* An error, or what the one group has said. */
+    struct buf reply; /* An error, or the reply of the single group. */
     size_t part_count;
     struct part parts[];
 };
@@ -130,8 +131,8 @@ static void append_keys(const struct scan *scan, size_t count, struct bytes keys
     buf_deinit(&kept);
 }
 
-/* Takes over `reply`, and returns it with the keys of the groups passed and the cursor that clients
- * get. */
+/* Takes over `reply`, and returns it with the keys of the earlier groups added, and the cursor in
+ * the client's form. */
 static struct buf for_client(const struct scan *scan, struct buf *reply)
 {
     uint64_t cursor = 0;
@@ -248,7 +249,7 @@ void scan_reply_at(const struct scan_stop *stop,
     }
     const uint64_t cursor = cursor_behind(stop, place);
     if (cursor == stop->next && stop->place_end < KEY_PLACE_END) {
-        /* Keys of the group's later stretches would be out of order here. */
+        /* Keys of the group's later slot ranges would be out of order here. */
         struct scan_page page;
         scan_page_init(&page, request);
         page.end = stop->place_end;
@@ -361,7 +362,8 @@ static bool may_ask(const struct scan *scan)
            (scan->ask_count != scan->group_count || scan->open_count == 0);
 }
 
-/* Keys may have moved between the groups that were asked. */
+/* Whether the keyspace has changed since the page began, so that keys may have moved between the
+ * groups that were asked. */
 static bool is_outdated(const struct scan *scan)
 {
     const struct cluster_keyspace *keyspace =
@@ -390,8 +392,8 @@ static bool is_enough(const struct scan *scan, size_t count, struct bytes keys)
             buf_size(&scan->found) + keys.size >= SCAN_PAGE_BYTES);
 }
 
-/* Appends the reply to the page, all of whose groups have answered. False when the scan goes on
- * with the next group instead. */
+/* Appends the reply to the page, all of whose groups have answered. Returns false if the scan
+ * continues with the next group instead. */
 static bool finish_page(struct scan *scan, struct buf *out)
 {
     if (scan->is_merged && buf_size(&scan->reply) == 0) {
@@ -399,7 +401,7 @@ static bool finish_page(struct scan *scan, struct buf *out)
         return true;
     }
     if (buf_size(&scan->reply) == 0) {
-        scan_page_reply(&scan->page, 0, &scan->reply); /* Of a group that is left out. */
+        scan_page_reply(&scan->page, 0, &scan->reply); /* For a skipped group. */
     }
     scan_reply_at(&scan->stop, &scan->request, buf_bytes(&scan->reply), out);
     uint64_t cursor = 0;

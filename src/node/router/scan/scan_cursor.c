@@ -4,7 +4,8 @@
 #include "db/keys/key_cursor.h"
 
 #define MERGED_FIRST ((uint64_t)(CLUSTER_SHARDS_MAX - 1) << SCAN_PLACE_BITS)
-/* The very last place has no cursor of its own: INT64_MAX is refused, as in 0.1.0. */
+/* The very last place (key position) has no cursor of its own: INT64_MAX is refused, as in release
+ * 0.1.0. */
 #define MERGED_LAST ((uint64_t)INT64_MAX - 1)
 
 static bool has_places(const struct cluster_keyspace *keyspace)
@@ -75,7 +76,7 @@ uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order,
     const bool has_version_4 = cluster_version >= CLUSTER_VERSION_4;
     uint64_t place = 0;
     if (order == SCAN_BY_SHARD && cursor > 3 && key_cursor_is_short(cursor)) {
-        return cursor / 4 * 4; /* Slightly earlier, so that it is not taken for a short one. */
+        return cursor / 4 * 4; /* Slightly earlier, so it is not mistaken for a short cursor. */
     }
     if (cluster_version < CLUSTER_VERSION_3 || cursor == 0) {
         return cursor;

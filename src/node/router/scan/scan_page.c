@@ -8,10 +8,11 @@
 
 #include <stdlib.h>
 
-/* A page ends where the first shard stops, so small shares would waste most of what is read. */
+/* Extra keys in each shard's share. A page ends where the first shard stops, so small shares would
+ * waste most of what is read. */
 #define SHARE_SLACK 16
-/* With more shards a page has at least as many keys as shards, whatever count was asked for: it
- * costs one read of each. */
+/* With more shards than this, a page has at least as many keys as shards, whatever count was asked
+ * for: it costs one read of each shard anyway. */
 #define FEW_SHARDS 16
 
 bool scan_reply_read(struct bytes reply,
@@ -59,7 +60,8 @@ static void append_item(struct scan_page *page, struct scan_item *item)
     page->size += item->size;
 }
 
-/* False at the end of the keys, and of those that are before the page's end. */
+/* Adds the next key of a reply. Returns false at the end of the reply, or at a key past the page's
+ * end. */
 static bool add_item(struct scan_page *page, struct reader *r)
 {
     const uint8_t *from = r->at;
@@ -109,7 +111,7 @@ bool scan_page_add(struct scan_page *page, struct bytes reply)
     return true;
 }
 
-/* In the order of storage; of two versions of a key the newer one is first. */
+/* Sorts in storage order; of two versions of a key the newer one is first. */
 static int compare_items(const void *left, const void *right)
 {
     const struct scan_item *a = *(struct scan_item *const *)left;

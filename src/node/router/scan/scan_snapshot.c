@@ -36,7 +36,7 @@ struct scan_snapshot {
     uint64_t until_ms;         /* The deadline for taking the snapshot, then for releasing it. */
     struct buf error;          /* Owned: the reply to all reads, once there is one. */
     struct node_request *page; /* Borrowed: waits for its reply; NULL = none. */
-    struct buf pattern;        /* Owned: of that page. */
+    struct buf pattern;        /* Owned: the pattern of `page`. */
 };
 
 static bool has_failed(const struct scan_snapshot *snapshot)
@@ -70,7 +70,8 @@ static void release_snapshot(struct scan_snapshot *snapshot)
     snapshot->router = NULL;
 }
 
-/* Whether all shards are here, sound, and have the keys they had at the start. Fails it if not. */
+/* Whether all shards have a usable local replica, with the keys that they had at the start. If not,
+ * fails the snapshot. */
 static bool check_shards(struct scan_snapshot *snapshot)
 {
     static const char resharded[] =
@@ -99,7 +100,7 @@ static bool check_shards(struct scan_snapshot *snapshot)
     return !has_failed(snapshot);
 }
 
-/* ---- taking it ---- */
+/* ---- taking the snapshot ---- */
 
 static void on_barrier(struct node_request *barrier, struct bytes reply)
 {
@@ -117,7 +118,8 @@ static void on_barrier(struct node_request *barrier, struct bytes reply)
 
 static void ask_shards(struct scan_snapshot *snapshot, const struct node_request *like)
 {
-    /* Replicas that lag on both sides of a reshard would have a key twice, or not at all. */
+    /* After a reshard the barrier is linearizable: if replicas on both sides of the reshard lagged,
+     * a key could appear twice, or not at all. */
     const bool has_changed =
         snapshot->changed != node_keyspace(snapshot->router->ctx, snapshot->keyspace)->created;
     const struct request barrier = {
@@ -196,9 +198,9 @@ static void take_if_caught_up(struct scan_snapshot *snapshot)
     snapshot->until_ms = router->ctx->now_ms + SCAN_SNAPSHOT_MS;
 }
 
-/* ---- reading it ---- */
+/* ---- reading the snapshot ---- */
 
-/* The shard that a cursor is in; NULL = it is no cursor. */
+/* Returns the shard that a cursor is in; NULL if the cursor is invalid. */
 static const struct part *part_at(const struct scan_snapshot *snapshot,
                                   uint64_t cursor,
                                   struct scan_stop *out_stop)
@@ -213,7 +215,7 @@ static const struct part *part_at(const struct scan_snapshot *snapshot,
     return NULL;
 }
 
-/* Appends what one shard has from `place` on, or the error of the engine. */
+/* Appends one shard's keys from position `place` on, or the engine's error. */
 static void read_part(const struct scan_snapshot *snapshot,
                       const struct part *part,
                       uint64_t place,

@@ -1,13 +1,12 @@
-/* SCAN of a raft keyspace from one snapshot of this node's engine.
+/* Runs SCAN of a Raft keyspace on one snapshot of this node's engine, so that all pages show the
+ * same state.
  *
- * DESIGN
+ * DESIGN A barrier read of each shard, at the level asked for, tells the index that such a read
+ * sees. When all local replicas have applied their index, one snapshot holds them all, whichever
+ * nodes lead. (A backup snapshot, node/control/backup/backup_snapshot.h, is instead of one shard,
+ * at its leader.) Keys expire by the time that their shard had when the snapshot was taken.
  *
- * A barrier read of each shard, at the level asked for, tells the index that such a read sees. When
- * all replicas here have applied theirs, one snapshot holds them all, whoever leads them; a cut
- * (node/control/backup/backup_snapshot.h) is of one shard, at its leader. Keys expire by the time
- * that their shard had then.
- *
- * A snapshot keeps the engine from forgetting what was overwritten. So there are few, and the node
+ * A snapshot keeps the engine from discarding overwritten data. So there are few, and the node
  * releases one when its time is up, whatever its reader does.
  */
 #ifndef Q_NODE_ROUTER_SCAN_SCAN_SNAPSHOT_H
@@ -28,7 +27,7 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
 /* Like router_submit for an OP_SCAN with a pattern, one page at a time. May also fail with BUSY or
  * NOSNAPSHOT. */
 void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page);
-/* A page that waits is not answered. */
+/* Frees the snapshot. A page request that is waiting gets no answer. */
 void scan_snapshot_free(struct scan_snapshot *snapshot);
 
 #endif

@@ -1,17 +1,19 @@
-/* The state of a long script, shared by the scheduler, the three kinds of runs and KILL. */
+/* The state of a long script (long_scripts.h), shared by the scheduler, the three kinds of runs and
+ * SCRIPT KILL. */
 #ifndef Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPT_PRIVATE_H
 #define Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPT_PRIVATE_H
 
 #include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/script_kill.h"
 
-/* What differs between a write, a read and a transaction across shards. */
+/* The operations that differ between a write, a read and a transaction across shards. */
 struct long_script_kind {
-    /* Called before the script runs on. False: the run must be discarded. */
+    /* Called before the script continues. Returns false if the run must be discarded. */
     bool (*is_valid)(struct long_script *script);
     /* Runs on the fiber. */
     void (*evaluate)(struct long_script *script);
-    /* Called in each turn after `evaluate` has returned. True: the script can be freed. */
+    /* Called in each turn after `evaluate` has returned. Returns true when the script can be
+     * freed. */
     bool (*finish)(struct long_script *script);
     /* Frees what the kind has added. */
     void (*release)(struct long_script *script);
@@ -21,13 +23,13 @@ struct long_script {
     struct list link; /* In long_scripts.all. */
     struct router *router;
     const struct long_script_kind *kind;
-    group_id group;     /* GROUP_SEVERAL across shards. */
-    struct list waiter; /* Its request; empty once that is cancelled or has timed out. */
+    group_id group;     /* GROUP_SEVERAL for a transaction across shards. */
+    struct list waiter; /* Holds its request; empty once that is cancelled or has timed out. */
 
     /* Owned copies of all that the run borrows. */
     struct payload *payload;
     struct request request;
-    struct bytes *args; /* REQUEST_ARGS_MAX. */
+    struct bytes *args; /* Room for REQUEST_ARGS_MAX arguments. */
     struct buf texts;   /* For each script its SHA-1, and its text with a size u32. */
     struct bytes name;  /* The hash or the function of its first script; in `payload`. */
     struct script_context context;
@@ -36,26 +38,26 @@ struct long_script {
 
     struct fiber *fiber; /* Owned, like the evaluation's sandbox; NULL unless it is under way. */
     struct script_slice slice;
-    uint64_t slice_number; /* Of its last slice. */
+    uint64_t slice_number; /* Number of its last time slice. */
     unsigned kill_kinds;   /* KILL_SCRIPTS, KILL_FUNCTIONS or both. */
     int err;
-    size_t wanted_memory; /* Above that of its slice; 0 = none. */
+    size_t wanted_memory; /* Memory wanted beyond its slice's limit; 0 = none. */
     ledger_claim_id claim;
     bool must_stop;
     bool has_returned;
     bool is_killed;
 
-    /* Of a write or a read. */
+    /* For a write or a read: */
     raft_index index; /* The last entry that it sees, or the entry of a killed write. */
-    /* Of a write. */
+    /* For a write: */
     struct speculation *speculation; /* Owned. */
     hlc_time stamp;
     struct request entry;
     enum { ENTRY_NONE, ENTRY_PROPOSED, ENTRY_SAYS_KILLED, ENTRY_SAYS_OTHER } entry_state;
-    /* Of a read. */
+    /* For a read: */
     uint64_t now_ms;
     uint64_t due_ms;
-    /* Across shards. */
+    /* For a transaction across shards: */
     struct workspace *workspace;
     enum run_result result;
 };
@@ -71,13 +73,14 @@ struct long_script *long_script_new(struct router *router,
                                     const struct long_script_kind *kind,
                                     struct payload *payload,
                                     keyspace_id keyspace);
-/* Ends the run, and sends a request that still waits for it on another attempt. */
+/* Ends the run, and retries a request that still waits for it. */
 void long_script_free(struct long_script *script);
-/* Makes the next request with the same script skip its direct run. */
+/* Makes the next request with the same script start as a long script, without first trying it in
+ * the request path. */
 void long_scripts_remember(struct router *router, const struct request *request);
 
 /* script_kill.c */
-/* Answers the KILLs that wait for the script, if it was killed. */
+/* Answers the SCRIPT KILL requests that wait for the script, if it was killed. */
 void long_script_settle_kills(struct long_script *script, enum kill_result result);
 
 #endif

@@ -1,4 +1,5 @@
-/* The three kinds of long scripts: what keeps their data stable, and what becomes of the result. */
+/* Implements the three kinds of long scripts (a write, a read, a transaction across shards): how
+ * each keeps its data stable, and what becomes of its result. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/machine/layers/pinned_engine.h"
@@ -10,7 +11,8 @@
 #include "node/router/request/request_body.h"
 #include "node/router/scripts/long_script_private.h"
 
-/* Time for the writes that a script has sent back to other nodes to arrive again. */
+/* Pause before the next long script, so that the forwarded writes that this one has sent back can
+ * arrive again. */
 #define GAP_MS 120
 
 static struct replica *replica_of(const struct long_script *script)
@@ -74,9 +76,9 @@ static void write_evaluate(struct long_script *script)
         evaluate_write(&script->evaluation, &script->request, script->stamp, &script->entry);
 }
 
-/* A killed script is logged like one that has passed a limit: as an entry without writes. KILL
- * succeeds when that is applied, because only then no other attempt of the request can take
- * effect. */
+/* A killed script is logged like one that has exceeded a limit: as an entry without writes. SCRIPT
+ * KILL succeeds when that entry is applied, because only then can no other attempt of the request
+ * take effect. */
 static bool write_finish(struct long_script *script)
 {
     if (script->entry_state == ENTRY_SAYS_KILLED) {
@@ -148,7 +150,8 @@ bool long_scripts_take_write(struct router *router,
     return true;
 }
 
-/* An entry whose request id is known replies as the first attempt did. */
+/* Checks whether the entry's reply says that the script was killed. If the request id was already
+ * known, the entry replies as the first attempt did. */
 void long_scripts_note_applied(struct replica *replica, raft_index index, size_t reply_start)
 {
     struct long_script *script = replica->requests->long_script;
@@ -276,7 +279,8 @@ bool long_scripts_collect(struct workspace *workspace, enum run_result *out_resu
         return false;
     }
     if (op_writes(script->request.op)) {
-        workspace->version = workspace->shards[0]->state.stamp; /* A renewal may have raised it. */
+        /* A lock renewal may have raised it. */
+        workspace->version = workspace->shards[0]->state.stamp;
     }
     *out_result = script->result;
     workspace->is_long = false;

@@ -1,4 +1,5 @@
-/* Gives long scripts their slices of time, and shares script-memory-max between them. */
+/* Schedules long scripts: gives them slices of time on fibers, and shares script-memory-max between
+ * them. A *direct* run is a script's first try, in the request path. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
@@ -19,7 +20,8 @@
 /* A slice is as long as the node's other work since the last one, within these bounds. */
 #define SLICE_MS_MIN 2
 #define SLICE_MS_MAX 20
-/* So many scripts are under way at once. All but one hold 1 / MEMORY_SHARE of the limit at most. */
+/* At most FIBERS_MAX scripts run at once. All but one hold at most 1/MEMORY_SHARE of the memory
+ * limit. */
 #define FIBERS_MAX   4
 #define MEMORY_SHARE 16
 #define ARGS_SIZE    (REQUEST_ARGS_MAX * sizeof(struct bytes))
@@ -120,7 +122,7 @@ static void resume_script(struct long_script *script)
     }
 }
 
-/* False if the script has to wait for the ledger. */
+/* Gives the script the full memory limit. Returns false if it has to wait for the memory ledger. */
 static bool give_memory(struct long_script *script)
 {
     struct router *router = script->router;
@@ -258,12 +260,13 @@ static bool may_start(const struct long_script *script,
     return count < FIBERS_MAX;
 }
 
-/* Keeps the claim of a script that runs, or that waits for nothing else. */
+/* Whether the script can take a slice. Also renews the memory claim of a script that runs, or that
+ * waits for nothing else. */
 static bool may_continue(const struct long_scripts *scripts, const struct long_script *script)
 {
     struct memory_ledger *ledger = script->router->ctx->ledger;
     if (script->wanted_memory == 0) {
-        (void)ledger_renew(ledger, script->claim); /* It may need no grant. */
+        (void)ledger_renew(ledger, script->claim); /* It may have no claim. */
         return true;
     }
     return (scripts->large == NULL || scripts->large == script) &&

@@ -1,4 +1,4 @@
-/* Scripts that run in slices between the node's other work, and SCRIPT KILL
+/* Runs long scripts in slices between the node's other work, and implements SCRIPT KILL
  * (docs/decisions/0119-long-scripts-run-in-slices.md).
  *
  * A script first runs directly in the request path. If it takes too long there, it is undone and
@@ -14,16 +14,17 @@
 #include "node/router/scripts/script_host.h"
 
 struct long_scripts {
-    struct list all;                 /* Oldest first. */
-    struct list kills;               /* Requests that wait for a script to end. */
-    const struct long_script *large; /* The one that may use all of script-memory-max, or NULL. */
-    uint64_t last_name;              /* Hash of the name of the last long script; 0 = none. */
+    struct list all;   /* Oldest first. */
+    struct list kills; /* SCRIPT KILL requests that wait for a script to end. */
+    /* The script that may use all of script-memory-max, or NULL. */
+    const struct long_script *large;
+    uint64_t last_name; /* Hash of the name of the last long script; 0 = none. */
     uint64_t slice_count;
     uint64_t slice_at_ms;    /* When the next slice is due. */
-    uint64_t slice_ended_ms; /* Of the last one. */
+    uint64_t slice_ended_ms; /* When the last slice ended. */
 };
 
-/* The direct run of a request, which was interrupted. */
+/* A request whose direct run was interrupted because it took too long. */
 struct preempted_script {
     struct replica *replica;
     struct node_request *request;
@@ -31,31 +32,32 @@ struct preempted_script {
 };
 
 void long_scripts_init(struct router *router);
-/* After all requests have ended. */
+/* Call it after all requests have ended. */
 void long_scripts_deinit(struct router *router);
 void long_scripts_turn(struct router *router);
 uint64_t long_scripts_deadline(const struct router *router);
 
-/* How far the request may run directly. */
+/* Returns the time and memory limits of the request's direct run. */
 struct script_slice long_scripts_direct_slice(const struct router *router,
                                               const struct request *request,
                                               ledger_claim_id claim);
-/* Takes over the request and the speculation. False: the request is to be tried again later. */
+/* Continues a write as a long script, taking over the request and the speculation (the shard's
+ * state at the end of its log). Returns false if the request must be tried again later. */
 bool long_scripts_take_write(struct router *router,
                              const struct preempted_script *overrun,
                              struct speculation *speculation,
                              hlc_time stamp);
 void long_scripts_take_read(struct router *router, const struct preempted_script *overrun);
-/* Starts workspace_run, and sets workspace->long_script. */
+/* Starts workspace_run as a long script, and sets workspace->long_script. */
 void long_scripts_take_workspace(struct router *router,
                                  keyspace_id keyspace,
                                  struct workspace *workspace);
-/* False while that run goes on. */
+/* Collects the result of the workspace's run. Returns false while the run continues. */
 bool long_scripts_collect(struct workspace *workspace, enum run_result *out_result);
 /* Discards the run of a workspace, if it has one. */
 void long_scripts_abandon(struct workspace *workspace);
 
-/* A replica with `is_log_held` has applied an entry. */
+/* Call it when a replica with `is_log_held` has applied an entry. */
 void long_scripts_note_applied(struct replica *replica, raft_index index, size_t reply_start);
 /* Serves OP_KILL_SCRIPTS for the scripts of this node. */
 void long_scripts_kill(struct router *router, struct node_request *request);

@@ -1,4 +1,5 @@
-/* What scripting.c shares with long_scripts/: the surroundings of a script, and its result. */
+/* The functions that scripting.c shares with the long_script_*.c files: they set up a script's
+ * host, and handle its result. */
 #ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPT_HOST_H
 #define Q_NODE_ROUTER_SCRIPTS_SCRIPT_HOST_H
 
@@ -15,22 +16,23 @@ struct script_context {
     keyspace_id keyspace;    /* With a replica, script_host_of sets it. */
     const struct buf *texts; /* A long script's copies; NULL = the node's cache is used. */
     uint64_t line_count;     /* Calls of redis.log. */
-    uint64_t lines_to_skip;  /* An interrupted run has logged so many already. */
+    uint64_t lines_to_skip;  /* Lines that an interrupted run has logged already. */
 };
 
 struct script_limits script_limits_of(const struct node_context *ctx);
-/* A long script takes the node's sandbox, and other scripts get a new one meanwhile. On its return
- * the node keeps the one that has compiled more: compiling may be all that made the script long. */
+/* A long script takes the node's sandbox, and other scripts get a new one meanwhile. When it
+ * returns the sandbox, the node keeps whichever has compiled more: compiling may be all that made
+ * the script long. */
 struct sandbox *script_take_sandbox(struct router *router);
 void script_return_sandbox(struct router *router, struct sandbox *sandbox);
 /* The result borrows from the context and from the cluster map. */
 struct evaluation_host script_host_of(struct script_context *asking, const struct request *request);
-/* evaluation_host.find_text for a struct script_context. */
+/* Implements evaluation_host.find_text for a struct script_context. */
 bool script_find_text(void *context, const struct script_sha *sha, struct bytes *out_text);
-/* Records it if a finished evaluation has used keys of several hash slots. */
+/* If a finished evaluation has used keys of several hash slots, records that for its keyspace. */
 void script_note_keys(struct router *router, const struct evaluation *evaluation);
-/* Encodes the entry that evaluate_write has made with the result `err`. The caller owns it. Returns
- * NULL after answering the request, which is NULL if nobody waits any more. */
+/* Encodes the entry that evaluate_write has made with the result `err`. The caller owns the result.
+ * Returns NULL after answering the request. `request` is NULL if it no longer waits. */
 struct payload *script_conclude_write(struct router *router,
                                       struct node_request *request,
                                       const struct evaluation *evaluation,

@@ -51,7 +51,7 @@ void long_script_settle_kills(struct long_script *script, enum kill_result resul
         link = link->next;
         if (covers_script(kill, script) && (result == KILL_DONE || !has_victim(scripts, kill))) {
             answer_kill(script->router, kill, result);
-            link = scripts->kills.next; /* The answer may have cancelled others. */
+            link = scripts->kills.next; /* The answer may have cancelled other kills. */
         }
     }
 }
@@ -70,7 +70,8 @@ void long_scripts_kill(struct router *router, struct node_request *request)
         script->must_stop = true;
         script->is_killed |= script->workspace == NULL && !script->has_returned;
         if (script->workspace != NULL) {
-            /* The coordinator is the client's node, so nobody will send the request again. */
+            /* The coordinator is the client's node, so no other node will send the request
+             * again. */
             script->workspace->is_killed = true;
             result = KILL_DONE;
         }

@@ -1,8 +1,9 @@
-/* The operand and the reply of OP_KILL_SCRIPTS, which the front sends to each node. */
+/* The operand and the reply of OP_KILL_SCRIPTS, which the front end sends to each node for SCRIPT
+ * KILL and FUNCTION KILL. */
 #ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPT_KILL_H
 #define Q_NODE_ROUTER_SCRIPTS_SCRIPT_KILL_H
 
-/* In `a` of OP_KILL_SCRIPTS: what is to be ended. */
+/* Flags in the field `a` of OP_KILL_SCRIPTS: what is to be ended. */
 enum { KILL_SCRIPTS = 1, KILL_FUNCTIONS = 2 };
 
 /* A node's integer reply to OP_KILL_SCRIPTS. Of several nodes' replies the highest counts. */

@@ -28,10 +28,10 @@ struct lookup {
     struct node_request fetch;
     struct script_sha sha;
     uint64_t generation; /* The registry generation in which a front end saw the script. */
-    uint64_t until_ms;   /* Of a script that is not in the registry. */
+    uint64_t until_ms;   /* Until when the result "not in the registry" is kept. */
     enum lookup_state state;
     bool is_library;
-    bool was_used; /* By the request that is being checked. */
+    bool was_used; /* Used by the request that is being checked. */
 };
 
 struct script_texts {
@@ -123,7 +123,8 @@ void script_texts_turn(struct script_texts *texts)
     }
 }
 
-/* Starts a lookup if there is none, and room for one. */
+/* Whether the script is known to be missing from the registry. Starts a lookup if there is none
+ * yet, and room for one. */
 static bool is_known_to_be_missing(struct script_texts *texts,
                                    const struct script_sha *sha,
                                    uint64_t generation,

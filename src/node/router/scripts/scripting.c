@@ -26,22 +26,23 @@
  * last turn. */
 #define TURN_SHARE 4
 #define TURN_MS    50
-/* For applying pending entries to a speculation. */
+/* Time limit for applying pending entries to a speculation (the shard's state at the end of its
+ * log). */
 #define CATCH_UP_MS 20
 
 #define SPARE_SIZE_MAX ((size_t)16 * 1024)
 
 #define OFF_TEXT "scripts are switched off on this node (setting `scripts`)"
 
-/* Made when a node first needs it. */
+/* Created when a node first needs it. */
 struct scripting {
     struct sandbox *sandbox;    /* Owned; NULL until a script runs. */
     struct computed *computed;  /* Owned; NULL until a write is evaluated. */
     struct script_texts *texts; /* Owned. */
     struct list speculations;
     struct buf spare_reply;   /* Owned: memory for the next evaluation. */
-    struct buf spare_writes;  /* Owned: the same. */
-    struct script_usage used; /* Since the node last had time for its heartbeats. */
+    struct buf spare_writes;  /* Owned: memory for the next evaluation's writes. */
+    struct script_usage used; /* Usage since the node last had time for its heartbeats. */
     bool was_spent;           /* The budget was already spent when this turn began. */
 };
 
@@ -76,7 +77,7 @@ static struct sandbox *sandbox_for(struct router *router)
     struct scripting *scripting = scripting_of(router);
     if (scripting->sandbox == NULL || sandbox_has_version_4(scripting->sandbox) !=
                                           node_has_version(router->ctx, CLUSTER_VERSION_4)) {
-        sandbox_free(scripting->sandbox); /* Its compiled scripts hold the announced version. */
+        sandbox_free(scripting->sandbox); /* Its compiled scripts embed the announced version. */
         const struct script_limits limits = script_limits_of(router->ctx);
         scripting->sandbox = sandbox_new(&limits);
     }
@@ -169,8 +170,8 @@ void scripting_begin_turn(struct router *router)
     }
 }
 
-/* A turn that ran long scripts itself has sent its heartbeats by an old clock, so the next one
- * runs none. */
+/* A turn that itself used up the script budget has sent its heartbeats by an outdated clock, so the
+ * next turn runs no scripts. */
 void scripting_end_turn(struct router *router)
 {
     struct scripting *scripting = router->scripting;
@@ -210,8 +211,9 @@ static bool is_in_shard(void *context, struct bytes key)
     return node_group_of_key(asking->router->ctx, asking->keyspace, key) == asking->replica->group;
 }
 
-/* The applied entries are in the replica's changes, and the others in the speculation. Where the
- * changes do not reach back far enough, the watch fails. */
+/* Whether a WATCH on an absent key has failed. Changes by applied entries are in the replica's
+ * recent changes, and the others in the speculation. If the recent changes do not reach back far
+ * enough, the watch fails. */
 static bool has_watch_failed(void *context, const struct request *exec)
 {
     const struct script_context *asking = context;
@@ -356,8 +358,8 @@ static bool check_compiles(struct router *router, struct node_request *request)
     return is_good;
 }
 
-/* Runs the top level of a library, and appends what it registers to the catalog. False after
- * appending an error. */
+/* Runs the top level of a library, and appends what it registers to the catalog. Returns false
+ * after appending an error. */
 static bool describe_library(struct router *router,
                              struct bytes text,
                              struct script_usage *usage,
@@ -419,7 +421,7 @@ static void submit_libraries(struct router *router, struct node_request *request
     heap_free(args);
 }
 
-/* A request to the registry of scripts or to the store of functions. */
+/* Submits a request to the registry of scripts or to the store of functions. */
 Q_NOINLINE static void submit_to_store(struct router *router, struct node_request *request)
 {
     const enum op op = request->request.op;
@@ -463,7 +465,7 @@ bool scripting_submit(struct router *router, struct node_request *request)
     return true;
 }
 
-/* False after refusing the request, or putting it off. */
+/* Returns false after refusing or postponing the request. */
 static bool may_run(struct router *router,
                     struct node_request *request,
                     const struct request *decoded)
@@ -488,7 +490,7 @@ static bool may_run(struct router *router,
     return true;
 }
 
-/* The replica's speculation, at the end of its log. */
+/* Finds or creates the replica's speculation, and brings it to the end of the log. */
 static int prepare_speculation(struct router *router,
                                struct replica *replica,
                                struct speculation **out_speculation)
@@ -524,7 +526,7 @@ static int prepare_speculation(struct router *router,
     return err;
 }
 
-/* So that another machine can be loaded from its engine. */
+/* Commits the deferred rows too, so that another machine can be loaded from this one's engine. */
 static int commit_all_rows(struct machine *machine)
 {
     machine->defers_own_rows = false;
@@ -539,7 +541,7 @@ int scripting_try_write(struct router *router,
                         uint64_t limit)
 {
     if (request_needs_evaluation(&request->request)) {
-        return Q_OK; /* Its evaluation is metered. */
+        return Q_OK; /* Its evaluation enforces the memory limit. */
     }
     struct speculation *speculation = NULL;
     const int err = prepare_speculation(router, replica, &speculation);
@@ -572,7 +574,7 @@ static void take_spares(struct router *router, struct evaluation *evaluation)
     evaluation->writes = buf_take_spare(&router->scripting->spare_writes);
 }
 
-/* In place of evaluation_deinit. */
+/* Like evaluation_deinit, but keeps the buffers for reuse. */
 static void leave_spares(struct router *router, struct evaluation *evaluation)
 {
     buf_leave_spare(&evaluation->reply, &router->scripting->spare_reply, SPARE_SIZE_MAX);
@@ -588,7 +590,7 @@ static void sample_keys(struct router *router,
     }
 }
 
-/* `request` is NULL across shards, where the coordinator keeps the times. */
+/* `request` is NULL for a transaction across shards, whose coordinator keeps the times. */
 static void note_evaluation(struct router *router,
                             struct node_request *request,
                             const struct evaluation *evaluation)
@@ -613,7 +615,7 @@ void script_note_keys(struct router *router, const struct evaluation *evaluation
     }
 }
 
-/* Q_OK stands for an entry that is malformed. */
+/* An `err` of Q_OK means that the entry is malformed. */
 static void fail_write(struct router *router, struct node_request *request, int err)
 {
     if (err == Q_EAGAIN) {
@@ -725,7 +727,8 @@ Q_NOINLINE void scripting_read(struct router *router,
     node_check_read(router->ctx, err);
 }
 
-/* A group waits only for the texts of its first member. */
+/* A commit group waits only for the script texts of its first member; other members whose texts are
+ * missing are deferred. */
 static void defer_members_without_text(struct router *router,
                                        struct workspace *workspace,
                                        size_t at)

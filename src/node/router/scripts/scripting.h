@@ -1,7 +1,8 @@
-/* Scripts in the request path (docs/internals/scripts.md).
+/* Runs Lua scripts in the request path (docs/internals/scripts.md).
  *
- * A leader runs a script when it would propose it, on a speculation of its shard, and proposes the
- * effects instead. So scripts and other writes keep their order, and none waits for a commit.
+ * A leader runs a script when it would propose it, on a *speculation*: the state that its shard
+ * will have once the whole log is applied. It then proposes the script's effects instead of the
+ * script. So scripts and other writes keep their order, and none waits for a commit.
  */
 #ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPTING_H
 #define Q_NODE_ROUTER_SCRIPTS_SCRIPTING_H
@@ -13,23 +14,25 @@ struct scripting;
 
 /* NULL is fine. */
 void scripting_free(struct scripting *scripting);
-/* The setting script-time-ms. */
+/* Returns the setting script-time-ms. */
 uint32_t scripting_time_limit_ms(const struct node_context *ctx);
-/* First and last in a turn. */
+/* Call these first and last in a turn. */
 void scripting_begin_turn(struct router *router);
 void scripting_end_turn(struct router *router);
 
-/* Takes a request for the script registry or the function libraries; false for any other. */
+/* Takes a request for the script registry or the function libraries. Returns false for any other
+ * request. */
 bool scripting_submit(struct router *router, struct node_request *request);
-/* The entry for a write that needs evaluation, to be proposed at once with *stamp, which
- * may be raised. The caller owns it. NULL: the request was refused, will be tried again, or goes on
- * as a long script. */
+/* Evaluates a write with a script, and returns the entry to be proposed at once with *stamp, which
+ * may be raised. The caller owns the entry. Returns NULL if the request was refused, will be tried
+ * again, or continues as a long script. */
 struct payload *scripting_evaluate(struct router *router,
                                    struct replica *replica,
                                    struct node_request *request,
                                    hlc_time *stamp);
-/* Tries a write out on the state at the end of the log. Q_OK; Q_ENOMEM: it needs more memory than
- * `limit`; Q_EAGAIN: that state is not ready, and the request was parked. */
+/* Does a trial run of a write on the state at the end of the log. Returns Q_OK; Q_ENOMEM: it needs
+ * more memory than `limit`; Q_EAGAIN: that state is not ready, and the request will be tried
+ * again. */
 int scripting_try_write(struct router *router,
                         struct replica *replica,
                         struct node_request *request,
@@ -39,7 +42,8 @@ void scripting_read(struct router *router,
                     struct replica *replica,
                     struct node_request *request,
                     const struct request *decoded);
-/* workspace_run of a request with scripts. False: it is to be tried again later. */
+/* Calls workspace_run for a transaction across shards that has scripts. Returns false if it must be
+ * called again later. */
 bool scripting_run_in(struct router *router,
                       keyspace_id keyspace,
                       struct workspace *workspace,
