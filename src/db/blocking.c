@@ -27,7 +27,7 @@ static const struct form {
     {CMD_XREAD, WAIT_STREAM, SYNTAX_STREAM},     {CMD_XREADGROUP, WAIT_GROUP, SYNTAX_STREAM},
 };
 
-/* NULL: it is no blocking command. */
+/* Returns NULL if `op` is not a blocking command. */
 static const struct form *form_of(enum op op)
 {
     for (size_t i = 0; i < sizeof FORMS / sizeof FORMS[0]; i++) {
@@ -40,7 +40,7 @@ static const struct form *form_of(enum op op)
 
 /* ---- reading a command ---- */
 
-/* Where things are among its arguments. NULL = absent. */
+/* The positions of a blocking command's operands among its arguments. NULL = absent. */
 struct positions {
     const struct bytes *timeout;
     const struct bytes *count;
@@ -100,7 +100,7 @@ bool request_may_wait(const struct request *request)
     const struct positions positions = stream_positions(request);
     for (size_t i = 0; form->kind == WAIT_GROUP && i < positions.key_count; i++) {
         if (!bytes_equal_word(request->args[positions.first_key + positions.key_count + i], ">")) {
-            return false; /* It reads its history, which is always an answer. */
+            return false; /* XREADGROUP with an id reads pending entries and never waits. */
         }
     }
     return positions.timeout != NULL;
@@ -118,7 +118,7 @@ static int64_t demand_of(const struct form *form, const struct positions *positi
     return count < WAIT_DEMAND_MAX ? count : WAIT_DEMAND_MAX;
 }
 
-/* To the front of `words`. */
+/* Copies the command's arguments into `text`, and points the first `words` at the copies. */
 static void copy_words(struct blocking *blocking, const struct request *command)
 {
     for (size_t i = 0; i < command->arg_count; i++) {
@@ -197,7 +197,7 @@ void blocking_take_last_ids(struct blocking *blocking, struct bytes reply)
     struct bytes *pairs = blocking->words + blocking->command.arg_count;
     struct reader r = reader_of(buf_bytes(&blocking->last_ids));
     struct reply_item item = {0};
-    (void)reply_read(&r, &item); /* The array. */
+    (void)reply_read(&r, &item); /* Skips the array header. */
     for (size_t i = 0; i < blocking->key_count && reply_read(&r, &item); i++) {
         if (bytes_equal_word(ids[i], "$")) {
             ids[i] = item.bytes;
@@ -211,7 +211,8 @@ struct request blocking_attempt(const struct blocking *blocking,
                                 struct bytes room[BLOCKING_ATTEMPT_WORDS])
 {
     struct request attempt = blocking->command;
-    /* A replica that is behind the leader would not find what the leader has announced. */
+    /* Reads go to the leader: a lagging replica might lack the data that the leader has
+     * announced. */
     attempt.level = op_writes(attempt.op) ? attempt.level : LEVEL_LINEARIZABLE;
     attempt.max_stale_ms = 0;
     const enum syntax syntax = form_of(attempt.op)->syntax;

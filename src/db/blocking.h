@@ -1,13 +1,13 @@
-/* What a blocking command waits for (docs/decisions/0065).
+/* Describes what a blocking command (BLPOP, XREAD BLOCK ...) waits for (docs/decisions/0065).
  *
- * The row of a blocking command is its non-blocking form. The node runs that form when the
- * command's *condition* holds. A condition is a request OP_PEEK:
- *
+ * The command table holds only the non-blocking form of such a command. The node runs that form
+ * when the command's *condition* holds. A condition is an OP_PEEK request with these fields:
  *   a           enum wait_kind
  *   b           the demand: how many elements the command takes at most; 0 = it takes none
  *   arguments   two for each key: the key, and its detail: an id, a group's name, or nothing
  *
- * As a read, it replies with each key's supply (wait_supply).
+ * Executed as a read, a condition replies with each key's *supply*: how many elements the key has
+ * for this waiter (wait_supply).
  */
 #ifndef Q_DB_BLOCKING_H
 #define Q_DB_BLOCKING_H
@@ -20,19 +20,19 @@ struct machine;
 enum wait_kind {
     WAIT_LIST = 1,
     WAIT_SORTED_SET = 2,
-    WAIT_STREAM = 3, /* An entry after an id. */
-    WAIT_GROUP = 4,  /* An entry that a consumer group has not been given. */
+    WAIT_STREAM = 3, /* A stream entry after a given id. */
+    WAIT_GROUP = 4,  /* An entry not yet delivered to a consumer group. */
     WAIT_LAST_ID = 5 /* No condition: the reply has the last id of each stream. */
 };
 
-/* Keys of one blocking command, and the encoded size of its condition. */
+/* The most keys of one blocking command, and the largest encoded size of its condition. */
 #define WAIT_KEYS_MAX           ((size_t)16384)
 #define WAIT_CONDITION_SIZE_MAX ((size_t)4 * 1024 * 1024)
-/* A larger demand counts as this. */
+/* Larger demands are clamped to this value. */
 #define WAIT_DEMAND_MAX (INT64_C(1) << 20)
 /* The supply of a key on which the command would fail. */
 #define WAIT_FAILS INT64_C(-1)
-/* In place of a key's index. */
+/* Passed instead of a key's index to mean all keys. */
 #define WAIT_ALL_KEYS UINT32_MAX
 
 /* A blocking command with copies of its arguments. */
@@ -40,52 +40,57 @@ struct blocking {
     struct request command;
     struct request condition;
     uint64_t timeout_ms; /* 0 = no limit. */
-    size_t first_key;    /* Among the command's arguments. */
+    size_t first_key;    /* Index into the command's arguments. */
     size_t key_count;
-    size_t memory; /* That it takes. */
-    /* Owned. */
-    struct bytes *words; /* The arguments of both. */
+    size_t memory; /* Bytes that this command occupies. */
+    /* Owned storage that the two requests borrow from. */
+    struct bytes *words; /* The arguments of `command`, then those of `condition`. */
     struct buf text;
     struct buf last_ids;
 };
 
-/* Whether it is a blocking command in a form that can wait. Its arguments need not be valid. */
+/* Whether the request is a blocking command in a form that can wait. Its arguments need not be
+ * valid. */
 bool request_may_wait(const struct request *request);
 
-/* For a valid command that may wait. False if it is past the limits above; deinit in either case.
- */
+/* Copies a valid command for which request_may_wait holds, and builds its condition. Returns false
+ * if it exceeds the limits above. Call blocking_deinit in either case. */
 bool blocking_init(struct blocking *blocking, const struct request *command);
 void blocking_deinit(struct blocking *blocking);
-/* It is an XREAD with "$": its condition has no meaning before blocking_take_last_ids. */
+/* Whether the command is an XREAD with the id "$". Its condition has no meaning until
+ * blocking_take_last_ids has been called. */
 bool blocking_needs_last_ids(const struct blocking *blocking);
-/* Replaces each "$", from the reply to the condition as WAIT_LAST_ID. */
+/* Replaces each "$" by the stream's last id. `reply` is the reply to the condition when sent with
+ * the kind WAIT_LAST_ID. */
 void blocking_take_last_ids(struct blocking *blocking, struct bytes reply);
 
 #define BLOCKING_ATTEMPT_WORDS 6
-/* The non-blocking form. A pop takes only from the key of that index, unless it is WAIT_ALL_KEYS.
- * The result may borrow `room`. */
+/* Returns the non-blocking form of the command. A pop takes only from the key with index `key`,
+ * unless that is WAIT_ALL_KEYS. The result may borrow `room`. */
 struct request blocking_attempt(const struct blocking *blocking,
                                 uint32_t key,
                                 struct bytes room[BLOCKING_ATTEMPT_WORDS]);
-/* An XREAD of up to WAIT_STREAM_READ_MAX entries after `id`. It borrows `room`. */
+/* blocking_stream_read returns an XREAD of up to WAIT_STREAM_READ_MAX entries after `id`. The
+ * result borrows `room`. */
 #define WAIT_STREAM_READ_MAX "1000"
 struct request blocking_stream_read(struct bytes key,
                                     struct bytes id,
                                     struct bytes room[BLOCKING_ATTEMPT_WORDS]);
-/* Appends the reply of such an XREAD, cut to the COUNT of the blocked one. False if it is
- * malformed. */
+/* Appends `reply`, the reply to a blocking_stream_read, truncated to the COUNT of the blocked
+ * command. Returns false if `reply` is malformed. */
 bool blocking_limit_entries(const struct blocking *blocking, struct bytes reply, struct buf *out);
-/* `part` is an XREAD reply with one stream. Whether `reply` is an XREAD reply in which that stream
- * begins with the same entries. */
+/* `part` is an XREAD reply with one stream. Returns whether `reply` is an XREAD reply in which that
+ * stream begins with the entries of `part`. */
 bool blocking_has_entries(struct bytes reply, struct bytes part);
-/* The non-blocking form has replied that nothing is there. */
+/* Whether `reply`, from the non-blocking form, is nil: there was nothing to take. */
 bool blocking_found_nothing(struct bytes reply);
-/* A reply to the condition shows a key with a supply. */
+/* Whether the reply to a condition shows a key with a positive supply. */
 bool condition_holds(struct bytes reply);
 
 /* Whether a decoded OP_PEEK is well formed. */
 bool condition_fits(const struct request *condition);
-/* How many elements the key has for such a waiter, or WAIT_FAILS. Q_OK or the engine's error. */
+/* Sets *out_supply to how many elements the key has for a waiter of this kind and detail, or to
+ * WAIT_FAILS. Returns Q_OK or the engine's error. */
 int wait_supply(struct machine *machine,
                 enum wait_kind kind,
                 struct bytes key,

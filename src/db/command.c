@@ -96,7 +96,8 @@ bool command_has_name(const struct command *command, struct bytes name)
     return command->name[name.size] == '\0';
 }
 
-/* Few names share their size and their first and last letters, whatever the case. */
+/* A one-byte hash of a command's name, from its length and its first and last letters. It ignores
+ * case, and few names collide. */
 #define SIGNATURE(name, size)                                                                      \
     ((uint8_t)((size_t)(size)*73 + ((size_t)(name)[0] & 0x1f) * 11 +                               \
                ((size_t)(name)[(size)-1] & 0x1f)))
@@ -152,7 +153,8 @@ bool command_takes_options(const struct command *command)
 
 bool command_takes_trailing_options(const struct command *command)
 {
-    /* These had a fixed arity in release 0.2.0, and so took them. */
+    /* ZRANK and ZREVRANK had a fixed arity in release 0.2.0, and so accepted trailing options
+     * there. */
     const bool was_fixed = command->id == CMD_ZRANK || command->id == CMD_ZREVRANK;
     return command_accepts_options(command) &&
            (command->arity > 0 || (command->flags & COMMAND_TRAILING) != 0 || was_fixed);

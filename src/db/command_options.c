@@ -1,6 +1,6 @@
 #include "db/command_options.h"
 
-/* source destination [DB number] [REPLACE] */
+/* Parses the arguments of COPY: source destination [DB number] [REPLACE] */
 static struct destination destination_of_copy(const struct key_words *args)
 {
     struct destination destination = {0};

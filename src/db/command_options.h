@@ -1,7 +1,7 @@
-/* Which command lines accept request options (LEVEL, REQID and the others).
+/* Tells which command lines accept request options (LEVEL, REQID and the others).
  *
- * Outside a transaction, the front serves a few commands on data in several steps, or without a
- * shard, and refuses options for them. Code that adds options on its caller's behalf asks here
+ * Outside a transaction, the front end serves a few data commands in several steps, or without a
+ * shard, and refuses options for them. Code that adds options on its caller's behalf checks here
  * first. libquorate links this file.
  */
 #ifndef Q_DB_COMMAND_OPTIONS_H
@@ -19,7 +19,7 @@ struct destination {
 /* `args` are the words after the name. A word need only stay valid until the next one is read. */
 struct destination command_destination(const struct command *command, const struct key_words *args);
 
-/* Whether some line of the command accepts options. */
+/* Whether the command accepts options with at least some arguments. */
 static inline bool command_accepts_options(const struct command *command)
 {
     const enum command_id id = command->id;
@@ -27,7 +27,8 @@ static inline bool command_accepts_options(const struct command *command)
            id != CMD_PUBLISH && id != CMD_SPUBLISH;
 }
 
-/* Whether a line with this destination does, on a connection that has selected `database`. */
+/* Whether a command line with this destination accepts options, on a connection that has selected
+ * `database`. */
 bool command_line_accepts_options(const struct command *command,
                                   const struct destination *destination,
                                   int64_t database);

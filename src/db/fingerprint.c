@@ -18,17 +18,20 @@ static bool add_key(void *context, struct bytes key)
     return true;
 }
 
-/* The keys of DEL and MSET count in any order. SET with GET has another kind of reply than SET. */
+/* Hashes a command's operation and keys. The order of keys is ignored for commands that split over
+ * shards (DEL, MSET). SET with GET hashes differently from SET, because its reply has another
+ * type. */
 static uint64_t of_command(const struct request *request)
 {
     const bool returns_old = (request->flags & REQUEST_RETURN_OLD) != 0;
     struct sum sum = {.seed = (uint64_t)request->op + (returns_old ? 256 : 0),
                       .is_ordered = (op_infos[request->op].flags & COMMAND_SPLITS) == 0};
-    (void)request_all_keys(request, NULL, 0, add_key, &sum); /* add_key never stops it. */
+    (void)request_all_keys(request, NULL, 0, add_key, &sum); /* add_key never fails. */
     return sum.total;
 }
 
-/* Its commands in their order; not what it watches, which a retry may have forgotten. */
+/* Hashes a transaction's commands in order. Watched keys are left out, because a retry may omit
+ * them. */
 static uint64_t of_transaction(const struct request *exec, struct bytes *args)
 {
     uint64_t hash = OP_EXEC + ((exec->flags & REQUEST_ALL_OR_NONE) != 0 ? 256 : 0);

@@ -28,7 +28,8 @@ void map_append(struct buf *out, const struct cluster_map *map, uint64_t since)
         buf_added(out, writer_size(&w));
         return;
     }
-    /* Buffers keep their memory, so `out` must not get the room for the largest map. */
+    /* Encode into scratch memory: a buf never shrinks, so `out` must not grow to the size of the
+     * largest possible map. */
     uint8_t *scratch = heap_alloc_raw(CLUSTER_MAP_ENCODED_MAX);
     w = writer_of(scratch, CLUSTER_MAP_ENCODED_MAX);
     cluster_map_delta(map, since, &w);

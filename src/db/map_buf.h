@@ -1,11 +1,11 @@
-/* Cluster maps on the heap, and their encoding in growing memory. */
+/* Allocates cluster maps on the heap, and encodes them into growable buffers. */
 #ifndef Q_DB_MAP_BUF_H
 #define Q_DB_MAP_BUF_H
 
 #include "base/os/buf.h"
 #include "core/cluster/map.h"
 
-/* An empty map, for heap_free. Its tables, over a megabyte, are not cleared. */
+/* Returns an empty map, to be freed with heap_free. Its arrays, over a megabyte, are not zeroed. */
 struct cluster_map *map_new(void);
 /* cluster_map_merge, with scratch memory of its own. */
 int map_merge(struct cluster_map *map, struct bytes delta);

@@ -15,40 +15,40 @@ enum command_flag {
     COMMAND_FAST = 1 << 2,       /* Work does not grow with the value. */
     COMMAND_ADMIN = 1 << 3,      /* About the server, not about data. */
     COMMAND_NOT_QUEUED = 1 << 4, /* Served at once even between MULTI and EXEC. */
-    COMMAND_LATE = 1 << 5,       /* Answered when everything before it is. */
-    /* With COMMAND_TRAILING: takes any number of keys, elements or pairs, and guesses whether the
-     * last ones are options. */
+    COMMAND_LATE = 1 << 5,       /* Answered only after all earlier requests of its connection. */
+    /* With COMMAND_TRAILING: the command takes any number of keys, elements or pairs, so the parser
+     * has to guess whether the last words are options. */
     COMMAND_GUESSES = 1 << 6,
-    COMMAND_SUBSCRIBED = 1 << 7, /* Possible in RESP2 while messages are subscribed to. */
-    COMMAND_NO_AUTH = 1 << 8,    /* For anybody, also before a login. */
+    COMMAND_SUBSCRIBED = 1 << 7, /* Allowed on a subscribed RESP2 connection. */
+    COMMAND_NO_AUTH = 1 << 8,    /* Allowed for every user, even before login. */
     /* Accepts trailing options although its arity is variable. Only for commands of 0.1.0: newer
      * ones take options through Q.WITH. */
     COMMAND_TRAILING = 1 << 9,
     COMMAND_UNLOCKS = 1 << 10,    /* Operations only: it releases the locks of a transaction. */
-    COMMAND_SESSION = 1 << 11,    /* Changes or depends on the state of its connection. */
+    COMMAND_SESSION = 1 << 11,    /* Changes or depends on its connection's state. */
     COMMAND_RANDOM = 1 << 12,     /* Its request carries a random seed in `b`. */
-    COMMAND_SPLITS = 1 << 13,     /* Operations only: each shard serves its own keys of it. */
+    COMMAND_SPLITS = 1 << 13,     /* Operations only: split by key over the shards. */
     COMMAND_NO_MULTI = 1 << 14,   /* Names keys, but cannot be part of a transaction. */
     COMMAND_BLOCKING = 1 << 15,   /* May wait for another client's write. */
     COMMAND_NO_SCRIPT = 1 << 16,  /* Scripts cannot call it. */
-    COMMAND_DANGEROUS = 1 << 17,  /* In the ACL category of that name, like all of COMMAND_ADMIN. */
+    COMMAND_DANGEROUS = 1 << 17,  /* In the ACL category @dangerous, as is COMMAND_ADMIN. */
     COMMAND_FREES = 1 << 18,      /* A write that adds no data: accepted on a full disk. */
     COMMAND_REPEATABLE = 1 << 19, /* Operations only: a write without effect, safe to resend. */
     COMMAND_IN_MULTI = 1 << 20,   /* Names no keys, but can be part of a transaction or script. */
     /* How the node routes an operation. */
-    COMMAND_OF_SHARD = 1 << 21,   /* Reads a shard as a whole, and no named key. */
-    COMMAND_OF_SLOT = 1 << 22,    /* Goes to the shard of the hash slot `a`. */
-    COMMAND_COUNTS = 1 << 23,     /* Counts keys, which may take several turns. */
-    COMMAND_POLLS = 1 << 24,      /* Waits for an event, and is answered at its deadline too. */
-    COMMAND_UNORDERED = 1 << 25,  /* Has no place in the order of a pipeline. */
-    COMMAND_UPKEEP = 1 << 26,     /* A write that keeps the shard going, or ends work begun. */
-    COMMAND_MOVES_KEYS = 1 << 27, /* Changes which keys the shard has. */
-    COMMAND_LOCKS = 1 << 28,      /* Operations only: it may lock keys. */
-    COMMAND_PASSES_ID = 1 << 29,  /* Operations only: its request id is that of another request. */
-    COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only. */
+    COMMAND_OF_SHARD = 1 << 21,       /* Reads a shard as a whole, and no named key. */
+    COMMAND_OF_SLOT = 1 << 22,        /* Goes to the shard of the hash slot `a`. */
+    COMMAND_COUNTS = 1 << 23,         /* Counts keys, which may take several node turns. */
+    COMMAND_POLLS = 1 << 24,          /* Waits for an event, but at most until its deadline. */
+    COMMAND_UNORDERED = 1 << 25,      /* Not ordered with the other requests of a pipeline. */
+    COMMAND_UPKEEP = 1 << 26,         /* A write that maintains the shard or finishes begun work. */
+    COMMAND_MOVES_KEYS = 1 << 27,     /* Changes which keys the shard owns. */
+    COMMAND_LOCKS = 1 << 28,          /* Operations only: it may lock keys. */
+    COMMAND_PASSES_ID = 1 << 29,      /* Operations only: it carries another request's id. */
+    COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only: it may contain a script. */
 };
 
-/* More flags of operations. An enum has no room for them. */
+/* More flags of operations, which do not fit into an enum's int. */
 #define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 31) /* Allowed while scripts are off. */
 #define COMMAND_OF_REPLICA  (UINT64_C(1) << 32) /* Each replica answers for itself alone. */
 
@@ -62,8 +62,8 @@ static inline uint16_t command_flags_version(uint64_t flags)
     return (uint16_t)(CLUSTER_VERSION_1 + (flags >> COMMAND_SINCE_SHIFT));
 }
 
-/* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
- * command_rows[CMD_<id>].op. */
+/* The operations of db/ops.def. The operation of a COMMAND row of db/commands.def has no enumerator
+ * here, so that a new row rebuilds few files; use command_rows[CMD_<id>].op. */
 enum op {
 #define NO_COMMAND_OPS
 #define OP(id, number, ...) OP_##id = (number),
@@ -71,7 +71,7 @@ enum op {
 #undef NO_COMMAND_OPS
 };
 
-/* Every number is below it. */
+/* Every operation number is below this limit. */
 #define OP_LIMIT ((size_t)496)
 /* From this number on, the arguments of an operation are the words of a command after its name. */
 #define OP_FIRST_COMMAND 128
@@ -82,10 +82,10 @@ struct op_info {
     struct key_spec keys;
     size_t args_min;
     size_t args_max;
-    const char *event; /* What change feeds call its writes; NULL = nothing of its own. */
+    const char *event; /* Event name of its writes in change feeds; NULL = none. */
 };
 
-/* By number. */
+/* Indexed by operation number. */
 extern const struct op_info op_infos[OP_LIMIT];
 
 /* Whether the operation has any of these flags. */
@@ -99,7 +99,7 @@ static inline bool op_writes(enum op op)
     return op_has(op, COMMAND_WRITE);
 }
 
-/* Whether it is a write that a full disk or a memory limit refuses. */
+/* Whether the operation is a write that is refused on a full disk or at the memory limit. */
 static inline bool op_adds_data(enum op op)
 {
     return op_writes(op) && !op_has(op, COMMAND_FREES);

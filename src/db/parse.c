@@ -13,7 +13,7 @@ struct encoding {
     int64_t a;
     size_t a_at; /* The position of an integer that goes into `a`; 0 = none. */
     size_t b_at;
-    bool (*parse)(struct parse *parse); /* Does the rest; NULL = nothing is left. */
+    bool (*parse)(struct parse *parse); /* Parses the remaining arguments; may be NULL. */
     reply_adapter_fn adapt;
 };
 
@@ -65,8 +65,9 @@ static int refuse_read(struct engine *engine, struct bytes key, struct engine_va
     return Q_EAGAIN;
 }
 
-/* Runs the command's function on a machine that fails every read. An error that it replies before
- * it reads its first key is about the arguments, and would be the same on any state. */
+/* Checks the arguments by running the command's function on a state machine that fails every read.
+ * An error that the function replies before it reads its first key is about the arguments, and
+ * would be the same on any state. */
 Q_NOINLINE static bool check_arguments(struct parse *parse)
 {
     static const struct engine_ops no_rows = {.get = refuse_read};
@@ -75,7 +76,8 @@ Q_NOINLINE static bool check_arguments(struct parse *parse)
         .engine = &engine, .follows_version_3 = true, .follows_version_4 = !parse->lacks_version_4};
     struct buf reply = {0};
     if (parse->request->arg_count > 0) {
-        machine.placed = (struct placed_key){parse->request->args[0], 1}; /* Saves hashing it. */
+        /* Avoids hashing the key. */
+        machine.placed = (struct placed_key){parse->request->args[0], 1};
     }
     const int err = machine_operate(&machine, parse->request, &reply);
     const bool is_refused = err == Q_OK && reply_error_text(buf_bytes(&reply)).size > 0;
@@ -83,7 +85,8 @@ Q_NOINLINE static bool check_arguments(struct parse *parse)
         buf_append(parse->error, buf_bytes(&reply));
     }
     buf_deinit(&reply);
-    /* A command can allocate nothing else in the machine, and hardly any does before its read. */
+    /* These two are the only allocations that a command can make in the machine, and few commands
+     * make them before their first read. */
     if (machine.overlay.blocks != NULL || machine.value.data != NULL) {
         machine_deinit(&machine);
     }

@@ -55,7 +55,7 @@ Q_FLATTEN void reply_bulk(struct buf *out, struct bytes value)
 
 void reply_bulk_head(struct buf *out, size_t size)
 {
-    (void)buf_reserve(out, HEAD_SIZE + size); /* The appends use it. */
+    (void)buf_reserve(out, HEAD_SIZE + size); /* Room for the caller's appends. */
     put_counted(out, REPLY_BULK, size);
 }
 
@@ -189,7 +189,7 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
     case REPLY_ENTRIES:
     case REPLY_PUBLISHING:
     case REPLY_PAIRS: item.integer = (int64_t)read_u32(r); break;
-    default: /* A byte from a peer, not an enumerator. */ r->failed = true; break;
+    default: /* An unknown tag from a peer. */ r->failed = true; break;
     }
     if (r->failed) {
         return false;
@@ -202,7 +202,8 @@ bool reply_read(struct reader *r, struct reply_item *out_item)
 
 void reply_redirect(struct buf *out, struct reply_redirect redirect)
 {
-    /* Both in one number: a map has fewer than 2^48 versions, and there are 2^14 slots. */
+    /* `job` and `passed` share one number: a map has fewer than 2^48 versions, and there are 2^14
+     * slots. */
     reply_error(out, "ELSEWHERE", "%llu",
                 (unsigned long long)(redirect.job << 15 | redirect.passed | redirect.cause));
     if (redirect.key.size > 0) {

@@ -1,26 +1,32 @@
-/* A reply, as bytes that every front can print and every peer can pass on.
+/* The protocol-neutral encoding of a reply, which every front end can print and every node can
+ * forward.
  *
  * Items are written one after the other: a tag byte and its contents. An array of n is the tag, n,
- * and then n items. A front walks it with reply_read.
+ * and then n items. A front end walks a reply with reply_read.
+ *   'N' nil
+ *   'I' i64
+ *   'B' u32 size, bytes
+ *   'S' u32 size, text (status)
+ *   'E' u32 size, text (error: "PREFIX message"; the prefix is part of the API)
+ *   'R' as 'E', but made by a script: the node must not act on its prefix
+ *   'A' u32 count (array)
  *
- *   'N' nil | 'I' i64 | 'B' u32 size, bytes | 'S' u32 size, text (status) | 'E' u32 size, text
- *   (error: "PREFIX message", the prefix is an API) | 'A' u32 count
+ * The next kinds carry the types of RESP3. Nodes of release 0.1.0 cannot read them, so only
+ * operations of later cluster versions may reply with them:
+ *   'Z' nil array
+ *   'D' u32 size, text (double)
+ *   'T' u32 count (set)
+ *   'M' u32 count, then twice as many items (map)
+ *   'P' as 'M' (array of pairs of scalars, which RESP2 flattens)
+ *   'O' u8 (boolean)
+ *   'V' u32 size, format, ':', text (verbatim)
+ *   'G' u32 size, digits (big number)
+ *   'K' u32 count, then `count` times 'Y' and two items (a map; nested arrays in RESP2)
  *
- * The other kinds carry the types of RESP3. Nodes of 0.1.0 cannot read them, so only operations of
- * later versions may reply with them:
- *
- *   'Z' nil array | 'D' u32 size, text (double) | 'T' u32 count (set) | 'M' u32 count, then twice
- *   as many items (map) | 'P' as a map (array of pairs of scalars, which RESP2 flattens) | 'O' u8
- *   (boolean) | 'V' u32 size, format, ':', text (verbatim) | 'G' u32 size, digits (big number) |
- *   'K' u32 count, then so many 'Y', each followed by two items (a map, which RESP2 prints as an
- *   array of arrays of two)
- *
- * Two kinds are not for clients. The node that has the client's connection publishes their messages
- * and takes them out (db/pubsub/publication.h):
- *
- *   'U' u32 size, bytes (publication) | 'W' u32 count, then so many 'U' and one more item
- *
- * An error that a script made is 'R', otherwise as 'E': the node must not act on its prefix.
+ * Two kinds carry Pub/Sub messages and never reach clients. The node that has the client's
+ * connection publishes the messages and removes them from the reply (db/pubsub/publication.h):
+ *   'U' u32 size, bytes (publication)
+ *   'W' u32 count, then `count` 'U' items and the actual reply
  */
 #ifndef Q_DB_REPLY_H
 #define Q_DB_REPLY_H
@@ -53,11 +59,12 @@ enum reply_kind {
 
 struct reply_item {
     enum reply_kind kind;
-    int64_t integer;    /* REPLY_INTEGER, REPLY_BOOLEAN; of an aggregate its count. */
-    struct bytes bytes; /* Of the kinds that have a size: borrowed. */
+    int64_t integer;    /* An integer, a boolean, or the count of an aggregate. */
+    struct bytes bytes; /* The contents of a kind that has a size. Borrowed. */
 };
 
-/* Changes the first item of a reply, and may consume items that follow it (db/parse.h). */
+/* Converts a reply to the form that a command returns: changes its first item, and may consume
+ * items that follow it (db/parse.h). */
 typedef void (*reply_adapter_fn)(struct reply_item *head, struct reader *rest);
 
 void reply_nil(struct buf *out);
@@ -69,9 +76,10 @@ void reply_status(struct buf *out, const char *text);
 /* `prefix` is one word of docs/reference/errors.md: ERR, WRONGTYPE, OUTCOMEUNKNOWN ... */
 void reply_error(struct buf *out, const char *prefix, const char *format, ...)
     __attribute__((cold, format(printf, 3, 4)));
-/* Is it an error with that prefix? */
+/* Whether `reply` is an error with this prefix. */
 bool reply_is_error(struct bytes reply, const char *prefix);
-/* Of an error, its prefix and text; else empty. Borrowed from `reply`. */
+/* Returns the prefix and message of an error reply, borrowed from `reply`; empty for any other
+ * reply. */
 struct bytes reply_error_text(struct bytes reply);
 void reply_array(struct buf *out, size_t count);
 void reply_nil_array(struct buf *out);
@@ -84,16 +92,19 @@ void reply_entry(struct buf *out);
 void reply_boolean(struct buf *out, bool value);
 /* `text` begins with its format, as in "txt:". */
 void reply_verbatim(struct buf *out, struct bytes text);
-/* An item of any kind. */
+/* Appends an item of any kind. */
 void reply_write(struct buf *out, struct reply_item item);
-/* Not for clients: the shard does not have the keys, or they are on their way to another one, and
- * nothing was done. In the reshard `job`, the newest that it knows, it has handed over what is
- * below slot `passed`. */
+/* A redirect is an internal error reply that clients never see. It means that nothing was done,
+ * because the shard does not own the keys, is migrating them to another shard, or has them locked.
+ *
+ * For REDIRECT_MOVED, `job` is the newest reshard that the shard knows, and the shard has migrated
+ * the slots below `passed` in that reshard.
+ */
 enum redirect_cause {
     REDIRECT_MOVED,
-    /* Cluster version 3. These have no `job` and no `passed`. */
+    /* The next causes need cluster version 3, and have no `job` and no `passed`. */
     REDIRECT_LOCKED, /* A transaction holds a key. */
-    REDIRECT_PAUSED, /* One holds the whole shard. */
+    REDIRECT_PAUSED, /* A transaction holds the whole shard. */
     REDIRECT_SPANS   /* A script has named a key of another shard. */
 };
 struct reply_redirect {
@@ -105,9 +116,10 @@ struct reply_redirect {
 void reply_redirect(struct buf *out, struct reply_redirect redirect);
 bool reply_is_redirect(struct bytes reply, struct reply_redirect *out_redirect);
 
-/* Next item; false at the end or when malformed (then r->failed). */
+/* Reads the next item. Returns false at the end, or if the item is malformed (then r->failed is
+ * set). */
 bool reply_read(struct reader *r, struct reply_item *out_item);
-/* How many items follow as its direct contents. */
+/* Returns how many items follow as the direct children of `item`. */
 uint64_t reply_child_count(const struct reply_item *item);
 
 #endif

@@ -1,4 +1,4 @@
-/* What a reply says about its request.
+/* Classifies a reply by what happened to its request.
  *
  * Replies travel through the log and between nodes as bytes, so the outcome is derived from the
  * prefix of an error.
@@ -9,12 +9,12 @@
 #include "base/bytes.h"
 
 enum reply_outcome {
-    REPLY_OUTCOME_DONE,       /* The request ran. A script's own error is such a reply too. */
-    REPLY_OUTCOME_FAILED,     /* An error that a repeat would get again. */
+    REPLY_OUTCOME_DONE,       /* The request ran. Includes an error that a script raised. */
+    REPLY_OUTCOME_FAILED,     /* An error that a retry would get again. */
     REPLY_OUTCOME_NO_SPACE,   /* Nothing was done: a disk is full, or a quota is reached. */
-    REPLY_OUTCOME_ID_EXPIRED, /* Nothing was done now; the id is too old to tell about before. */
+    REPLY_OUTCOME_ID_EXPIRED, /* Not run now; the id is too old to tell if it ran before. */
     REPLY_OUTCOME_REDIRECT,   /* Nothing was done; reply_is_redirect tells why. */
-    /* The rest are transient. */
+    /* The outcomes from here on are transient. */
     REPLY_OUTCOME_IN_DOUBT,  /* A write may or may not take effect. */
     REPLY_OUTCOME_NO_LEADER, /* Nothing was done: no leader with a majority answered. */
     REPLY_OUTCOME_TRY_AGAIN, /* Nothing was done: the shard is changing or locked. */
@@ -23,7 +23,7 @@ enum reply_outcome {
 };
 
 enum reply_outcome reply_outcome_of(struct bytes reply);
-/* The same of an error's text, which begins with its prefix. */
+/* As reply_outcome_of, for the text of an error, which begins with its prefix. */
 enum reply_outcome reply_outcome_of_error(struct bytes text);
 
 /* Whether the request may succeed if it is sent again. */

@@ -8,20 +8,27 @@
 #include "db/script/effects.h"
 #include "db/transaction.h"
 
-/* Layout: op u8, or from 128 on u16 big endian with the top bit set | level u8 | flags u8 | present
- * u8 | if the level has HAS_ORIGIN, process u64 and sequence u64 | if it has HAS_SENDER, the sender
- * | those fields that are present, in the order of the bits below | argument count u32 | each
- * argument as u32 size, bytes. Fields that are zero are absent, so that the common request costs 8
- * bytes in the log besides its arguments. The level also holds FOLLOWS_VERSION_3 and
- * FOLLOWS_VERSION_4. */
+/* The encoding of a request:
+ *   op        u8, or from 128 on u16 big endian with the top bit set
+ *   level     u8, which also holds the HAS_* and FOLLOWS_* bits
+ *   flags     u8, the lowest eight
+ *   present   u8, the bits of enum present
+ *   origin    if HAS_ORIGIN: process u64, sequence u64
+ *   sender    if HAS_SENDER
+ *   fields    those that are present, in the order of their bits
+ *   arguments count u32, then each as u32 size, bytes
+ *
+ * Fields that are zero are absent, so that the common request costs 8 bytes in the log besides its
+ * arguments.
+ */
 enum present {
     PRESENT_MAX_STALE = 1,
     PRESENT_A = 2,
     PRESENT_B = 4,
     PRESENT_ID = 8,
-    PRESENT_FLAGS = 16,       /* u8: flags from the ninth on. */
+    PRESENT_FLAGS = 16,       /* u8: bits 8 to 15 of the flags. */
     PRESENT_TOKEN = 32,       /* u16 size, bytes. */
-    PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
+    PRESENT_HIGH = 64,        /* u8: bits 16 to 23 of the flags. */
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
 #define HAS_SENDER        0x10U
@@ -42,7 +49,7 @@ static bool op_is_known(size_t op)
     return op < OP_LIMIT && op_infos[op].name != NULL;
 }
 
-/* OP_LIMIT when it is none. */
+/* Returns OP_LIMIT for an unknown operation. */
 static size_t read_op(struct reader *r)
 {
     const size_t first = read_u8(r);
@@ -78,7 +85,7 @@ static uint8_t high_flags(const struct request *request)
     return (uint8_t)(request->flags >> 16);
 }
 
-/* Whether any field of enum present is; most requests have none. */
+/* Whether any field of enum present is set; most requests have none. */
 static bool has_optional_fields(const struct request *request)
 {
     return (request->max_stale_ms | (uint64_t)request->a | (uint64_t)request->b |
@@ -158,7 +165,7 @@ static void write_optional(const struct request *request, struct writer *w)
 
 Q_FLATTEN void request_encode(const struct request *request, struct writer *out)
 {
-    /* A copy stays in registers: any byte that is written might be part of `*out`. */
+    /* A local copy can stay in registers, whereas any byte written might alias `*out`. */
     struct writer cursor = *out;
     struct writer *w = &cursor;
     Q_CHECK(op_is_known(request->op) && request->arg_count <= REQUEST_ARGS_MAX);
@@ -223,7 +230,8 @@ static bool restore_fits(const struct request *request)
            (request->b > 0 && request->b <= RESTORE_POSITION_MAX && request->arg_count == 2);
 }
 
-/* Whoever applies a request indexes its arguments by that, and trusts its numbers. */
+/* Checks the argument count and the numbers `a` and `b`. The code that applies a request relies on
+ * both without checking again. */
 static bool args_fit_op(const struct request *request)
 {
     const size_t count = request->arg_count;
@@ -264,7 +272,7 @@ static bool args_fit_op(const struct request *request)
     return op != OP_CHANGES || (request->a >= 0 && request->b >= 0);
 }
 
-/* What is said about versions is about one key. */
+/* A version belongs to one key, so only single-key operations qualify. */
 bool request_takes_version(const struct request *request)
 {
     const enum op op = request->op;
@@ -353,7 +361,7 @@ Q_FLATTEN Q_NOINLINE static int decode(struct bytes in,
         return Q_EPROTO;
     }
     if (args_max > 0) {
-        args[0] = (struct bytes){0}; /* Without arguments, not the key of an earlier request. */
+        args[0] = (struct bytes){0}; /* So args[0] is never a stale key. */
     }
     for (uint32_t i = 0; i < count && !r.failed; i++) {
         args[i] = read_sized(&r);
@@ -367,7 +375,7 @@ Q_FLATTEN Q_NOINLINE static int decode(struct bytes in,
     return Q_OK;
 }
 
-/* The commands of a transaction, or the rows of a script's effects. */
+/* Checks the commands of a transaction, or the rows of a script's effects. */
 static bool contents_fit(const struct request *request, struct bytes *scratch)
 {
     const size_t room = REQUEST_ARGS_MAX - request->arg_count;
@@ -411,7 +419,7 @@ struct request_origin request_origin_of(struct bytes in)
     struct request_origin origin = {0};
     (void)read_op(&r);
     if ((read_u8(&r) & HAS_ORIGIN) != 0) {
-        (void)read_u16(&r); /* Flags and present. */
+        (void)read_u16(&r); /* Skips `flags` and `present`. */
         origin.process = read_u64(&r);
         origin.sequence = read_u64(&r);
     }
@@ -437,7 +445,7 @@ struct message_sender request_peek_sender(struct bytes in)
     (void)read_op(&r);
     const uint8_t level = read_u8(&r);
     struct request request = {.flags = read_u8(&r)};
-    (void)read_present(&r, &request, level); /* Decoding checks the fields. */
+    (void)read_present(&r, &request, level); /* request_decode validates the fields. */
     return request.sender;
 }
 
@@ -447,7 +455,7 @@ Q_FLATTEN struct bytes request_peek_key(struct bytes in)
     const size_t op = read_op(&r);
     const uint8_t level = read_u8(&r);
     struct request request = {.flags = read_u8(&r)};
-    (void)read_present(&r, &request, level); /* Decoding checks the fields. */
+    (void)read_present(&r, &request, level); /* request_decode validates the fields. */
     (void)read_u32(&r);
     const struct bytes first = read_sized(&r);
     const bool has_key = !r.failed && op != OP_LIMIT && op_infos[op].keys.first == 1;

@@ -105,7 +105,7 @@ static void add_effects(struct request_summary *summary,
 {
     struct reader r = reader_of(writes);
     struct request write;
-    (void)read_u64(&r); /* The digest. */
+    (void)read_u64(&r); /* Skips the digest. */
     while (!summary->is_cut && reader_left(&r) > 0 &&
            request_decode_inner(read_sized(&r), &write, spare, spare_count) == Q_OK) {
         (void)add_command(summary, &write);

@@ -1,7 +1,9 @@
-/* A logged request as a short command line, with the keys whose data that line shows.
+/* Summarizes a logged request as a short command line, and lists the keys whose data that line
+ * shows.
  *
  * Only writes to named keys show their arguments. Any other operation shows its name alone, because
- * it may hold passwords, scripts, messages or the rows of any key. */
+ * it may hold passwords, scripts, messages or the rows of any key.
+ */
 #ifndef Q_DB_REQUEST_SUMMARY_H
 #define Q_DB_REQUEST_SUMMARY_H
 
@@ -16,7 +18,7 @@ struct request_summary {
     bool is_cut;        /* The text is incomplete. */
     bool has_more_keys; /* The keys did not fit, so the text may show data of any key. */
     uint8_t text[SUMMARY_TEXT_MAX];
-    uint8_t keys[SUMMARY_KEYS_SIZE_MAX]; /* Each with a u32 size. */
+    uint8_t keys[SUMMARY_KEYS_SIZE_MAX]; /* Each key is preceded by its u32 size. */
 };
 
 /* Cannot fail: a large or malformed request shows at most its name. */

@@ -4,7 +4,8 @@
 #include "base/err.h"
 #include "base/inline.h"
 
-/* Bits 10, then the low 14 bits of the group, then the index. No stamp has the highest bit. */
+/* An "absent since" version has the top bits 10, then the low 14 bits of the group, then the log
+ * index. No real timestamp has the highest bit set. */
 #define ABSENT_MARK       (UINT64_C(2) << 62)
 #define ABSENT_INDEX_BITS 48
 

@@ -2,7 +2,8 @@
 
 #include "base/check.h"
 
-/* Returned frames have stalled when they are missing this many times in a row. */
+/* Returned frames (duplex.h) count as stalled after this many gaps in the frame numbers without one
+ * arriving. */
 #define GAPS_MAX 2
 
 static uint16_t number_after(uint16_t number)
@@ -59,7 +60,7 @@ bool duplex_accept_returned(struct duplex *duplex,
                             uint64_t now_ms)
 {
     duplex->gaps = 0;
-    /* Only control frames change connections before all earlier ones have arrived. */
+    /* Only control frames may switch connections before all earlier frames have arrived. */
     if (is_control && is_out_of_sequence(duplex, frame)) {
         return false;
     }
@@ -69,7 +70,8 @@ bool duplex_accept_returned(struct duplex *duplex,
     return true;
 }
 
-/* A gap in the numbers on one connection of the peer stands for frames that it has returned. */
+/* A gap in the frame numbers on a connection that the peer dialled means that the peer returned the
+ * missing frames on this node's connection. */
 bool duplex_detect_stall(struct duplex *duplex, const struct frame *frame, uint64_t connection)
 {
     duplex->gaps =
@@ -103,6 +105,6 @@ bool duplex_has_returned_frames(const struct duplex *duplex)
 
 void duplex_reset(struct duplex *duplex)
 {
-    /* Numbers go on, so that a late acknowledgement matches no new frame. */
+    /* Keep counting frame numbers, so that a late acknowledgement matches no new frame. */
     *duplex = (struct duplex){.stamped = duplex->stamped};
 }

@@ -7,7 +7,7 @@
 
 #define CHECKSUM_OFFSET (FRAME_HEADER_SIZE - 8)
 
-/* The header's hash seeds the body's, so that neither can be exchanged without the other. */
+/* The header's hash seeds the body's hash, so that the checksum binds the two together. */
 static uint64_t checksum_of(const uint8_t *header, struct bytes body)
 {
     return hash_bytes_seeded(body, hash_bytes(bytes_of(header, CHECKSUM_OFFSET)));
@@ -36,7 +36,7 @@ int frame_seal(uint8_t *memory, size_t size, const struct frame *frame)
     return Q_OK;
 }
 
-/* Reads and judges the header. Q_OK, Q_EAGAIN, Q_EPROTO or Q_ETOOBIG. */
+/* Reads and validates the header. Returns Q_OK, Q_EAGAIN, Q_EPROTO or Q_ETOOBIG. */
 static int parse_header(struct bytes in,
                         struct frame *out_frame,
                         size_t *out_body_size,

@@ -10,7 +10,7 @@ static int fail_request(struct http_parser *parser, int status, const char *text
     return status == 413 || status == 431 ? Q_ETOOBIG : Q_EPROTO;
 }
 
-/* --- What llhttp tells us. The head is passed to it in one piece, so each span comes once. --- */
+/* --- llhttp callbacks. The head is passed in one piece, so each span is reported once. --- */
 
 static struct http_span span_of(const struct http_parser *parser, const char *at, size_t size)
 {
@@ -70,7 +70,8 @@ static int on_chunk_extension(llhttp_t *llhttp, const char *at, size_t size)
     return HPE_USER;
 }
 
-/* Checks the frames between the last data and `end`, where llhttp lets some bare LFs pass. */
+/* Checks that the chunk framing between the last data and `end` uses CR LF, because llhttp accepts
+ * some bare LFs there. */
 static bool has_exact_line_ends(struct http_parser *parser, const char *end)
 {
     const uint8_t *frames = parser->body + (parser->scanned - parser->head_size);
@@ -149,7 +150,7 @@ static bool is_token_char(uint8_t c)
     return memchr(others, c, sizeof others - 1) != NULL;
 }
 
-/* Judges one line of the head, without its CR LF. */
+/* Validates one line of the head, given without its CR LF. */
 static int check_line(struct http_parser *parser, struct bytes line)
 {
     if (!parser->has_line) {
@@ -172,7 +173,7 @@ static int check_line(struct http_parser *parser, struct bytes line)
     return Q_OK;
 }
 
-/* Looks at bytes not seen yet until the empty line that ends the head. */
+/* Scans the new bytes, up to the empty line that ends the head. */
 static int scan_head(struct http_parser *parser, struct bytes in)
 {
     while (parser->scanned < in.size) {
@@ -227,7 +228,8 @@ static size_t count_headers(const struct http_parser *parser,
     return count;
 }
 
-/* Letters, digits and what names, IPv4 and bracketed IPv6 addresses with a port are made of. */
+/* Whether `host` has only characters that can occur in a host name, an IPv4 address or a bracketed
+ * IPv6 address, with a port. */
 static bool is_host(struct bytes host)
 {
     static const char others[] = ".-_:[]";
@@ -258,7 +260,7 @@ static int check_host(struct http_parser *parser)
     return Q_OK;
 }
 
-/* Decides where the body ends: the one thing two servers must never disagree about. */
+/* Determines where the body ends, and refuses requests for which that is ambiguous. */
 static int check_framing(struct http_parser *parser)
 {
     struct bytes coding = {0};
@@ -291,7 +293,7 @@ static int check_framing(struct http_parser *parser)
     return Q_OK;
 }
 
-/* Whether the request begins with a word that could be a method: else it is no HTTP at all. */
+/* Whether the request begins with a word that could be a method. If not, it is not HTTP at all. */
 static bool begins_with_word(const struct http_parser *parser)
 {
     size_t size = 0;
@@ -301,7 +303,8 @@ static bool begins_with_word(const struct http_parser *parser)
     return size > 0 && size < parser->head_size && parser->base[size] == ' ';
 }
 
-/* Refuses the non-ASCII bytes of the target at `at`, and says how they are written. */
+/* Refuses a target with non-ASCII bytes at `at`. The error text shows their percent-encoded
+ * form. */
 static int refuse_unescaped(struct http_parser *parser, const uint8_t *at)
 {
     static const char digits[] = "0123456789ABCDEF";
@@ -372,7 +375,7 @@ static int read_chunks(struct http_parser *parser, uint8_t *data, size_t size)
         return fail_request(parser, 400, "the chunked body is malformed");
     }
     parser->raw = size;
-    /* Otherwise one byte per chunk would make us hold six times the limit. */
+    /* Without this limit, one-byte chunks could make the buffer six times as large as body_max. */
     if (parser->raw > parser->head_size + 2 * parser->body_max + HTTP_CHUNK_SLACK) {
         return fail_request(parser, 413, "the body exceeds the limit");
     }
@@ -390,7 +393,7 @@ static int hex_value(uint8_t c)
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-/* Decodes %XX where it lies. False when an escape is not one. */
+/* Decodes %XX escapes in place. Returns false if an escape is malformed. */
 static bool percent_decode(uint8_t *text, size_t size, size_t *out_size)
 {
     size_t to = 0;
@@ -423,8 +426,8 @@ static bool equal_ignoring_case(struct bytes a, struct bytes b)
     return true;
 }
 
-/* Takes "http://host" or "https://host" off an absolute target; its host must be the Host header's.
- */
+/* Strips "http://host" or "https://host" from an absolute target. The host must match the Host
+ * header. */
 static int strip_absolute(struct http_parser *parser, struct bytes host, struct bytes *target)
 {
     const char *scheme = target->size > 4 && target->data[4] == 's' ? "https://" : "http://";
@@ -489,7 +492,8 @@ static enum http_method method_of(const llhttp_t *llhttp)
     }
 }
 
-/* Fills the request from the offsets, now that nothing moves any more. */
+/* Fills the request from the stored offsets, once the request is complete and the buffer will not
+ * move. */
 static int fill_request(struct http_parser *parser, uint8_t *data, struct http_request *request)
 {
     request->method = method_of(&parser->llhttp);

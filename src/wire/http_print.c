@@ -66,8 +66,8 @@ void http_print_head(struct writer *w, const struct http_head *head)
         write_text(w, "\r\nContent-Type: ");
         write_text(w, head->content_type);
     }
-    /* RFC 9110, 8.6: a 204 has no body, and must not say how long it is; that of a 304 is the one
-     * that the client has. */
+    /* A 204 or 304 response has no body, so it gets no length or encoding header (RFC 9110,
+     * 8.6). */
     const bool has_body = head->status != 204 && head->status != 304;
     if (has_body && head->framing == HTTP_FRAMING_CHUNKED) {
         write_text(w, "\r\nTransfer-Encoding: chunked");
@@ -75,7 +75,8 @@ void http_print_head(struct writer *w, const struct http_head *head)
         write_text(w, "\r\nContent-Length: ");
         write_number(w, head->content_length);
     }
-    /* The answers are states of the moment, and JSON that no browser may take for a page. */
+    /* Responses describe current state, so they must not be cached, and browsers must not sniff
+     * them as HTML. */
     write_text(w, "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nConnection: ");
     write_text(w, head->close ? "close" : "keep-alive");
     if (head->date != NULL && head->date[0] != '\0') {

@@ -25,7 +25,7 @@ _Static_assert(REQUEST_SIZE_MAX == (size_t)32 << 20, "the text names the limit")
 _Static_assert(REQUEST_ARGS_MAX <= VALUE_SIZE_MAX && REQUEST_ARGS_MAX <= REQUEST_SIZE_MAX,
                "parse_whole_array looks at too few bytes to exceed any of the limits");
 
-/* What a count's line is called when it is wrong. */
+/* Error texts for a malformed count line. */
 struct count_texts {
     const char *invalid;
     const char *too_long;
@@ -40,8 +40,8 @@ static const struct count_texts bulk_texts = {
     "ERR Protocol error: too big bulk count string",
 };
 
-/* The usual count: digits without a leading zero, CR LF, and then at least that many bytes and two
- * more before `end`. Returns the end of the line, or NULL for any other input. */
+/* Fast path for the usual count: digits without a leading zero, CR LF, and then at least count + 2
+ * bytes before `end`. Returns the end of the line, or NULL for any other input. */
 static inline const uint8_t *read_plain_count(const uint8_t *at,
                                               const uint8_t *end,
                                               size_t *out_value)
@@ -62,7 +62,7 @@ static inline const uint8_t *read_plain_count(const uint8_t *at,
     return NULL;
 }
 
-/* Reads "<sign>digits CR LF" behind the type byte at parser->at, and moves parser->at past it. */
+/* Reads "<sign>digits CR LF" after the type byte at parser->at, and advances parser->at past it. */
 static int read_count(struct resp_parser *parser,
                       struct bytes in,
                       const struct count_texts *texts,
@@ -111,7 +111,7 @@ static int read_array_count(struct resp_parser *parser, struct bytes in)
     if (count > (int64_t)REQUEST_ARGS_MAX) {
         return fail_request(parser, Q_ETOOBIG, TEXT_ARGS_MAX);
     }
-    /* Redis takes "*-1" and "*0" for nothing at all. */
+    /* Redis treats "*-1" and "*0" as empty commands. */
     parser->args_expected = count > 0 ? (size_t)count : 0;
     parser->in_array = true;
     return Q_OK;
@@ -181,7 +181,8 @@ static int read_bulks(struct resp_parser *parser,
     return Q_OK;
 }
 
-/* Walks a whole, already judged array again: its slices pointed into an earlier buffer. */
+/* Parses a complete, already validated array again, because its slices may point into a buffer that
+ * has moved. */
 static void collect_again(struct bytes in, struct bytes *args, size_t args_max)
 {
     struct resp_parser again = {0};
@@ -196,8 +197,8 @@ static void start_next_command(struct resp_parser *parser, size_t arg_count, siz
     *parser = (struct resp_parser){.arg_count = arg_count, .consumed = consumed};
 }
 
-/* Parses an array that has arrived whole and has only plain counts, in one pass without state.
- * False for any other input, which the incremental parser then judges. */
+/* Fast path: parses an array that has arrived whole and has only plain counts, in one pass without
+ * state. Returns false for any other input, which the incremental parser then handles. */
 static bool parse_whole_array(struct resp_parser *parser,
                               struct bytes in,
                               struct bytes *args,
@@ -251,7 +252,8 @@ Q_NOINLINE static int parse_array(struct resp_parser *parser,
     return Q_OK;
 }
 
-/* A browser or a cross-protocol attack talks HTTP to this port: nothing of it may be executed. */
+/* Detects HTTP sent to this port by a browser or a cross-protocol attack, so that none of it is
+ * executed. */
 static bool is_http(struct bytes word)
 {
     return bytes_equal_word(word, "POST") || bytes_equal_word(word, "HOST:");

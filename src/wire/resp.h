@@ -1,26 +1,22 @@
-/* RESP requests: cuts Redis commands out of a byte stream without copying them.
+/* Parses RESP requests (Redis commands) from a byte stream without copying them.
  *
- * DESIGN
- *
- * Clients send a command as an array of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\na\r\n`) or, by
- * hand, as a line of words with Redis' quoting rules. The parser looks at the caller's contiguous
- * buffer and hands out slices of it.
+ * Clients send a command as an array of bulk strings (GET a is the lines `*2`, `$3`, `GET`, `$1`,
+ * `a`, each ending in CR LF) or, by hand, as an inline command: a line of words with Redis' quoting
+ * rules. The parser returns slices of the caller's contiguous buffer.
  *
  * A command may arrive in pieces of any size. The parser remembers how far it got, so a 16 MiB
- * value that comes in 1,000 reads is looked at once, not 1,000 times. Only offsets are remembered:
- * the caller may move or grow its buffer between calls.
+ * value that comes in 1,000 reads is scanned once, not 1,000 times. Only offsets are kept, so the
+ * caller may move or grow its buffer between calls.
  *
- * Every announced length is judged when it is read, before anybody makes room for it: a client that
- * announces 2 GiB costs nothing.
+ * Every announced length is validated as soon as it is read, before any memory is reserved for it,
+ * so a client that announces 2 GiB costs nothing.
  *
- * Stricter than Redis in two places, both invisible to correct clients: line ends must be CR LF
- * (Redis skips two bytes unseen), also after each argument; and a count's line may be at most
- * RESP_COUNT_LINE_MAX bytes.
+ * The parser is stricter than Redis in two ways that correct clients never notice. Line ends must
+ * be CR LF, also after each argument (Redis skips two bytes unchecked). And a line with a count may
+ * have at most RESP_COUNT_LINE_MAX bytes.
  *
- * OWNERSHIP
- *
- * Pure; nothing is allocated. Quoted words of inline commands are decoded where they lie, therefore
- * the buffer is writable.
+ * Nothing is allocated. Quoted words of inline commands are decoded in place, so the buffer must be
+ * writable.
  */
 #ifndef Q_WIRE_RESP_H
 #define Q_WIRE_RESP_H
@@ -34,33 +30,36 @@
 
 /* All zero = ready for the first command. One per connection. */
 struct resp_parser {
-    /* Out. */
+    /* Outputs, by the result of resp_parse_command. */
     size_t arg_count;            /* Q_OK: arguments found; Q_ENOMEM: room needed. */
     size_t consumed;             /* Q_OK: bytes of the command, for the caller to drop. */
     char error[RESP_ERROR_SIZE]; /* Q_EPROTO, Q_ETOOBIG: "PREFIX text" to tell the client. */
 
     /* Private. */
-    size_t at;            /* First byte not judged yet, from the start of the command. */
-    size_t args_expected; /* Of the array; valid while in_array. */
+    size_t at;            /* Offset in the command of the first byte not yet parsed. */
+    size_t args_expected; /* The array's count; valid while in_array. */
     size_t args_seen;
     size_t args_size; /* Sum of announced sizes. */
-    size_t bulk_size; /* Of the argument at `at`; valid while in_bulk. */
+    size_t bulk_size; /* Size of the argument at `at`; valid while in_bulk. */
     bool in_array;    /* The array's count was read. */
     bool in_bulk;     /* The current argument's size was read. */
     bool is_resumed;  /* Earlier slices may be stale: they are collected again at the end. */
 };
 
-/* Looks for one whole command at the front of `data`.
+/* Parses one whole command at the front of `data`. Until this returns Q_OK or an error, each call
+ * must pass the same bytes again; they may have moved, and more may follow.
  *
- * Until it returns Q_OK or an error, each call must pass the same bytes again, perhaps elsewhere in
- * memory and with more behind them.
+ * On Q_OK, `args` holds parser->arg_count slices borrowed from `data`; drop parser->consumed bytes.
+ * arg_count is 0 for an empty line or array, which is legal and gets no reply.
  *
- * Q_OK: parser->arg_count slices are in `args`, borrowed from `data`; drop parser->consumed bytes.
- * arg_count may be 0 (an empty line or array), which clients may send and which has no reply.
- * Q_EAGAIN: more bytes are needed. Q_ENOMEM: the command is whole but has more than args_max
- * arguments (at most REQUEST_ARGS_MAX): call again with room for parser->arg_count.
- * Q_EPROTO: not RESP. Q_ETOOBIG: past a limit of base/limits.h. After these two the boundary of the
- * next command is unknown: send parser->error and close. */
+ * Q_EAGAIN means that more bytes are needed. Q_ENOMEM means that the command is complete but has
+ * more than args_max arguments (at most REQUEST_ARGS_MAX): call again with room for
+ * parser->arg_count.
+ *
+ * Q_EPROTO means that the input is not RESP, and Q_ETOOBIG that a limit of base/limits.h is
+ * exceeded. After either, the start of the next command is unknown: send parser->error and close
+ * the connection.
+ */
 int resp_parse_command(
     struct resp_parser *parser, uint8_t *data, size_t size, struct bytes *args, size_t args_max);
 

@@ -2,13 +2,14 @@
 
 #include "base/check.h"
 
-/* One pass serves both functions: `out` is where decoded bytes go, NULL to count only. */
+/* Tokenizer state for both counting and splitting. Decoded bytes go to `out`, which is NULL when
+ * only counting. */
 struct cutter {
     const uint8_t *line;
     size_t size;
     size_t at;
     uint8_t *out;
-    size_t out_size; /* Of the word being cut. */
+    size_t out_size; /* Decoded size of the current word. */
 };
 
 static bool is_blank(uint8_t c)
@@ -45,7 +46,7 @@ static uint8_t unescape_char(uint8_t c)
     }
 }
 
-/* One escape of a "..." part; c->at is on the backslash and there is a byte behind it. */
+/* Decodes one escape inside "...". c->at is on the backslash, and at least one byte follows. */
 static void cut_escape(struct cutter *c)
 {
     const uint8_t *at = c->line + c->at;
@@ -58,8 +59,8 @@ static void cut_escape(struct cutter *c)
     c->at += 2;
 }
 
-/* A quoted part; c->at is on its opening quote. False when it does not end, or ends inside a word.
- */
+/* Decodes a quoted part; c->at is on its opening quote. Returns false if the closing quote is
+ * missing, or is not followed by a blank or the end of the line. */
 static bool cut_quoted(struct cutter *c)
 {
     const uint8_t quote = c->line[c->at++];
@@ -81,7 +82,7 @@ static bool cut_quoted(struct cutter *c)
     return c->at == c->size || is_blank(c->line[c->at]);
 }
 
-/* Skips blanks and cuts one word. out_found = false at the end of the line. */
+/* Skips blanks and decodes one word. Sets *out_found to false at the end of the line. */
 static bool cut_word(struct cutter *c, bool *out_found)
 {
     while (c->at < c->size && is_blank(c->line[c->at])) {

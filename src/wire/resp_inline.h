@@ -12,8 +12,8 @@
 /* Counts the words of a line without its line end. False when quotes are unbalanced. */
 bool resp_inline_count(struct bytes line, size_t *out_count);
 
-/* Splits a line that resp_inline_count accepted into its `count` words, decoding quotes in place:
- * a word never becomes longer, so it fits where it lies. Cannot fail. */
+/* Splits a line that resp_inline_count accepted into its `count` words. Quotes are decoded in
+ * place, which works because decoding never makes a word longer. Cannot fail. */
 void resp_inline_split(uint8_t *line, size_t size, struct bytes *words, size_t count);
 
 #endif

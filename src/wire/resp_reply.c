@@ -2,9 +2,10 @@
 
 #include "base/err.h"
 
-/* "*-9223372036854775808": with its type and CR LF. */
+/* Enough for "*-9223372036854775808" and CR LF. */
 #define NUMBER_LINE_MAX ((size_t)32)
-/* "+" CR LF. An array that announces more than would fit is refused at once. */
+/* The smallest item is "+" CR LF. An array that announces more items than could fit in a reply is
+ * refused at once. */
 #define ITEM_SIZE_MIN 3
 
 static bool type_of(uint8_t first, enum resp_type *out_type)
@@ -19,8 +20,8 @@ static bool type_of(uint8_t first, enum resp_type *out_type)
     }
 }
 
-/* The text of the line at `line`, without its type and CR LF. Q_OK, Q_EAGAIN, Q_EPROTO, Q_ETOOBIG.
- */
+/* Finds the text of the line that `line` starts with, without its type byte and CR LF. Returns
+ * Q_OK, Q_EAGAIN, Q_EPROTO or Q_ETOOBIG. */
 static int read_line(struct bytes line, size_t limit, struct bytes *out_text)
 {
     const size_t looked = line.size < limit ? line.size : limit;
@@ -36,7 +37,7 @@ static int read_line(struct bytes line, size_t limit, struct bytes *out_text)
     return end[1] == '\n' ? Q_OK : Q_EPROTO;
 }
 
-/* The bytes of a bulk string behind its size. */
+/* Reads the contents of a bulk string. `rest` is the input after its size line. */
 static int read_bulk(struct bytes rest, int64_t size, struct bytes *out_bytes)
 {
     if (size > (int64_t)RESP_REPLY_SIZE_MAX) {
@@ -82,7 +83,8 @@ int resp_reply_item(struct bytes in, size_t *at, struct resp_reply_item *out_ite
     return result;
 }
 
-/* An array begins, or an item ends and with it perhaps arrays. */
+/* Counts an item: a non-empty array opens a nesting level, and any other item may complete open
+ * arrays. */
 static int count_item(struct resp_reply_scanner *scanner, const struct resp_reply_item *item)
 {
     scanner->item_count++;
@@ -122,8 +124,8 @@ size_t resp_reply_announced(const struct resp_reply_scanner *scanner)
 {
     size_t count = scanner->item_count;
     for (size_t i = 0; i < scanner->depth; i++) {
-        count +=
-            scanner->left[i] - (i + 1 < scanner->depth ? 1 : 0); /* An open array is counted. */
+        count += scanner->left[i] -
+                 (i + 1 < scanner->depth ? 1 : 0); /* Count a nested open array once. */
     }
     return count;
 }

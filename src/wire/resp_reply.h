@@ -1,26 +1,27 @@
-/* RESP replies: cuts the answers of a server out of a byte stream without copying them.
+/* Parses a server's RESP replies from a byte stream without copying them.
  *
- * DESIGN
+ * A reply is read as a flat list of items: an array is one item with its count, followed by its
+ * elements. First the scanner finds where a reply ends and how many items it has. Then the caller,
+ * which now knows how much memory it needs, reads the items one by one. As in wire/resp.h, only
+ * offsets are kept between calls, and complete items are not scanned again while a long reply
+ * arrives.
  *
- * A reply is a flat list of items: an array is an item with its count, and what it holds follows.
- * The scanner finds where a reply ends and how many items it has; then the caller, who by now knows
- * how much memory it takes, reads the items one by one. As in wire/resp.h only offsets are
- * remembered between calls, and nothing is looked at twice while a long reply arrives.
+ * A server may be broken or hostile, so every announced length is validated when it is read. Only
+ * RESP2 is supported, which is the default protocol of a connection.
  *
- * A server may be broken or hostile: every announced length is judged when it is read. RESP2 alone,
- * which is what a connection speaks unless it asks for more.
- *
- * Pure; nothing is allocated. */
+ * Nothing is allocated.
+ */
 #ifndef Q_WIRE_RESP_REPLY_H
 #define Q_WIRE_RESP_REPLY_H
 
 #include "base/bytes.h"
 
-/* An array inside an array and so on: EXEC of a command with nested arrays needs 4, COMMAND 6. */
+/* Limit on the nesting of arrays. EXEC of a command with nested arrays needs 4, and COMMAND needs
+ * 6. */
 #define RESP_DEPTH_MAX 16
-/* Longer replies than those that a node sends (64 MiB). */
+/* Limit on a reply. It is above the largest reply that a node sends (64 MiB). */
 #define RESP_REPLY_SIZE_MAX ((size_t)80 * 1024 * 1024)
-/* A status or an error; a node's have at most 512 bytes. */
+/* Limit on a status or error line. Those of a node have at most 512 bytes. */
 #define RESP_LINE_SIZE_MAX ((size_t)64 * 1024)
 
 enum resp_type {
@@ -34,32 +35,33 @@ enum resp_type {
 
 struct resp_reply_item {
     enum resp_type type;
-    int64_t number;     /* INTEGER; ARRAY: its count. */
+    int64_t number;     /* INTEGER: the value. ARRAY: the element count. */
     struct bytes bytes; /* STATUS, ERROR, BULK: borrowed from the input. */
 };
 
 /* All zero = ready for the next reply. */
 struct resp_reply_scanner {
-    size_t size;       /* Q_OK: of the reply, for the caller to drop. */
-    size_t item_count; /* Q_OK: items in it, at least 1. */
+    size_t size;       /* After Q_OK: size of the reply, for the caller to drop. */
+    size_t item_count; /* After Q_OK: items in the reply, at least 1. */
 
     /* Private. */
     size_t left[RESP_DEPTH_MAX]; /* Items missing in each array that is open. */
     size_t depth;
 };
 
-/* Looks for one whole reply at the front of `in`. Until it returns Q_OK or an error, each call must
- * pass the same bytes again, perhaps elsewhere in memory and with more behind them.
+/* Scans for one whole reply at the front of `in`. Until this returns Q_OK or an error, each call
+ * must pass the same bytes again; they may have moved, and more may follow.
  *
- * Q_EAGAIN: more bytes are needed. Q_EPROTO: not RESP2. Q_ETOOBIG: past a limit above. After these
- * two the connection is of no more use. */
+ * Returns Q_EAGAIN if more bytes are needed, Q_EPROTO if the input is not RESP2, and Q_ETOOBIG if a
+ * limit above is exceeded. After Q_EPROTO or Q_ETOOBIG the connection is unusable.
+ */
 int resp_reply_scan(struct resp_reply_scanner *scanner, struct bytes in);
 
-/* How many items the reply has at least, by what was scanned of it. */
+/* Returns a lower bound on the reply's item count, from the part scanned so far. */
 size_t resp_reply_announced(const struct resp_reply_scanner *scanner);
 
-/* The item at `*at` of a reply that was found, and moves `*at` behind it. As resp_reply_scan, for
- * one item. */
+/* Reads the item at offset `*at` of a reply, and advances `*at` past it. Returns the same codes as
+ * resp_reply_scan. */
 int resp_reply_item(struct bytes in, size_t *at, struct resp_reply_item *out_item);
 
 #endif

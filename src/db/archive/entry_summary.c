@@ -19,7 +19,7 @@ static bool transaction_flushes(const struct request *exec)
 static bool effects_flush(const struct request *effects)
 {
     struct reader r = reader_of(effects->args[EFFECTS_WRITES]);
-    (void)read_u64(&r); /* The digest. */
+    (void)read_u64(&r); /* Skips the digest. */
     while (!r.failed && reader_left(&r) > 0) {
         if (request_peek_op(read_sized(&r)) == flush_op()) {
             return true;
@@ -58,7 +58,7 @@ static size_t effects_count(const struct request *effects)
 {
     size_t count = 0;
     struct reader r = reader_of(effects->args[EFFECTS_WRITES]);
-    (void)read_u64(&r); /* The digest. */
+    (void)read_u64(&r); /* Skips the digest. */
     for (; !r.failed && reader_left(&r) > 0; count++) {
         (void)read_sized(&r);
     }

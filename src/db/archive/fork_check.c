@@ -1,3 +1,5 @@
+/* Detects a forked log history for an archiver. A request *overlaps* when it asks again for the
+ * archiver's last entry, so that the node's copy can be compared with it. */
 #include "db/archive/fork_check.h"
 
 #include "base/hash.h"
@@ -6,7 +8,8 @@
 /* A group is idle after eight overlaps without a new entry, or fewer if the entry is large. */
 #define IDLE_SIZE    ((size_t)64 * 1024)
 #define OVERLAP_COST (IDLE_SIZE / 8)
-/* A node that was not asked for so long may have been reverted meanwhile. */
+/* A node that has not answered for this long may have been reverted to a disk snapshot
+ * meanwhile. */
 #define PAUSE_MS 3000
 
 static uint64_t hash_entry(const struct raft_entry *entry)
@@ -30,7 +33,8 @@ static bool needs_overlap(const struct fork_check *check,
     return section->count > 0 || section->has_more || has_paused(check, now_ms);
 }
 
-/* Only a leader knows the present offset of shard time, and only commands have a reliable time. */
+/* Whether `entry` is later than `latest_ms`, and so cannot be the archiver's last entry. Only a
+ * leader knows the current offset of shard time, and only commands have a reliable time. */
 static bool is_too_late(const struct fork_check *check,
                         const struct log_section *section,
                         const struct raft_entry *entry)
@@ -40,7 +44,7 @@ static bool is_too_late(const struct fork_check *check,
            hlc_to_ms(entry->hlc) > check->latest_ms + section->offset_ms;
 }
 
-/* The answer to an overlapping request has no entry. */
+/* Handles an answer without entries to an overlapping request. */
 static enum fork_verdict check_empty_answer(struct fork_check *check,
                                             size_t place,
                                             struct log_section *section)
@@ -51,7 +55,7 @@ static enum fork_verdict check_empty_answer(struct fork_check *check,
         return FORK_ASK_AGAIN;
     }
     if (section->source == LOG_SOURCE_LEADER && section->has_more) {
-        section->source = LOG_SOURCE_REPLICA; /* The page was full: no watermark yet. */
+        section->source = LOG_SOURCE_REPLICA; /* The page was full: ignore the commit index. */
     }
     return FORK_NONE;
 }
@@ -72,7 +76,7 @@ static enum fork_verdict check_overlap(struct fork_check *check,
                                        struct log_section *section)
 {
     struct raft_entry entry;
-    (void)log_entry_take(&section->data, &entry); /* log_section_read has checked it. */
+    (void)log_entry_take(&section->data, &entry); /* log_section_read has validated it. */
     section->count--;
     if (entry.term != position->term) {
         section->problem = LOG_PROBLEM_DIVERGED;

@@ -1,16 +1,19 @@
-/* What an archiver and a node exchange: requests for log entries, pages of them, and positions.
- * docs/formats/log-feed.md has the bytes. Readers borrow from their input. */
+/* The messages between a log archiver and a node: requests for log entries, pages of entries, and
+ * positions.
+ *
+ * docs/formats/log-feed.md has the byte layouts. The read functions borrow from their input.
+ */
 #ifndef Q_DB_ARCHIVE_LOG_PAGE_H
 #define Q_DB_ARCHIVE_LOG_PAGE_H
 
 #include "base/os/buf.h"
 #include "core/raft/configuration.h"
 
-/* The entries of a page take at most this, plus two entries. */
+/* The entries of a page take at most this many bytes, plus the size of two entries. */
 #define LOG_PAGE_SIZE ((size_t)4 * 1024 * 1024)
-/* Groups in one list: those of the largest cluster, and removed ones. */
+/* The most groups in one list: enough for the largest cluster, plus removed shards. */
 #define LOG_GROUPS_MAX 16384
-/* As an index: the present end of the log. */
+/* A special index that means the current end of the log. */
 #define LOG_INDEX_NOW UINT64_MAX
 
 /* The last entry of a group that an archiver has. */
@@ -24,18 +27,20 @@ struct archive_position {
     bool is_final;
 };
 
-/* A request, a hold, or a tracker's saved state. */
+/* A list of positions. It serves as a request for entries, as a hold (which asks nodes to retain
+ * their logs after these positions), and as the saved state of a log_tracker. */
 struct log_positions {
     uint64_t cluster_id;
     uint64_t map_version;
     uint64_t complete_ms;
     group_id next_group; /* The archiver has not heard of this group and later ones. */
     size_t count;
-    struct bytes items;    /* Ascending by group. */
-    struct bytes founders; /* Of removed shards without entries: group u32 and node u32 each. */
+    struct bytes items; /* Ascending by group. */
+    /* First replicas of removed shards without entries: group u32, node u32. */
+    struct bytes founders;
 };
 
-/* Appends all but the items, which follow with log_positions_add. */
+/* Appends everything but the items. Append those afterwards with log_positions_add. */
 void log_positions_begin(struct buf *out, const struct log_positions *positions);
 void log_positions_add(struct buf *out, const struct archive_position *position);
 bool log_positions_read(struct bytes in, struct log_positions *out_positions);
@@ -44,19 +49,19 @@ bool log_positions_find(const struct log_positions *positions,
                         group_id group,
                         struct archive_position *out_position);
 
-/* What an archiver tells the nodes. */
+/* The progress report that an archiver sends to the nodes. */
 struct log_report {
-    uint64_t hold_ms;       /* Above 0: for how long the log is to be held. */
-    uint64_t archived_ms;   /* The latest time that can be restored; 0 = as before. */
+    uint64_t hold_ms;       /* How long nodes are to retain the log; above 0. */
+    uint64_t archived_ms;   /* The latest time that can be restored; 0 = unchanged. */
     struct bytes positions; /* Empty = the whole log is needed. */
 };
 
 void log_report_write(struct buf *out, const struct log_report *report);
 bool log_report_read(struct bytes in, struct log_report *out_report);
 
-/* What a node has of a group. */
+/* The role in which a node answers for a group. */
 enum log_source {
-    LOG_SOURCE_NONE,    /* Nothing. */
+    LOG_SOURCE_NONE,    /* The node has no log of the group. */
     LOG_SOURCE_REPLICA, /* A replica, or the log of one that has moved away. */
     LOG_SOURCE_LEADER,  /* The leader, confirmed by a quorum after the page's time. */
     LOG_SOURCE_REMOVED  /* The log of a shard that was removed. It will never change. */
@@ -74,17 +79,17 @@ struct log_section {
     enum log_source source;
     enum log_problem problem;
     bool has_more; /* The node has further entries. */
-    /* The commit index; of a removed shard, the last entry. */
+    /* The commit index; for a removed shard, the index of the last entry. */
     raft_index end_index;
-    raft_term end_term; /* Of a leader and of a removed shard. */
+    raft_term end_term; /* Set by a leader and for a removed shard. */
     uint64_t offset_ms;
-    struct raft_configuration members; /* Of a removed shard. */
+    struct raft_configuration members; /* Set for a removed shard. */
     uint32_t count;
     /* The entries after the position. For group 0 at LOG_INDEX_NOW, the map at end_index. */
     struct bytes data;
 };
 
-/* A section for each position of the request follows. */
+/* The header of a page. One section for each position of the request follows it. */
 struct log_page_head {
     uint64_t cluster_id;
     node_id node;
@@ -95,11 +100,12 @@ struct log_page_head {
 void log_page_head_write(struct buf *out, const struct log_page_head *head);
 bool log_page_head_read(struct reader *r, struct log_page_head *out_head);
 void log_section_write(struct buf *out, const struct log_section *section);
-/* Checks the entries too. */
+/* Also validates the section's entries. */
 bool log_section_read(struct reader *r, struct log_section *out_section);
 
-/* What a majority of a group's replicas has computed for the checksum entry at `index`. From
- * cluster version 5 on, any number of these follows the sections, ascending by group. */
+/* The checksum that a majority of a group's replicas has computed for the checksum entry at
+ * `index`. From cluster version 5 on, any number of these follows the sections, ascending by
+ * group. */
 struct log_checksum {
     group_id group;
     raft_index index;

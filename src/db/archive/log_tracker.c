@@ -1,3 +1,5 @@
+/* Follows the logs of all Raft groups for an archiver. In each *round* it asks the nodes in turn
+ * for the entries after each group's position. */
 #include "db/archive/log_tracker.h"
 
 #include "base/check.h"
@@ -12,27 +14,27 @@
 
 #include <stdio.h>
 
-/* Entries count as lost when no node has had them for so long, in at least so many rounds. A node
- * that does not answer may have them, so it gets the time for a restart. */
+/* Entries count as lost when no node has had them for LOST_MS, in at least LOST_ROUNDS rounds. A
+ * node that does not answer may have them, so it gets LOST_SILENT_MS to restart. */
 #define LOST_MS        5000
 #define LOST_SILENT_MS 120000
 #define LOST_ROUNDS    3
 
 /* What a node has said about a removed shard. */
 enum vote {
-    VOTE_PENDING, /* Nothing, or it has not learned of the removal. */
-    VOTE_NO_LOG,  /* It may have discarded one. */
-    VOTE_EMPTY,   /* It never had an entry, and does not know the members. */
+    VOTE_PENDING, /* No answer, or the node has not learned of the removal. */
+    VOTE_NO_LOG,  /* The node has no log, but may have discarded one. */
+    VOTE_EMPTY,   /* The node never had an entry, and does not know the members. */
     VOTE_LOG
 };
 
 /* What one round has found out about a group. */
 struct search {
-    size_t answer_count; /* Of nodes whose map is not older than the tracker's. */
+    size_t answer_count; /* Answers from nodes whose map is not older than the tracker's. */
     bool has_advanced;
     bool has_leader;
     bool leader_lacks_next;
-    /* Of a removed shard: an enum vote for each place in the round, and the most up-to-date log. */
+    /* For a removed shard: an enum vote for each node of the round, and the most up-to-date log. */
     uint8_t votes[CLUSTER_NODES_MAX];
     node_id best_node;
     struct log_section best;
@@ -40,19 +42,21 @@ struct search {
 
 struct tracked {
     struct archive_position position;
-    struct cluster_members founders; /* May be none once a removed shard has had an entry. */
-    node_id source;                  /* The node to ask; NODE_NONE = all of them. */
-    bool is_asked;                   /* By the pending request. */
+    /* First replicas; may be empty for a removed shard with entries. */
+    struct cluster_members founders;
+    node_id source; /* The node to ask; NODE_NONE = all of them. */
+    bool is_asked;  /* The pending request includes this group. */
     bool is_finished;
     uint64_t complete_ms;
-    raft_index mark_index; /* Once this is delivered, it is complete up to mark_ms; 0 = none. */
+    /* Once this index is delivered, complete_ms becomes mark_ms; 0 = none. */
+    raft_index mark_index;
     uint64_t mark_ms;
     uint64_t missing_since_ms;
-    uint64_t silent_at_ms; /* When a node last failed to answer meanwhile. */
+    uint64_t silent_at_ms; /* When a node last failed to answer while entries were missing. */
     uint32_t missing_rounds;
     struct search search;
     struct fork_check fork;
-    raft_index checksum_index; /* Of the last result that was delivered, or the first position. */
+    raft_index checksum_index; /* Index of the last checksum delivered, or the first position. */
 };
 
 struct log_tracker {
@@ -64,7 +68,7 @@ struct log_tracker {
     node_id nodes[CLUSTER_NODES_MAX];
     size_t node_count;
     size_t node_place;
-    struct log_page_head head; /* Of the last page. */
+    struct log_page_head head; /* Header of the last page received. */
     bool has_more;
     bool is_outdated;
     char gap[160];
@@ -116,8 +120,9 @@ static struct tracked *find_group(struct log_tracker *tracker, group_id group)
     return tracker->groups[low].position.group == group ? &tracker->groups[low] : NULL;
 }
 
-/* Tracks the Raft shards from `first` on, after `index`. None of them took a write before it was
- * created, so each is as complete as group 0 was without it. */
+/* Starts tracking the Raft shards with ids from `first` on, after log index `index`. A shard takes
+ * no write before it is created, so each starts with the complete_ms that group 0 had before the
+ * creation. */
 static void follow_map(struct log_tracker *tracker,
                        group_id first,
                        raft_index index,
@@ -168,7 +173,8 @@ static void apply_to_map(struct log_tracker *tracker,
     }
 }
 
-/* The saved map lacks the founders of removed shards, so they are saved behind the positions. */
+/* The saved map lacks the first replicas (founders) of removed shards, so they are saved after the
+ * positions. */
 static void save_founders(const struct log_tracker *tracker,
                           const struct tracked *tracked,
                           struct buf *out)
@@ -197,7 +203,8 @@ static void load_founders(struct tracked *tracked, struct reader *saved)
 
 /* ---- answers ---- */
 
-/* May add groups, which moves them all. */
+/* Passes a section's entries to the sink. May add groups, which invalidates pointers into
+ * tracker->groups. */
 static void deliver_section(struct log_tracker *tracker,
                             size_t place,
                             const struct log_section *section)
@@ -219,7 +226,8 @@ static void deliver_section(struct log_tracker *tracker,
         tracker->groups[place].position.index++;
         tracker->groups[place].position.term = entry.term;
         if (tracker->groups[place].position.index + 1 >= position.index + section->count) {
-            fork_check_note(&tracker->groups[place].fork, &entry); /* It needs the last two. */
+            /* It needs the last two entries. */
+            fork_check_note(&tracker->groups[place].fork, &entry);
         }
     }
     tracker->groups[place].search.has_advanced = true;
@@ -261,7 +269,7 @@ static void hear_leader(struct log_tracker *tracker,
     if (section->problem == LOG_PROBLEM_DIVERGED) {
         note_fork(tracker, tracked);
     } else if (tracked->mark_index == 0) {
-        /* An older mark stays, or an archiver that is always behind would never reach one. */
+        /* Keep an older mark, or an archiver that is always behind would never reach one. */
         tracked->mark_index = section->end_index;
         tracked->mark_ms = tracker->head.time_ms;
         pass_mark(tracked);
@@ -294,7 +302,9 @@ static void set_source(struct log_tracker *tracker, struct tracked *tracked, nod
     tracked->source = node;
 }
 
-/* Terms never fall within a log; the remains of an earlier epoch of group 0 may have lower ones. */
+/* Whether the section's entries can follow `position`. Terms never decrease within a log, but
+ * entries left from before a disaster recovery (an earlier epoch) of group 0 may have lower
+ * ones. */
 static bool section_continues(const struct archive_position *position,
                               const struct log_section *section)
 {
@@ -382,7 +392,8 @@ static bool read_head(struct log_tracker *tracker, struct reader *r)
 
 /* ---- the end of a round ---- */
 
-/* Without any entry, the founders are still the voters. */
+/* Returns the last configuration of a removed shard. If the shard never had an entry, its first
+ * replicas are still the voters. */
 static struct raft_configuration last_members(const struct tracked *tracked)
 {
     struct raft_configuration founders = {.voter_count = tracked->founders.count};
@@ -390,11 +401,13 @@ static struct raft_configuration last_members(const struct tracked *tracked)
     return tracked->search.best_node != NODE_NONE ? tracked->search.best.members : founders;
 }
 
-/* A removed shard has no leader who could say where its log ends. But a log that would win an
- * election among replicas that have stopped for good has every committed entry.
+/* Whether enough replicas of a removed shard have answered to choose its final log. Such a shard
+ * has no leader that could say where its log ends. But a log that would win an election among
+ * replicas that have stopped for good has every committed entry.
  *
  * A node that runs on an old copy of its directory may wrongly say that it never had an entry. So
- * such votes count only once no other voter could still show one. */
+ * such votes count only once no other voter could still show an entry.
+ */
 static bool has_final_log(const struct log_tracker *tracker, const struct tracked *tracked)
 {
     const struct raft_configuration members = last_members(tracked);
@@ -415,7 +428,8 @@ static bool has_final_log(const struct log_tracker *tracker, const struct tracke
 static void choose_final_log(struct log_tracker *tracker, struct tracked *tracked)
 {
     const struct log_section *best = &tracked->search.best;
-    /* If an entry of an earlier winner is not in this log, nothing after it was committed. */
+    /* If an entry delivered from a log chosen earlier is not in this log, nothing after that entry
+     * was committed. */
     if (tracked->position.index >= best->end_index || best->problem == LOG_PROBLEM_DIVERGED) {
         tracked->is_finished = true;
     } else if (best->problem == LOG_PROBLEM_NONE) {

@@ -1,4 +1,5 @@
-/* Opening, saving and closing a collection: between its rows and its pages in memory. */
+/* Opens, saves and closes a collection: converts between its stored rows and its pages in
+ * memory. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/inline.h"
@@ -11,11 +12,12 @@
 #define ONE_BYTE_NUMBER_MAX   ((UINT64_C(1) << 7) - 1)
 #define THREE_BYTE_NUMBER_MIN (UINT64_C(1) << 14)
 
-/* What the memory meter counts for a loaded page, besides its cells. */
+/* Bytes that the memory meter charges for a loaded page, besides the page's encoded bytes. */
 #define LEAF_COST  1100
 #define INNER_COST 3400
 
-/* Collections this small are many, and quickly decoded, so they are not cached. */
+/* Collections with a root up to this size are numerous and quick to decode, so they are not
+ * cached. */
 #define SMALL_ROOT_SIZE 160
 
 static void note_error(struct collection *collection, int err)
@@ -51,7 +53,8 @@ void collection_drop_page(struct collection *collection, struct page *page)
     release_row(collection, &page->row, page->is_pinned);
     collection_refund(collection, page->charged);
     list_remove(&page->link);
-    /* Its bytes are up to date if nothing was edited since it was read, or saved in its tree. */
+    /* The page may be cached if its bytes are current: the collection was not edited since the page
+     * was read or saved. */
     if (page->cache_hash != 0 && page->saved_edits == collection->edits &&
         collection->err == Q_OK) {
         page_cache_put(collection->machine->caches, page);
@@ -62,8 +65,9 @@ void collection_drop_page(struct collection *collection, struct page *page)
 
 /* ---- loading ---- */
 
-/* Whether marks of the overlay can vouch for pages. That needs an engine that does not change
- * while the overlay has operations, which only holds between the commits of a replica's entries. */
+/* Whether overlay marks can prove that a cached page is current, so that the commands of a batch
+ * can share pages. That needs an engine that does not change while the overlay (the batch's pending
+ * writes) has operations, which only holds while a replica applies log entries. */
 static bool shares_pages(struct machine *machine)
 {
     if (!machine->meter.is_in_entry || machine->meter.may_spill || machine->is_speculative ||
@@ -76,7 +80,8 @@ static bool shares_pages(struct machine *machine)
     return true;
 }
 
-/* A missing row leaves the contents empty. *out_mark stays as it is unless pages are shared. */
+/* Reads the row of page `number`. A missing row leaves the contents empty. *out_mark is set only if
+ * pages are shared. */
 static int read_row(struct collection *collection,
                     uint64_t number,
                     struct value *out_row,
@@ -97,7 +102,7 @@ static int read_row(struct collection *collection,
     return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
 }
 
-/* For the page cache. The roots have the numbers below zero. */
+/* Returns a page's name in the page cache. The root of tree i has the number ~i. */
 static uint64_t name_of(const struct collection *collection, uint64_t number)
 {
     return number + (collection->id != 0
@@ -105,7 +110,7 @@ static uint64_t name_of(const struct collection *collection, uint64_t number)
                          : collection->machine->met_key.place);
 }
 
-/* As page_read. */
+/* As page_read, but through the page cache where that pays off. */
 static struct page *decode_page(const struct collection *collection,
                                 uint64_t number,
                                 struct bytes bytes)
@@ -117,7 +122,7 @@ static struct page *decode_page(const struct collection *collection,
     return page_cache_read(machine->caches, name_of(collection, number), bytes);
 }
 
-/* NULL: it is malformed, or the read failed. */
+/* Returns NULL if the page is malformed or the read failed. */
 static struct page *read_page(struct collection *collection, uint64_t number)
 {
     struct value row;
@@ -135,7 +140,7 @@ static struct page *read_page(struct collection *collection, uint64_t number)
     return page;
 }
 
-/* As read_page, without reading a row that the batch has read or written before. */
+/* As read_page, but skips the read if the batch has read or written the row before. */
 static struct page *load_page(struct collection *collection, uint64_t number)
 {
     struct page *page = NULL;
@@ -297,7 +302,7 @@ Q_FLATTEN Q_NOINLINE int collection_close(struct collection *collection)
 
 /* ---- saving ---- */
 
-/* Into the overlay. */
+/* Writes the page into the overlay. */
 static void put_page(struct collection *collection, struct page *page)
 {
     struct overlay *overlay = &collection->machine->overlay;
@@ -341,7 +346,7 @@ static void write_page(struct collection *collection, struct page *page)
     }
 }
 
-/* The first loaded child from `index` on; the count if there is none. */
+/* Returns the index of the first loaded child from `index` on; page->count if there is none. */
 static size_t next_loaded(const struct page *page, size_t index)
 {
     const size_t end = page->loaded_end < page->count ? page->loaded_end : page->count;
@@ -353,8 +358,8 @@ static size_t next_loaded(const struct page *page, size_t index)
     return page->count;
 }
 
-/* Children first: a new page gets its number when it is written. A parent is written only if that
- * number or a count has changed. */
+/* Writes the changed pages below `root`, children first, because a new page gets its number when it
+ * is written. A parent is written only if a child's number or count has changed. */
 static void write_below(struct collection *collection, struct page *root)
 {
     struct step steps[PAGE_LEVELS_MAX];
@@ -380,7 +385,7 @@ static void write_below(struct collection *collection, struct page *root)
     }
 }
 
-/* Up to the last one that has entries. */
+/* Returns the number of trees up to and including the last one that has entries. */
 static size_t trees_in_use(const struct collection *collection)
 {
     size_t count = COLLECTION_TREES_MAX;
@@ -424,7 +429,7 @@ static size_t write_rows(struct collection *collection)
     return size;
 }
 
-/* Without its trailing zeros. */
+/* Returns the size of the header without its trailing zeros. */
 static size_t header_size_of(const struct collection *collection)
 {
     uint64_t word = 0;
@@ -528,15 +533,15 @@ uint64_t collection_id(struct bytes contents)
 struct bytes collection_stored_header(struct bytes contents)
 {
     struct reader r = reader_of(contents);
-    (void)varint_read(&r); /* The id. */
-    (void)varint_read(&r); /* The last page. */
+    (void)varint_read(&r); /* Skips the id. */
+    (void)varint_read(&r); /* Skips last_page. */
     return read_bytes(&r, read_u8(&r));
 }
 
 void collection_change_id(struct bytes contents, uint64_t id, struct buf *out)
 {
     struct reader r = reader_of(contents);
-    (void)varint_read(&r); /* The old one. */
+    (void)varint_read(&r); /* Skips the old id. */
     varint_append(out, id);
     buf_append(out, read_bytes(&r, reader_left(&r)));
 }

@@ -1,14 +1,16 @@
 /* Background deletion of pages that no collection refers to any more.
  *
- * The rows of SPACE_GARBAGE are a stack. Each has a collection's id and references to subtrees.
- * Deleting an inner page replaces its reference by those of its children; leaves are not read.
+ * The rows of SPACE_GARBAGE form a stack. Each row has a collection's id and references to
+ * subtrees. Deleting an inner page replaces its reference by those of its children; leaves are not
+ * read.
  */
 #include "base/err.h"
 #include "db/collection/private.h"
 
 #define ID_SIZE        8
 #define REFERENCE_SIZE 8
-/* Of a new row. What is left of a row is written again after every sweep. */
+/* The most bytes of references in a new row. Kept small, because the rest of a row is rewritten
+ * after every sweep. */
 #define REFERENCES_SIZE_MAX ((size_t)128 * REFERENCE_SIZE)
 
 void garbage_add(struct machine *machine, uint64_t id, struct bytes references)
@@ -26,7 +28,8 @@ void garbage_add(struct machine *machine, uint64_t id, struct bytes references)
     }
 }
 
-/* A page is missing if its key expired while another shard was handing it over. */
+/* Appends references to the children of an inner page. The page may be missing, if its key expired
+ * while another shard was migrating it here. */
 static int append_children(struct machine *machine,
                            struct bytes key,
                            uint8_t level,
@@ -48,7 +51,8 @@ static int append_children(struct machine *machine,
     return is_sound ? Q_OK : Q_ECORRUPT;
 }
 
-/* Of the last reference in a row of the stack. */
+/* Deletes the page of the last reference in `row`, a row of the stack, and replaces that reference
+ * by those of the page's children. */
 static int delete_page(struct machine *machine, struct buf *row)
 {
     const struct bytes all = buf_bytes(row);

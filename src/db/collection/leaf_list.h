@@ -6,16 +6,16 @@
 
 /* Consecutive leaves of one parent. */
 struct leaf_list {
-    uint64_t numbers[PAGE_ITEMS_MAX + 1]; /* Of the leaves, and of the parent if it is no root. */
+    uint64_t numbers[PAGE_ITEMS_MAX + 1]; /* The leaves, then the parent unless it is a root. */
     size_t count;
-    uint64_t end_rank;     /* Behind the last leaf. */
+    uint64_t end_rank;     /* The rank after the last leaf's last entry. */
     struct bytes last_key; /* A lower bound of the last leaf's keys. Borrowed from the parent. */
 };
 
-/* From the leaf with that rank to the last one of its parent. False: the rank does not exist, the
- * tree has only a root, or the collection has failed. */
+/* Lists the leaves from the one that holds `rank` to the last child of the same parent. Returns
+ * false if the rank does not exist, the tree has only a root, or the collection has failed. */
 bool tree_list_leaves(struct tree *tree, uint64_t rank, struct leaf_list *out_list);
-/* No page of the collection has a higher number. */
+/* Returns the highest page number that the collection has used. */
 uint64_t collection_last_page(const struct collection *collection);
 
 #endif

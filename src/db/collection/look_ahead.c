@@ -1,16 +1,17 @@
-/* Lookups in a collection that has failed at a missing page of a trial run (db/machine/trial.h).
+/* Lookups in a collection that has failed on a missing page during a trial run, which executes a
+ * command only to find the rows to prefetch (db/machine/trial.h).
  *
- * They still walk the tree, so that the engine learns of all the pages that the command will need.
- * The collection keeps its error, and is never changed.
+ * These lookups still walk the tree, so that the engine learns of all the pages that the command
+ * will need. The collection keeps its error, and is never changed.
  */
 #include "base/inline.h"
 #include "db/collection/private.h"
 #include "db/machine/trial.h"
 
-/* A change to a leaf with at most so many entries is likely to merge it with a neighbour. */
+/* A change to a leaf with at most this many entries is likely to merge it with a neighbour. */
 #define SMALL_LEAF_ITEMS 8
 
-/* Lifts the error for one lookup. */
+/* Clears the collection's error for one lookup. Returns false if no lookup is possible. */
 static bool begin_lookup(struct tree *tree)
 {
     struct collection *collection = tree->collection;
@@ -68,7 +69,7 @@ Q_NOINLINE bool tree_look_ahead_to_change(struct tree *tree, struct bytes key, s
     if (last->page->count <= SMALL_LEAF_ITEMS &&
         (value_size == 0 || value_size < page_value(last->page, last->index).size)) {
         const uint64_t first = path_rank(&path) - last->index;
-        /* Only their misses matter. A rank beyond either end is ignored. */
+        /* Only the page misses matter. A rank beyond either end is ignored. */
         (void)tree_look_ahead(tree, first - 1, NULL);
         (void)tree_look_ahead(tree, first + last->page->count, NULL);
     }

@@ -7,7 +7,7 @@
 
 #include <endian.h>
 
-#define HEADER_SIZE       2 /* The level and the number of cells. */
+#define HEADER_SIZE       2 /* The level and the number of items. */
 #define LEAF_ITEM_WEIGHT  2
 #define INNER_ITEM_WEIGHT 8
 #define ROOM_SPARE        128
@@ -16,8 +16,8 @@ typedef uint32_t four_starts __attribute__((vector_size(16)));
 
 /* ---- fields ---- */
 
-/* These work on plain pointers, for speed. Each returns where the next field begins, or NULL if
- * this one is malformed. */
+/* take_varint and skip_sized work on plain pointers, for speed. Each returns where the next field
+ * begins, or NULL if this field is malformed. */
 static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, uint64_t *out_value)
 {
     if (__builtin_expect(at < end && *at < 0x80, 1)) {
@@ -51,14 +51,14 @@ static inline const uint8_t *skip_sized(const uint8_t *at, const uint8_t *end)
     return at != NULL && size <= (size_t)(end - at) ? at + size : NULL;
 }
 
-/* For bytes that were checked. */
+/* Reads a varint from bytes that were already validated. */
 static inline uint64_t get_varint(const uint8_t **at)
 {
     uint64_t value = *(*at)++;
     if (__builtin_expect(value < 0x80, 1)) {
         return value;
     }
-    /* Each further byte cancels the flag of the one before. */
+    /* Subtracting 1 from each further byte cancels the continuation bit of the byte before. */
     value += ((uint64_t) * (*at)++ - 1) << 7;
     if (value >> 14 == 0) {
         return value;
@@ -117,7 +117,8 @@ static struct page *allocate_page(uint8_t level, size_t count, struct bytes byte
     return page;
 }
 
-/* For the usual leaf, whose sizes take one byte each. False: it is another one, or malformed. */
+/* Fast path for the usual leaf, whose sizes take one byte each. Returns false for any other leaf,
+ * or a malformed one. */
 static bool find_short_entries(struct page *page)
 {
     const int8_t *data = (const int8_t *)page->bytes.data;
@@ -155,15 +156,15 @@ static bool find_entries(struct page *page)
     return at == end;
 }
 
-/* Where the decoding of an inner page is. */
+/* Progress of decoding an inner page. */
 struct decoding {
     size_t at;
     size_t index;
     uint64_t entries;
 };
 
-/* Decodes further cells as long as their number and count have these sizes, which are constants.
- * Both are then checked and read as one word. */
+/* Decodes further children as long as their page number and count have the given sizes, which are
+ * compile-time constants. Both fields are then checked and read as one word. */
 __attribute__((always_inline)) static inline void find_children_of_size(struct page *page,
                                                                         struct decoding *decoding,
                                                                         unsigned number_size,
@@ -181,7 +182,8 @@ __attribute__((always_inline)) static inline void find_children_of_size(struct p
         uint64_t word = 0;
         memcpy(&word, data + now.at + 1 + key_size, sizeof word);
         word = le64toh(word);
-        /* Only the last byte of a varint lacks the flag. Adding 0x7f sets it, unless that is 0. */
+        /* Only the last byte of a varint lacks the continuation bit. Adding 0x7f sets that bit,
+         * unless the byte is 0. */
         if (((word ^ 0x80 * lasts) & (word + 0x7f * lasts) & flags) != flags) {
             break;
         }
@@ -195,7 +197,8 @@ __attribute__((always_inline)) static inline void find_children_of_size(struct p
     *decoding = now;
 }
 
-/* Most neighbours have numbers and counts of the same sizes. These are the common ones. */
+/* Neighbouring children mostly have page numbers and counts of the same sizes. Decodes a run of
+ * such children if the sizes are common ones. */
 static inline void find_like_children(struct page *page,
                                       struct decoding *decoding,
                                       ptrdiff_t number_size,
@@ -212,7 +215,8 @@ static inline void find_like_children(struct page *page,
     }
 }
 
-/* Returns the entries below them; 0 if they are malformed. */
+/* Decodes the children of an inner page. Returns the number of entries below them; 0 if they are
+ * malformed. */
 static uint64_t find_children(struct page *page)
 {
     const uint8_t *data = page->bytes.data;
@@ -240,7 +244,7 @@ static uint64_t find_children(struct page *page)
 
 struct page *page_new(uint8_t level)
 {
-    static const uint8_t header[HEADER_SIZE] = {0}; /* The first change fills in a copy. */
+    static const uint8_t header[HEADER_SIZE] = {0}; /* The first change copies and fills it. */
     return allocate_page(level, 0, bytes_of(header, sizeof header));
 }
 
@@ -330,8 +334,8 @@ uint64_t page_child_number(const struct page *page, size_t index)
     return child != NULL ? child->number : get_varint(&at);
 }
 
-/* The first eight bytes of a key as a big-endian number, padded with zeros. Keys whose prefixes
- * differ are ordered as those. Eight bytes must be readable. */
+/* Returns the first eight bytes of a key as a big-endian number, padded with zeros. Keys whose
+ * prefixes differ are ordered like their prefixes. Eight bytes must be readable. */
 static inline uint64_t prefix_at(const uint8_t *key, size_t size)
 {
     static const uint64_t masks[] = {0,          0xff,         0xffff,         0xffffff,
@@ -353,7 +357,7 @@ static inline uint64_t prefix_of(struct bytes key)
     return word;
 }
 
-/* False: the cell's key is long, or too near to the end of the page. */
+/* Returns false if the item's key is long, or too near the end of the page. */
 static inline bool read_prefix(const struct page *page, size_t index, uint64_t *out_prefix)
 {
     const size_t at = page->starts[index];
@@ -365,7 +369,7 @@ static inline bool read_prefix(const struct page *page, size_t index, uint64_t *
     return true;
 }
 
-/* Returns the first of `left` cells from `low` on that is not before the key. */
+/* Binary search: returns the first of the `left` items from `low` on that is not before the key. */
 Q_NOINLINE static size_t search_whole_keys(const struct page *page,
                                            struct bytes key,
                                            size_t low,
@@ -384,7 +388,7 @@ Q_NOINLINE static size_t search_whole_keys(const struct page *page,
     return low;
 }
 
-/* The same, by prefixes for as long as they decide. */
+/* As search_whole_keys, but compares 8-byte prefixes for as long as they differ. */
 static size_t search_by_prefix(const struct page *page, struct bytes key, size_t low, size_t left)
 {
     const uint64_t wanted = prefix_of(key);
@@ -405,7 +409,7 @@ Q_FLATTEN Q_NOINLINE size_t page_search(struct page *page, struct bytes key)
 {
     const size_t first = page->level > 0;
     const size_t count = page->count;
-    /* Keys that come in order take one comparison, with the last cell. */
+    /* Keys that arrive in ascending order take one comparison, with the last item. */
     if (page->is_ascending && count > first && search_by_prefix(page, key, count - 1, 1) == count) {
         return count - first;
     }
@@ -420,7 +424,8 @@ Q_NOINLINE static void move_to_new_room(struct page *page, size_t at, size_t rem
 {
     const struct bytes old = page->bytes;
     const size_t size = old.size - removed + added;
-    /* A page that is changed again is likely to be filled, and is split soon after that. */
+    /* A page that is changed a second time is likely to be filled up, so reserve room for that. A
+     * full page is split soon after. */
     const size_t unfilled =
         page->room != NULL && size < PAGE_WEIGHT_MAX ? PAGE_WEIGHT_MAX - size : 0;
     page->room_size = size + (unfilled < size ? unfilled : size) + ROOM_SPARE;
@@ -437,13 +442,14 @@ Q_NOINLINE static void move_to_new_room(struct page *page, size_t at, size_t rem
     page->is_lent = false;
 }
 
-/* Replaces bytes by a gap, which it returns. The cells from `next` on are behind them. */
+/* Replaces `removed` bytes at offset `at` by a gap of `added` bytes, and returns the gap. The items
+ * from index `next` on follow the removed bytes. */
 static uint8_t *splice_bytes(
     struct page *page, size_t at, size_t removed, size_t added, size_t next)
 {
     const size_t size = page->bytes.size - removed + added;
     Q_CHECK(at + removed <= page->bytes.size && size <= INT32_MAX);
-    /* The memory meter does not count the room that a large entry leaves behind. */
+    /* Reallocate after removing a large entry: the memory meter does not count unused room. */
     const bool leaves_room = added == 0 && removed > PAGE_WEIGHT_MAX;
     if (page->room == NULL || size > page->room_size || page->is_lent || leaves_room) {
         move_to_new_room(page, at, removed, added);
@@ -468,7 +474,7 @@ static uint8_t *splice_bytes(
     return page->room + at;
 }
 
-/* After a splice: the cells from `from` on become those from `to` on. */
+/* After a splice: the items from index `from` on become those from `to` on. */
 static void renumber_items(struct page *page, size_t from, size_t to)
 {
     const size_t moved = page->count - from;
@@ -494,7 +500,7 @@ static uint8_t *insert_item(struct page *page, size_t index, size_t size)
     return item;
 }
 
-/* Replaces what follows the key of a cell by a gap. */
+/* Replaces what follows an item's key by a gap of `size` bytes, and returns the gap. */
 static uint8_t *replace_rest(struct page *page, size_t index, size_t size)
 {
     const size_t at = (size_t)(behind_key(page, index) - page->bytes.data);

@@ -1,10 +1,11 @@
-/* Decoded pages that commands have left for later ones (docs/decisions/0088-decoded-pages.md).
+/* A cache of decoded pages, which commands leave for later commands
+ * (docs/decisions/0088-decoded-pages.md).
  *
  * A cached page has its own copy of its bytes, and is used only if those equal its row. Either the
- * row was just read, or the page has a mark of the overlay which says that the row has not changed
- * since the same batch read or wrote it (docs/decisions/0175-batches-share-pages.md). So nothing
- * has to invalidate a page, and pages whose names collide only cost time. A page is taken out while
- * a collection uses it.
+ * row was just read and compared, or the page has a mark in the overlay (the batch's pending
+ * writes) which proves that the row has not changed since the same batch read or wrote it
+ * (docs/decisions/0175-batches-share-pages.md). So nothing has to invalidate a page, and pages
+ * whose names collide only cost time. A page is taken out of the cache while a collection uses it.
  */
 #include "base/inline.h"
 #include "base/mark.h"
@@ -12,19 +13,19 @@
 #include "db/collection/private.h"
 #include "db/machine/caches.h"
 
-/* There is one slot for so many bytes of the limit. */
+/* The cache has one slot per this many bytes of its size limit. */
 #define BYTES_PER_SLOT 1536
-/* A larger page has few cells, so decoding it costs less than comparing it. */
+/* A larger page has few items, so decoding it costs less than comparing it. */
 #define PAGE_SIZE_MAX ((size_t)2 * 1024)
 
 struct slot {
     struct page *page; /* Owned; NULL = none. */
-    uint32_t held;     /* The hash of that page's name. */
+    uint32_t held;     /* The hash of the name of `page`. */
     uint32_t asked;    /* The hash that was looked up here last. */
 };
 
 struct page_cache {
-    size_t size; /* Of its pages. */
+    size_t size; /* Total bytes of the cached pages. */
     size_t hand; /* The slot that was evicted last. */
     size_t slot_count;
     struct slot slots[];
@@ -73,8 +74,9 @@ struct page *page_cache_read(struct machine_caches *caches, uint64_t name, struc
         return take_page(caches->pages, slot);
     }
     struct page *page = page_read(row);
-    /* Memory that is freed at once is reused while the processor still has it. So the pages of a
-     * scan, or of random lookups in a large tree, are not kept. */
+    /* Cache a page only on its second lookup in a row. Memory that is freed at once is reused while
+     * it is still in the CPU cache, so the pages of a scan, or of random lookups in a large tree,
+     * are not kept. */
     if (page != NULL && is_repeated) {
         page_keep_copy(page);
         page->cache_hash = hash;
@@ -100,7 +102,8 @@ struct page *page_cache_take_current(struct machine *machine,
         !overlay_is_current(overlay, &origin->mark)) {
         return NULL;
     }
-    /* A leaf lends its entries from its row, so that it can change its own copy in place. */
+    /* A leaf lends its entries from its row in the overlay, so that it can change its own copy in
+     * place. */
     if (origin->mark.operation > 0) {
         page->bytes.data = overlay->operations[origin->mark.operation - 1].value.data;
     } else if (page->level == 0) {

@@ -22,7 +22,7 @@ struct page_path page_path_read(struct reader *r)
     return path;
 }
 
-/* False: the page does not fit, or would take `out` beyond `end`. */
+/* Returns false if the page does not fit into `room`, or would make `out` longer than `end`. */
 static bool append_page(struct page_export *export, const struct page *page, size_t end)
 {
     const size_t cost = page->bytes.size + sizeof *page;
@@ -38,7 +38,8 @@ static bool append_page(struct page_export *export, const struct page *page, siz
     return !export->is_full;
 }
 
-/* The child that the path takes. Adds the entries before it to *first. */
+/* Returns the index of the child that the path takes. Adds the entries before that child to
+ * *first. */
 static size_t choose_child(struct page *page, const struct page_path *path, uint64_t *first)
 {
     const bool is_by_key = path->key.size > 0 && page->level <= path->level;
@@ -50,7 +51,8 @@ static size_t choose_child(struct page *page, const struct page_path *path, uint
     return index;
 }
 
-/* A page stays loaded once the reader has it. Returns the leaf; NULL = it was not reached. */
+/* Exports the pages down to the path's leaf. An exported page stays loaded, so it is not exported
+ * again. Returns the leaf, or NULL if it was not reached. */
 static const struct page *descend_to_leaf(struct page_export *export,
                                           struct tree *tree,
                                           const struct page_path *path,

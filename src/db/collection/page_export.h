@@ -1,5 +1,5 @@
-/* Exports the stored pages on paths through a collection, for a reader that has only some of them.
- */
+/* Exports the stored pages along root-to-leaf paths of a collection, for a remote reader that has
+ * only some of the pages. */
 #ifndef Q_DB_COLLECTION_PAGE_EXPORT_H
 #define Q_DB_COLLECTION_PAGE_EXPORT_H
 
@@ -7,12 +7,13 @@
 
 /* A path from a root to a leaf (docs/formats/transactions.md). */
 struct page_path {
-    struct bytes key; /* Leads the way below `level`; empty = the rank does. */
-    uint64_t rank;    /* Leads the way down to `level`. */
-    /* Bytes of the leaves that follow the path's own, or if negative, that precede it. */
+    struct bytes key; /* Chooses the child in pages at or below `level`; empty = `rank` does. */
+    uint64_t rank;    /* Chooses the child in pages above `level`. */
+    /* How many bytes of neighbouring leaves to export too: those after the path's leaf, or if
+     * negative, those before it. */
     int32_t read_ahead;
     uint8_t tree;
-    uint8_t level; /* The reader has the pages above it. */
+    uint8_t level; /* The reader already has the pages above this level. */
 };
 
 void page_path_write(struct buf *out, const struct page_path *path);
@@ -20,13 +21,14 @@ struct page_path page_path_read(struct reader *r);
 
 struct page_export {
     struct buf *out; /* Gets each page once, after its parent: number u64, size u32, page. */
-    size_t room;     /* For pages, each of which also counts with its decoded form. */
-    bool has_leaf;   /* The first path is exported whatever its size. */
+    size_t room;     /* Bytes left for pages; each page also counts its decoded form. */
+    bool has_leaf;   /* Set after the first path, which is exported whatever its size. */
     bool is_full;
-    uint64_t end_rank; /* Behind the last leaf. */
+    uint64_t end_rank; /* The rank after the last exported leaf. */
 };
 
-/* The collection is used for nothing else, and keeps any error. A path outside it has no pages. */
+/* Exports the pages of one path. The collection must be used for nothing else, and records any
+ * error. A path outside the collection has no pages. */
 void page_export_path(struct page_export *export,
                       struct collection *collection,
                       const struct page_path *path);

@@ -1,4 +1,5 @@
-/* What the files of db/collection share: the pages in memory, and paths through them. */
+/* Internal declarations of db/collection: the pages of an open B+tree in memory, and paths through
+ * them. */
 #ifndef Q_DB_COLLECTION_PRIVATE_H
 #define Q_DB_COLLECTION_PRIVATE_H
 
@@ -8,7 +9,7 @@
 
 struct step {
     struct page *page;
-    size_t index; /* Of a cell. In a leaf it may be the count: behind the last entry. */
+    size_t index; /* Index of an item. In a leaf it may equal the count: after the last entry. */
 };
 
 struct path {
@@ -20,10 +21,11 @@ struct path {
 /* Pages live until the collection is closed, or until collection_drop_page. */
 struct page *collection_new_page(struct collection *collection, uint8_t level);
 void collection_drop_page(struct collection *collection, struct page *page);
-/* Loads it if need be. NULL after an error. */
+/* Returns a child, loading it if necessary. Returns NULL after an error. */
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index);
 
-/* Before a change to a metered collection: may free pages, but none that has lent an entry. */
+/* Called before a change to a collection whose memory is metered. May free pages, but none that an
+ * entry is borrowed from. */
 void collection_trim(struct collection *collection);
 
 /* Writes the changed pages below the roots. */
@@ -46,7 +48,7 @@ static inline void collection_refund(struct collection *collection, uint64_t byt
     }
 }
 
-/* False after an error. Passing the command's memory limit is one. */
+/* Returns false if the collection has an error. Exceeding the command's memory limit sets one. */
 static inline bool collection_fits(struct collection *collection)
 {
     if (collection->meter != NULL && collection->err == Q_OK &&
@@ -56,34 +58,38 @@ static inline bool collection_fits(struct collection *collection)
     return collection->err == Q_OK;
 }
 
-/* As page_read. `name` should differ between pages. `caches` may be NULL. */
+/* As page_read, but through the page cache. `name` should differ between pages. `caches` may be
+ * NULL. */
 struct page *page_cache_read(struct machine_caches *caches, uint64_t name, struct bytes row);
-/* Takes the page of that name out of the cache if it is known to equal its row, which then need not
- * be read. Else NULL. */
+/* Takes the page called `name` out of the cache if it is known to equal its row, which then need
+ * not be read. Otherwise returns NULL. */
 struct page *page_cache_take_current(struct machine *machine,
                                      uint64_t name,
                                      uint64_t id,
                                      uint64_t number);
-/* Takes over a page that has a cache_hash, and whose bytes and `entries` are up to date. */
+/* Takes ownership of a page that has a cache_hash, and whose bytes and `entries` are up to date. */
 void page_cache_put(struct machine_caches *caches, struct page *page);
 
-/* look_ahead.c. These do nothing outside a trial run, and are called only after an error. */
-/* A descent towards the key, or else towards that rank within the child, has failed. */
+/* The next three functions (look_ahead.c) are called only after an error. They do nothing outside a
+ * trial run, which finds the rows to prefetch (db/machine/trial.h). */
+/* Reports a descent that failed on a missing page. The descent was looking for `key` or, if that is
+ * empty, for `rank` within the missing child. */
 void tree_note_miss(const struct tree *tree, struct bytes key, uint64_t rank);
 bool tree_look_ahead_to_key(struct tree *tree, struct bytes key, struct path *out_path);
-/* The key would get a value of that size; 0 = it would be removed. True: it was found. */
+/* Looks up the pages needed to give `key` a value of `value_size` bytes (0 = to remove it). Returns
+ * true if the key was found. */
 bool tree_look_ahead_to_change(struct tree *tree, struct bytes key, size_t value_size);
 
-/* Each needs a tree with a root, and returns false after an error. */
+/* path_to_rank and path_to_key need a tree with a root, and return false after an error. */
 
-/* To the entry, or behind the last one for a rank equal to the count. Stops early at a child that
- * begins with that entry and has at most `whole` entries. */
+/* Finds the path to the entry with `rank`; a rank equal to the count leads past the last entry.
+ * Stops early at a child that begins with that entry and has at most `whole` entries. */
 bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t whole);
-/* To the place in a leaf where the key is, or would be. */
+/* Finds the path to the position in a leaf where the key is, or would be. */
 bool path_to_key(struct path *path, struct tree *tree, struct bytes key);
-/* Of the place in a leaf where it ends. */
+/* Returns the rank of the leaf position where the path ends. */
 uint64_t path_rank(const struct path *path);
-/* Whether it ends at a cell with that key. */
+/* Whether the path ends at an entry with this key. */
 bool path_has_key(const struct path *path, struct bytes key);
 
 #endif

@@ -1,41 +1,45 @@
-/* The rows of collections, for code that handles keys of any type: deletion, slot migration and the
- * conversion of 0.1.0's layout. `contents` are those of a key's row, behind the value header. */
+/* Access to the stored rows of collections (values kept as B+trees), for code that handles keys of
+ * any type: deletion, slot migration and the conversion of release 0.1.0's layout.
+ *
+ * `contents` is the part of a key's row after the value header.
+ */
 #ifndef Q_DB_COLLECTION_ROWS_H
 #define Q_DB_COLLECTION_ROWS_H
 
 #include "db/collection/collection.h"
 
-/* Opens contents that are kept in some other row than a key's, and borrows them. */
+/* Opens a collection whose contents are stored in a row other than a key's. Borrows `contents`. */
 void collection_open_contents(struct collection *collection,
                               struct machine *machine,
                               struct bytes contents);
-/* Writes the changed pages, and appends the contents that lead to them. */
+/* Writes the changed pages, and appends the collection's new contents to `out_contents`. */
 void collection_write_pages(struct collection *collection, struct buf *out_contents);
-/* Hands all its pages to the background deletion. */
+/* Queues all of the collection's pages for background deletion. */
 void collection_free_pages(struct collection *collection);
-/* The same for one that is not open. Q_OK or Q_ECORRUPT. */
+/* As collection_free_pages, for a collection that is not open. Returns Q_OK or Q_ECORRUPT. */
 int collection_discard(struct machine *machine, struct bytes contents);
 
-/* 0: it has no pages outside the key's row. */
+/* Returns the collection's id; 0 = it has no pages outside the key's row. */
 uint64_t collection_id(struct bytes contents);
-/* Appends the same contents with another id. */
+/* Appends a copy of `contents` with the id replaced. */
 void collection_change_id(struct bytes contents, uint64_t id, struct buf *out);
 
 bool tree_is_in_key_row(const struct tree *tree);
-/* Visits the rows of the pages whose first entry has that rank, parents first, and returns the
- * first rank of the next leaf. From rank 0 on, that visits each page once. */
+/* tree_visit_pages visits the rows of the pages whose first entry has `rank`, parents first, and
+ * returns the first rank of the next leaf. Repeating that from rank 0 visits each page once. */
 typedef void (*page_visit_fn)(void *context, uint64_t number, struct bytes row);
 uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit, void *context);
 
-/* The cache of decoded pages (page_cache.c), which may be NULL. */
+/* The cache of decoded pages (page_cache.c). Its functions accept NULL. */
 struct page_cache;
 size_t page_cache_size(const struct page_cache *cache);
 void page_cache_free(struct page_cache *cache);
 
-/* Deletes the spilled pages of a collection that is not kept. Q_OK or the engine's error. */
+/* Deletes the pages that a discarded collection has written to the engine early (spill.c). Returns
+ * Q_OK or the engine's error. */
 int collection_delete_spilled(struct machine *machine, uint64_t id);
-/* After the state is loaded: deletes those of an entry that a crash has interrupted. Q_OK, or the
- * error of the read that looks for them. */
+/* Call after loading the shard's state: deletes the spilled pages of a log entry that a crash
+ * interrupted. Returns Q_OK, or the error of the read that looks for them. */
 int collection_recover_spill(struct machine *machine);
 
 /* ---- background deletion (garbage.c) ---- */

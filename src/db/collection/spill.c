@@ -1,20 +1,23 @@
-/* Builds a large collection in bounded memory, by writing its pages to the engine early.
+/* Builds a large collection in bounded memory by *spilling*: writing its pages to the engine early.
  *
- * The pages are under a new id, to which no key refers until the entry is committed. The engine
- * holds all earlier entries, so after a crash the same entry is the next one, and writes the same
- * pages again. The moments of spilling decide the page numbers, and are part of what an entry does.
+ * The pages are under a new id, to which no key refers until the log entry's writes are committed.
+ * The engine holds the writes of all earlier entries, so after a crash the same entry is applied
+ * next, and writes the same pages again. The moments of spilling decide the page numbers, so they
+ * must be the same on all replicas.
  */
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/collection/private.h"
 #include "db/machine/memory/long_entry.h"
 
-/* Pages are spilled from this size on, or from this part of the limit. */
+/* Pages are spilled once they take SPILL_BYTES, or 1/SPILL_PART of the memory limit if that is
+ * less. */
 #define SPILL_BYTES ((uint64_t)8 * 1024 * 1024)
 #define SPILL_PART  8
-/* A collection that is filled in order reads only a path of each tree again after a spill. */
+/* After a spill, a collection that is filled in order reloads only one path of each tree: at most
+ * this many pages. */
 #define ORDERED_LOADS_MAX UINT64_C(32)
-/* Bounds the time that a collection takes which is filled in random order. */
+/* The most page loads; bounds the time to fill a collection in random order. */
 #define LOADS_MAX ((uint64_t)1 << 21)
 
 static bool is_due(const struct collection *collection)
@@ -70,7 +73,7 @@ void collection_spill(struct collection *collection)
     if (meter == NULL || !meter->may_spill || !collection->replaces || !is_due(collection)) {
         return;
     }
-    /* The engine of a speculation is memory too. */
+    /* A speculative run writes to an engine in memory, so spilling would free nothing. */
     if (collection->machine->is_speculative) {
         meter->engine_err = Q_ENOMEM;
     }
@@ -119,7 +122,7 @@ int collection_recover_spill(struct machine *machine)
         engine_get(machine->engine, storage_key_page(room, machine->group, id, 1), &first);
     if (err == Q_OK) {
         engine_value_release(machine->engine, &first);
-        /* If the engine takes no writes, the pages stay until their entry overwrites them. */
+        /* If the engine refuses writes, the pages stay until their log entry overwrites them. */
         (void)collection_delete_spilled(machine, id);
     }
     return err == Q_ENOTFOUND ? Q_OK : err;

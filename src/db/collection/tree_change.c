@@ -1,14 +1,14 @@
-/* Changing a tree in memory: insertions with splits, removals with merges.
+/* Changes a B+tree in memory: insertions with splits, removals with merges.
  *
- * No page is empty. A page below a quarter of the limits is merged with a neighbour if both fit in
- * one; cells are not redistributed. A removal within one leaf looks for merges only if that leaf is
- * such a page.
+ * No page is empty. A page below a quarter of the size limits is underfull, and is merged with a
+ * neighbour if both fit in one page; items are not redistributed. A removal within one leaf looks
+ * for merges only if that leaf is underfull.
  */
 #include "base/check.h"
 #include "base/err.h"
 #include "db/collection/private.h"
 
-/* With machine.purge_max set, so that tests reach deep trees. */
+/* Items per page when a test sets machine.purge_max, so that tests reach deep trees. */
 #define TEST_ITEMS_MAX 4
 
 static size_t items_max(const struct tree *tree)
@@ -16,7 +16,8 @@ static size_t items_max(const struct tree *tree)
     return tree->collection->machine->purge_max > 0 ? TEST_ITEMS_MAX : PAGE_ITEMS_MAX;
 }
 
-/* False after an error. From here on the leaf that was read last stays loaded. */
+/* Prepares a change; returns false after an error. From here on the leaf that was read last stays
+ * loaded. */
 static bool begin_change(struct tree *tree)
 {
     tree->leaf = NULL;
@@ -28,7 +29,7 @@ static bool begin_change(struct tree *tree)
     return collection_fits(tree->collection);
 }
 
-/* The page at the end of the path has gained entries, or lost them. */
+/* Updates the counts along the path after its last page has gained entries (lost, if negative). */
 static void note_change(struct tree *tree, const struct path *path, int64_t gained)
 {
     tree->collection->edits++;
@@ -40,9 +41,9 @@ static void note_change(struct tree *tree, const struct path *path, int64_t gain
 
 /* ---- growing ---- */
 
-/* Inserts a child behind the one at `step`, under a shortest key above `left` and not above
- * `right`: the lowest such one, or the highest. In a tree that is ordered by position all are
- * empty. */
+/* Inserts `child` after the child at `step`. Its separator is a shortest key above `left` and not
+ * above `right`: the lowest such key if `lowest`, else the highest. In a tree that is ordered by
+ * position all keys are empty. */
 static void insert_between(
     struct step step, struct child child, struct bytes left, struct bytes right, bool lowest)
 {
@@ -101,7 +102,7 @@ static void split_in_two(struct tree *tree, struct page *parent, size_t index)
     parent->children[index].count -= child.count;
 }
 
-/* Into as many pages as it takes. False: it was left whole. */
+/* Splits an overfull child into as many pages as needed. Returns false if it was not split. */
 static bool split_child(struct tree *tree, struct page *parent, size_t index)
 {
     const size_t before = parent->count;
@@ -116,7 +117,7 @@ static bool split_child(struct tree *tree, struct page *parent, size_t index)
     return parent->count > before;
 }
 
-/* The page at the end of the path has grown. */
+/* Splits overfull pages from the end of the path upwards, after the last page has grown. */
 static void split_upwards(struct tree *tree, const struct path *path)
 {
     for (size_t i = path->depth - 1; i > 0; i--) {
@@ -124,7 +125,7 @@ static void split_upwards(struct tree *tree, const struct path *path)
             return;
         }
     }
-    /* Also a root that cannot be split moves down: the key's row stays small. */
+    /* An overfull root moves down even if it cannot be split, so that the key's row stays small. */
     while (is_overfull(tree, tree->root)) {
         Q_CHECK(tree->root->level + 1 < PAGE_LEVELS_MAX);
         const struct child child = {tree->root, tree->count};
@@ -147,7 +148,8 @@ static void begin_leaf(struct tree *tree, struct path *path, struct bytes key, s
         collection_charge(tree->collection, page_key(parent.page, parent.index + 1).size);
         return;
     }
-    /* It takes over the cell of the full one, which gets a new cell behind it. */
+    /* The new leaf takes the full leaf's position in the parent, and the full leaf is reinserted
+     * after it. */
     insert_between(parent, parent.page->children[parent.index], key, page_key(full.page, 0), false);
     parent.page->children[parent.index] = child;
     collection_charge(tree->collection, page_key(parent.page, parent.index + 1).size);
@@ -207,7 +209,8 @@ static void free_subtree(struct tree *tree, struct page *parent, size_t index)
     } while (depth > 1);
 }
 
-/* Removes up to `most` entries, by removing cells where the path ends. Returns how many. */
+/* Removes up to `most` entries, by removing items of the page where the path ends. Returns how many
+ * entries were removed. */
 static uint64_t remove_items(struct tree *tree, const struct path *path, uint64_t most)
 {
     const struct step *last = &path->steps[path->depth - 1];
@@ -229,7 +232,7 @@ static uint64_t remove_items(struct tree *tree, const struct path *path, uint64_
     return removed;
 }
 
-/* Moves the child behind `index` into the one at `index`, if it fits. */
+/* Merges child `index + 1` into child `index`, if it fits. */
 static bool merge_children(struct tree *tree, struct page *parent, size_t index)
 {
     if (index + 1 >= parent->count) {
@@ -257,7 +260,7 @@ static bool is_underfull(const struct tree *tree, const struct page *page)
     return page->count <= items_max(tree) / 4 && page_weight(page) <= PAGE_WEIGHT_MAX / 4;
 }
 
-/* Whether it leads to the first leaf or the last. */
+/* Whether the path leads to the first leaf or the last. */
 static bool is_at_edge(const struct path *path)
 {
     bool is_first = true;
@@ -269,8 +272,8 @@ static bool is_at_edge(const struct path *path)
     return is_first || is_last;
 }
 
-/* After cells were removed at the end of the path, and nowhere else. The two end leaves of a large
- * tree may stay underfull, as those of a queue often are. */
+/* Whether to rebalance after items were removed at the end of the path, and nowhere else. The two
+ * end leaves of a large tree may stay underfull, as those of a queue often are. */
 static bool needs_rebalance(const struct tree *tree, const struct path *path)
 {
     const struct page *page = path->steps[path->depth - 1].page;
@@ -281,7 +284,8 @@ static bool needs_rebalance(const struct tree *tree, const struct path *path)
     return path->depth > 1 && !is_exempt && is_underfull(tree, page);
 }
 
-/* Merges the lowest underfull page of the path that can be. False: there is none. */
+/* Merges the lowest underfull page of the path that can be merged. Returns false if there is
+ * none. */
 static bool merge_on_path(struct tree *tree, const struct path *path)
 {
     for (size_t i = path->depth - 1; i > 0; i--) {
@@ -297,7 +301,8 @@ static bool merge_on_path(struct tree *tree, const struct path *path)
     return false;
 }
 
-/* Entries before `rank` have gone or shrunk. */
+/* Merges the underfull pages around `rank`, after entries just before that rank were removed or
+ * have shrunk. */
 static void rebalance_tree(struct tree *tree, uint64_t rank)
 {
     if (tree->count == 0) {
@@ -366,7 +371,7 @@ bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
     }
     struct path path;
     if (!begin_insertion(tree) || !path_to_key(&path, tree, key)) {
-        (void)tree_look_ahead_to_change(tree, key, value.size); /* Only its misses matter. */
+        (void)tree_look_ahead_to_change(tree, key, value.size); /* Notes page misses. */
         return false;
     }
     if (path_has_key(&path, key)) {
@@ -386,7 +391,7 @@ bool tree_remove(struct tree *tree, struct bytes key)
     if (!path_has_key(&path, key)) {
         return false;
     }
-    if (path.steps[path.depth - 1].page->count == 1) { /* The leaf goes with it. */
+    if (path.steps[path.depth - 1].page->count == 1) { /* The leaf becomes empty. */
         const uint64_t rank = path_rank(&path);
         tree_remove_range(tree, rank, rank + 1);
         return true;

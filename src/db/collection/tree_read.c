@@ -1,4 +1,4 @@
-/* Finding entries in a tree, by key or by rank. */
+/* Finds entries in a collection's B+tree, by key or by rank (position). */
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/short_bytes.h"
@@ -6,7 +6,7 @@
 
 #define RANK_UNKNOWN (UINT64_C(1) << 62) /* Far above all ranks. */
 
-/* Follows the last step. */
+/* Returns the child that the path's last step points to, loading it if necessary. */
 static struct page *descend_step(struct path *path, struct tree *tree)
 {
     const struct step *step = &path->steps[path->depth - 1];
@@ -15,8 +15,8 @@ static struct page *descend_step(struct path *path, struct tree *tree)
     return loaded != NULL ? loaded : collection_child(tree->collection, step->page, step->index);
 }
 
-/* Finds the child with that rank of the page's `entries`, from the nearer end. Leaves the rank
- * within the child. */
+/* Returns the index of the child that holds *rank, in a page with `entries` entries below it,
+ * searching from the nearer end. Sets *rank to the rank within that child. */
 static size_t child_at_rank(const struct page *page, uint64_t entries, uint64_t *rank)
 {
     size_t index = 0;
@@ -106,8 +106,9 @@ static void unload_child(struct collection *collection, struct child *child)
     }
 }
 
-/* The inner pages that a walk leaves loaded take a tenth of the data's size. Which pages are loaded
- * shows in the rows of a later removal, so this goes by a limit that all replicas share. */
+/* Unloads the pages that are not on `path`, because the inner pages that a long walk leaves loaded
+ * take a tenth of the data's size. Which pages are loaded affects the rows that a later removal
+ * writes, so the threshold derives from the memory limit that all replicas share. */
 Q_NOINLINE static void unload_beside(struct collection *collection, const struct path *path)
 {
     const uint64_t limit = collection->meter->shared_limit;
@@ -123,7 +124,8 @@ Q_NOINLINE static void unload_beside(struct collection *collection, const struct
     }
 }
 
-/* Reads keep one leaf that nobody has changed, so that a long walk takes little memory. */
+/* Remembers the leaf that was just read, and unloads the leaf that the previous read loaded, so
+ * that a long walk takes little memory. */
 static void note_read(struct tree *tree, const struct path *path, uint64_t rank)
 {
     const struct step *last = &path->steps[path->depth - 1];
@@ -150,7 +152,7 @@ uint64_t tree_count(const struct tree *tree)
     return tree->count > 0 && tree->collection->err == Q_OK ? tree->count : 0;
 }
 
-/* Apart, because a walk needs it only once for each leaf. */
+/* Not inlined, because a walk needs it only once for each leaf. */
 Q_FLATTEN Q_NOINLINE static bool move_to_rank(struct tree *tree, uint64_t rank)
 {
     struct path path;
@@ -167,7 +169,7 @@ bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry)
         return false;
     }
     if (!collection_fits(tree->collection)) {
-        (void)tree_look_ahead(tree, rank, NULL); /* Only its misses matter. */
+        (void)tree_look_ahead(tree, rank, NULL); /* Notes page misses for prefetching. */
         return false;
     }
     if ((tree->leaf == NULL || rank - tree->leaf_rank >= tree->leaf->count) &&
@@ -195,7 +197,7 @@ Q_FLATTEN Q_NOINLINE bool tree_find(struct tree *tree,
         return false;
     }
     const bool exists = path_has_key(&path, key);
-    /* Last: the key may be in the leaf that it drops. */
+    /* note_read comes last, because `key` may point into the leaf that it unloads. */
     note_read(tree, &path, out_rank != NULL ? *out_rank : RANK_UNKNOWN);
     if (exists && out_entry != NULL) {
         *out_entry = page_lend(tree->leaf, path.steps[path.depth - 1].index);

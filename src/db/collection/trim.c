@@ -1,5 +1,6 @@
-/* Frees the pages that a long series of changes no longer needs: those that it has removed, and
- * the leaves that it has only read. It goes by the limit that all replicas share. */
+/* Frees the pages that a long series of changes to a collection no longer needs: those that it has
+ * removed, and the leaves that it has only read. The threshold derives from the memory limit that
+ * all replicas share. */
 #include "db/collection/private.h"
 
 static void keep_page(struct list *kept, struct page *page)
@@ -49,7 +50,7 @@ void collection_trim(struct collection *collection)
             keep_needed(tree, &kept);
         }
         if (tree->lent != NULL) {
-            keep_page(&kept, tree->lent); /* It may have left the tree. */
+            keep_page(&kept, tree->lent); /* Possibly no longer in the tree. */
         }
     }
     for (struct list *link = collection->pages.next; link != &collection->pages;) {

@@ -1,8 +1,10 @@
-/* The invariants of a lock table. */
+/* Asserts the invariants of a shard's lock table. An *owner* is a transaction, and a *claim* is its
+ * hold on, or wait for, one key. */
 #include "base/check.h"
 #include "db/cross_shard/lock_table.h"
 
-/* Each claim is compared with the one before it, so that a whole table takes linear time. */
+/* Each claim is compared only with its predecessor in the queue, so that checking a whole table
+ * takes linear time. */
 static void check_claim(const struct lock_table *table, const struct key_claim *claim)
 {
     const struct key_queue *queue = claim->queue;
@@ -23,7 +25,7 @@ static void check_claim(const struct lock_table *table, const struct key_claim *
     Q_CHECK(!claim->is_held || both_share || both_reserve);
 }
 
-/* Returns the number of queues that begin with one of its claims. */
+/* Returns the number of key queues that begin with one of the owner's claims. */
 static size_t check_owner(const struct machine *machine, const struct lock_owner *owner)
 {
     const struct lock_table *table = machine->locks;
@@ -35,7 +37,8 @@ static size_t check_owner(const struct machine *machine, const struct lock_owner
         Q_CHECK(table->wide_holder == (lock_owner_is_wide(owner) ? owner : NULL));
         Q_CHECK(owner->stamp != 0 && owner->stamp <= machine->meta.shard_time);
     }
-    /* No grant was missed. Shard time can be rewound, so every deadline counts as passed. */
+    /* A waiter must really be blocked, or a grant was missed. Shard time can be set back, so treat
+     * every shared lock's deadline as passed. */
     if (owner->state == LOCK_WAITING && owner->kind != OWNER_POLLS) {
         Q_CHECK(lock_owner_is_blocked(machine, owner, CLAIM_SHARED - 1));
     }

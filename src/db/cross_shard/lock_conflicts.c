@@ -1,4 +1,6 @@
-/* Who must wait for whom in a lock table. */
+/* Decides which transactions must wait for which in a shard's lock table. An *owner* is a
+ * transaction, a *claim* is its hold on or wait for one key, and a *wide* owner locks the whole
+ * shard. */
 #include "db/cross_shard/lock_table.h"
 #include "db/machine/contention.h"
 
@@ -21,7 +23,8 @@ bool claims_conflict(const struct key_claim *a, const struct key_claim *b, uint6
 
 /* ---- keys ---- */
 
-/* The holders of a key all have one mode, so the first other one stands for them. */
+/* All holders of a key have the same lock mode, so checking the first holder other than `own` is
+ * enough. */
 static bool conflicts_with_holder(const struct key_claim *own, uint64_t now_ms)
 {
     const struct list *holders = &own->queue->holders;
@@ -78,7 +81,8 @@ bool lock_owner_waits_for_shard(const struct machine *machine, const struct lock
     return false;
 }
 
-/* Counts up to `most` owners that go before it because either of the two locks the whole shard. */
+/* Counts, up to `most`, the owners that `owner` must wait for because one of the two locks the
+ * whole shard. */
 static uint32_t count_wide_conflicts(const struct machine *machine,
                                      const struct lock_owner *owner,
                                      uint32_t most)
@@ -115,7 +119,7 @@ uint32_t lock_owner_count_ahead(const struct machine *machine, const struct lock
     if (owner->state != LOCK_WAITING) {
         return 0;
     }
-    /* A coordinator that polls sleeps longer for each one that is ahead. */
+    /* A coordinator that polls sleeps longer for each owner that is ahead of it. */
     uint32_t longest =
         count_wide_conflicts(machine, owner, owner->kind == OWNER_POLLS ? 1 : UINT32_MAX);
     const uint64_t now_ms = machine_expiry_ms(machine);

@@ -1,7 +1,9 @@
-/* Grants locks in the entry that frees them, and answers the AWAIT of those who waited.
+/* Grants locks to waiting transactions in the log entry that frees them, and answers AWAIT, the
+ * read with which a transaction's coordinator waits for a grant.
  *
- * Within one round a row only goes from waiting to held, and its keys do not change while it holds
- * them. So AWAIT, which is not logged, can stand in for the answer to that round's ACQUIRE.
+ * A *round* is one ACQUIRE of a transaction. Within a round the transaction's row only goes from
+ * waiting to held, and its keys do not change while it holds them. So the answer to AWAIT, which is
+ * not logged, can stand in for the answer to that round's ACQUIRE.
  */
 #include "base/err.h"
 #include "base/mark.h"
@@ -38,7 +40,8 @@ int lock_owner_grant(struct machine *machine, struct lock_owner *owner)
     return Q_OK;
 }
 
-/* A reshard may have frozen its keys while it waited. */
+/* Whether the shard still owns the owner's keys. A reshard may have frozen them for migration while
+ * the owner waited. */
 static bool is_still_here(const struct machine *machine, const struct lock_owner *owner)
 {
     for (const struct key_claim *claim = owner->claims;
@@ -69,7 +72,8 @@ int locks_grant(struct machine *machine)
             granted = owner;
             count++;
         } else {
-            lock_owner_set_kind(machine, owner, OWNER_POLLS); /* Its next round is told why. */
+            /* Its next round gets ANSWER_MOVED. */
+            lock_owner_set_kind(machine, owner, OWNER_POLLS);
         }
         lock_owner_store(machine, owner);
     }
@@ -82,7 +86,7 @@ int locks_grant(struct machine *machine)
 /* ---- AWAIT ---- */
 
 struct await {
-    struct lock_owner *owner; /* NULL = the round that it names is over. */
+    struct lock_owner *owner; /* NULL = the round that the AWAIT names is over. */
     uint32_t wait_ms;
     bool holds;
     bool needs_own_stamp;
@@ -133,7 +137,8 @@ bool locks_can_answer(const struct machine *machine, const struct request *await
     return has_answer(&asked);
 }
 
-/* Only an entry can remove what has expired, or convert a collection of release 0.1.0. */
+/* Whether a key of the request needs a log entry before its row can be sent. Only a log entry can
+ * remove what has expired, or convert a collection of release 0.1.0. */
 static int needs_entry(struct machine *machine, const struct request *request, bool *out_needs)
 {
     const bool may_need = machine->meta.list_count > 0 || machine->meta.expiring_count > 0;

@@ -1,3 +1,5 @@
+/* Keeps a shard's table of cross-shard transactions in memory, and stores and loads its rows. An
+ * *owner* is a transaction, and a *claim* is its hold on, or wait for, one key. */
 #include "db/cross_shard/lock_table.h"
 
 #include "base/check.h"
@@ -156,7 +158,8 @@ static void add_candidate(struct lock_table *table, struct lock_owner *owner)
     }
 }
 
-/* Nobody passes a transaction that waits for an exclusive lock, so the search ends there. */
+/* Makes candidates of the waiters that conflict with a released claim. No waiter overtakes a
+ * transaction that waits for an exclusive lock, so the search ends at the first of those. */
 static void add_successors(struct lock_table *table, const struct key_claim *released)
 {
     const struct list *waiters = &released->queue->waiters;
@@ -370,7 +373,7 @@ void lock_owner_remove(struct machine *machine, struct lock_owner *owner)
     }
 }
 
-/* What a row has before its claims or deliveries. */
+/* The fields of a row that precede its claims or deliveries. */
 struct row_start {
     struct lock_head head;
     uint8_t flags;

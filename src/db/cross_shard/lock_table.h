@@ -1,10 +1,14 @@
-/* The transactions that a shard takes part in: one row each, and a queue in memory for each key.
+/* A shard's lock table: the cross-shard transactions that it takes part in, with one stored row
+ * each, and a queue in memory for each key.
+ *
+ * A transaction is an *owner* here, and its hold on or wait for one key is a *claim*. An owner
+ * holds all its keys in the shard or none. It must wait while it conflicts with a holder or with an
+ * older waiter. Queues are sorted by age, so they are the same after a restart. A transaction's
+ * *home* is the shard that stores its decision and its *deliveries*, the writes for the other
+ * shards.
  *
  * Rows are numbered from 0 and reused, so that they are loaded without an iterator and leave few
- * tombstones. META has their number (struct layout).
- *
- * An owner holds all its keys in the shard or none. It must wait while it conflicts with a holder
- * or with an older waiter. Queues are sorted by age, so they are the same after a restart.
+ * tombstones. The shard's META row stores how many there are (struct layout).
  */
 #ifndef Q_DB_CROSS_SHARD_LOCK_TABLE_H
 #define Q_DB_CROSS_SHARD_LOCK_TABLE_H
@@ -17,20 +21,20 @@
 #define PENDING_LOCK_BUCKETS    1024
 #define PENDING_RELEASE_BUCKETS 61
 
-/* As shared_until_ms of a claim. */
+/* Special values of key_claim.shared_until_ms. */
 #define CLAIM_EXCLUSIVE 0
 #define CLAIM_SHARED    UINT64_MAX
 
 enum lock_state {
-    LOCK_WAITING, /* It holds nothing here, and keeps younger transactions from its keys. */
+    LOCK_WAITING, /* Holds nothing here, but keeps younger transactions from its keys. */
     LOCK_HELD,
-    LOCK_COMMITTED /* At its home: it has no keys any more. */
+    LOCK_COMMITTED /* Decided, in its home shard; it has no keys any more. */
 };
 
 enum owner_kind {
-    OWNER_POLLS,   /* Only an entry of its own can grant it its keys. */
-    OWNER_AWAITS,  /* The entry that unblocks it grants them. */
-    OWNER_RESERVES /* Likewise, but it stops neither commands nor other reservations. */
+    OWNER_POLLS,   /* Granted its keys only by a log entry of its own. */
+    OWNER_AWAITS,  /* Granted its keys by the log entry that unblocks it. */
+    OWNER_RESERVES /* As OWNER_AWAITS, but blocks neither commands nor other reservations. */
 };
 
 /* The claims on one key. Both lists are sorted by age. */
@@ -48,7 +52,7 @@ struct key_claim {
     struct list link;
     struct key_queue *queue;
     struct lock_owner *owner;
-    struct key_claim *next; /* Of the same owner, in the order in which they were asked for. */
+    struct key_claim *next; /* The owner's next claim, in the order of request. */
     /* A shared lock turns exclusive when its key or one of its fields expires: nobody may see the
      * key gone while the holder still acts on it. */
     uint64_t shared_until_ms;
@@ -62,37 +66,38 @@ struct lock_owner {
     struct lock_head head;
     enum lock_state state;
     enum owner_kind kind;
-    hlc_time stamp;           /* Of the last grant. */
+    hlc_time stamp;           /* Timestamp of the last grant. */
     struct key_claim *claims; /* Owned. */
     struct key_claim *last_claim;
-    /* Owned; once committed. Without their writes, which can be large and are only in the row. */
+    /* Owned; set once committed. Excludes the writes themselves, which can be large and are only in
+     * the row. */
     struct buf deliveries;
-    size_t deliveries_size; /* In the row, with the writes. */
-    uint64_t staged_id; /* The first collection id for STAGE_PAGES; 0 = it has staged nothing. */
+    size_t deliveries_size; /* Size of the deliveries in the row, with the writes. */
+    uint64_t staged_id;     /* First collection id reserved for STAGE_PAGES; 0 = nothing staged. */
     size_t row;
-    /* For the leader; no part of the state. */
+    /* The remaining fields are the leader's, and are not replicated. */
     uint64_t recover_at_ms;
-    bool is_settled;    /* It is known to be aborted, or to be applied everywhere. */
+    bool is_settled;    /* Known to be aborted, or to be applied in all shards. */
     bool has_own_stamp; /* The entry that granted its keys is known to have granted no others. */
-    bool may_be_wanted; /* An older owner has begun to wait for one of its keys. */
+    bool may_be_wanted; /* An older owner has begun to wait for one of this owner's keys. */
 };
 
 struct lock_table {
-    struct lock_owner **owners; /* Owned: by row; NULL = free. */
+    struct lock_owner **owners; /* Owned, indexed by row; NULL = free. */
     size_t capacity;
-    size_t first_free; /* No row below it is free. */
+    size_t first_free; /* No lower row is free. */
     struct hash_table by_id;
     struct hash_table by_key;
-    uint64_t seed;       /* Of by_key: clients choose the keys, so they must not know the hashes. */
-    size_t locker_count; /* Of the owners for which lock_owner_stops_commands. */
-    struct list wide;    /* Those that hold or wait for more than keys. */
-    struct list candidates;         /* Waiters that the running entry may have unblocked. */
-    struct lock_owner *wide_holder; /* NULL = none. */
-    /* Of a leader; no part of the state. The last LOCK that it proposed for a key with that hash,
-     * and for the whole shard. */
+    uint64_t seed; /* Hash seed of by_key: clients choose keys, so must not know the hashes. */
+    size_t locker_count;    /* Number of owners for which lock_owner_stops_commands holds. */
+    struct list wide;       /* Owners that hold or wait for the whole shard. */
+    struct list candidates; /* Waiters that the running entry may have unblocked. */
+    struct lock_owner *wide_holder; /* The owner that holds the whole shard; NULL = none. */
+    /* The remaining fields are the leader's, and are not replicated: the log index of the last LOCK
+     * that it proposed, by hash of the key, and for the whole shard. */
     raft_index *proposed; /* Owned: PENDING_LOCK_BUCKETS, or NULL. */
     raft_index proposed_wide;
-    raft_index released[PENDING_RELEASE_BUCKETS]; /* Likewise a release, by attempt number. */
+    raft_index released[PENDING_RELEASE_BUCKETS]; /* Last release proposed, by attempt number. */
 };
 
 static inline struct key_claim *claim_at(struct list *link)
@@ -110,7 +115,7 @@ static inline bool lock_owner_is_wide(const struct lock_owner *owner)
     return owner->head.scope != LOCK_KEYS && owner->state != LOCK_COMMITTED;
 }
 
-/* Whether it keeps commands from its keys, or may after any release. */
+/* Whether the owner keeps ordinary commands from its keys, or may begin to after any release. */
 static inline bool lock_owner_stops_commands(const struct lock_owner *owner)
 {
     return owner->state == LOCK_HELD ? owner->kind != OWNER_RESERVES
@@ -119,18 +124,19 @@ static inline bool lock_owner_stops_commands(const struct lock_owner *owner)
 
 /* ---- lock_table.c ---- */
 
-/* Makes it if the shard has none. */
+/* Returns the shard's lock table, creating it if necessary. */
 struct lock_table *lock_table_of(struct machine *machine);
 /* NULL = nobody claims the key. */
 struct key_queue *key_queue_find(const struct lock_table *table, struct bytes key);
 /* NULL = the shard has no such row. */
 struct lock_owner *lock_owner_find(const struct machine *machine, struct attempt_id id);
-/* The one in a row below layout.lock_rows; NULL = the row is free. */
+/* Returns the owner in `row`, which is below layout.lock_rows; NULL = the row is free. */
 struct lock_owner *lock_owner_at(const struct machine *machine, size_t row);
-/* It is waiting, polls, and has no keys. */
+/* Adds an owner in the state LOCK_WAITING, of the kind OWNER_POLLS, without keys. */
 struct lock_owner *lock_owner_add(struct machine *machine, const struct lock_head *head);
-/* Queues it for those of a sound list of keys that it has not claimed yet. `shared` has a bit for
- * each of the first keys; the others become exclusive. A holder must be set anew afterwards. */
+/* Queues the owner for those of `keys`, a validated list, that it has not claimed yet. `shared` is
+ * a bitmap with a bit for each key: set = shared; keys beyond its end are exclusive. If the owner
+ * is a holder, call lock_owner_set afterwards. */
 void lock_owner_claim(struct machine *machine,
                       struct lock_owner *owner,
                       struct bytes keys,
@@ -138,7 +144,8 @@ void lock_owner_claim(struct machine *machine,
 bool lock_owner_has_claimed(const struct machine *machine,
                             const struct lock_owner *owner,
                             struct bytes keys);
-/* The waiters that this may unblock become candidates for locks_grant. */
+/* Changes the owner's state and scope. The waiters that this may unblock become candidates for
+ * locks_grant. */
 void lock_owner_set(struct machine *machine,
                     struct lock_owner *owner,
                     enum lock_state state,
@@ -150,12 +157,12 @@ void lock_owner_store(struct machine *machine, const struct lock_owner *owner);
 void lock_owner_store_decision(struct machine *machine,
                                struct lock_owner *owner,
                                struct bytes deliveries);
-/* Appends a committed owner's deliveries, with their writes. The machine's batch is committed.
- * Q_OK, the engine's error, or Q_ECORRUPT. */
+/* Appends a committed owner's deliveries, with their writes. The machine's pending writes must have
+ * been committed to the engine. Returns Q_OK, the engine's error, or Q_ECORRUPT. */
 int lock_owner_read_deliveries(const struct machine *machine,
                                const struct lock_owner *owner,
                                struct buf *out);
-/* Deletes its row and its staged pages, and frees it. */
+/* Deletes the owner's row and staged pages, and frees the owner. */
 void lock_owner_remove(struct machine *machine, struct lock_owner *owner);
 
 /* ---- lock_conflicts.c ---- */
@@ -163,22 +170,22 @@ void lock_owner_remove(struct machine *machine, struct lock_owner *owner);
 bool lock_owner_is_older(const struct lock_owner *a, const struct lock_owner *b);
 /* `now_ms` is the time by which keys expire. */
 bool claims_conflict(const struct key_claim *a, const struct key_claim *b, uint64_t now_ms);
-/* Whether it is queued behind a lock on the whole shard. */
+/* Whether the owner is queued behind a lock on the whole shard. */
 bool lock_owner_waits_for_shard(const struct machine *machine, const struct lock_owner *owner);
-/* Whether it must wait. A waiter does not block what the owner already holds. */
+/* Whether the owner must wait. Another waiter does not block a key that the owner already holds. */
 bool lock_owner_is_blocked(const struct machine *machine,
                            const struct lock_owner *owner,
                            uint64_t now_ms);
-/* How many are before it in the longest of its queues. */
+/* Returns how many claims are ahead of the owner in the longest of its queues. */
 uint32_t lock_owner_count_ahead(const struct machine *machine, const struct lock_owner *owner);
 /* Reports the keys that a new waiter is blocked on, and sets may_be_wanted of their holders. */
 void lock_owner_note_waiting(const struct machine *machine, const struct lock_owner *owner);
-/* Whether an older owner waits for what it holds. */
+/* Whether an older owner waits for something that `holder` holds. */
 bool lock_owner_is_wanted(const struct machine *machine, const struct lock_owner *holder);
 
 /* ---- locks.c ---- */
 
-/* Who holds the key against reads; NULL = nobody. */
+/* Returns the owner that holds the key against reads; NULL = none. */
 const struct lock_owner *lock_holder_of(const struct machine *machine, struct bytes key);
 
 #endif

@@ -1,3 +1,4 @@
+/* Checks ordinary requests against the locks that cross-shard transactions hold in a shard. */
 #include "db/cross_shard/locks.h"
 
 #include "base/hash.h"
@@ -64,7 +65,7 @@ struct visit {
     const struct machine *machine;
     bool is_paused;
     bool writes;
-    struct bytes locked_key; /* Out. */
+    struct bytes locked_key; /* Output: the key that was found locked. */
 };
 
 static bool all_keys(struct visit *visit, const struct request *request, key_visit_fn holds)
@@ -123,7 +124,8 @@ void locks_note_proposed(struct machine *machine, const struct request *lock, ra
     machine->last_lock_index = index;
 }
 
-/* Whether a reservation holds the key, and its release is not in the log yet. */
+/* Whether a reservation (a lock that blocks only transactions) holds the key, and its release is
+ * not in the log yet. */
 static bool stays_reserved(const struct machine *machine, struct key_queue *queue)
 {
     struct list *link = list_first(&queue->holders);
@@ -133,7 +135,8 @@ static bool stays_reserved(const struct machine *machine, struct key_queue *queu
                machine->meta.applied_index;
 }
 
-/* Any entry that is still to be applied may grant a key to its waiters. */
+/* Whether the key is sure to be unlocked when a write proposed now is applied. Any entry that is
+ * still to be applied may grant the key to its waiters. */
 static bool stays_unlocked(void *context, struct bytes key)
 {
     const struct visit *visit = context;

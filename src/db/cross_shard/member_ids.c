@@ -1,5 +1,6 @@
-/* The request ids of a group's members. A LOCK has room for one id, so a group looks its ids up
- * with LOOK_UP_IDS while it holds the locks. */
+/* Looks up and records the request ids of a transaction group: several requests (*members*) that
+ * run under one set of cross-shard locks. A LOCK has room for only one id, so a group looks its ids
+ * up with LOOK_UP_IDS while it holds the locks. */
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "db/cross_shard/participant.h"
@@ -7,12 +8,13 @@
 #include "db/cross_shard/workspace_private.h"
 #include "db/transaction.h"
 
-/* An entry with an id evicts up to eight old ones (ids_evict.c). That must outpace the new ones. */
+/* A log entry with an id evicts up to eight old ids (ids_evict.c), which must outpace the ids that
+ * it adds. */
 #define IDS_PER_ENTRY 6
 
 struct member_id {
     struct workspace_shard *shard;
-    struct member_id *next_asked; /* In the same LOOK_UP_IDS. */
+    struct member_id *next_asked; /* The next id in the same LOOK_UP_IDS. */
     struct bytes id;              /* Borrowed from the member's request. */
     struct buf row;
     uint16_t slot;
@@ -29,7 +31,7 @@ static size_t id_count(const struct workspace_group *group)
     return buf_size(&group->ids) / sizeof(struct member_id);
 }
 
-/* ---- the shard ---- */
+/* ---- in the shard ---- */
 
 int cross_shard_look_up_ids(struct machine *machine,
                             const struct request *request,
@@ -57,7 +59,7 @@ int cross_shard_look_up_ids(struct machine *machine,
     return err;
 }
 
-/* ---- the workspace ---- */
+/* ---- in the coordinator's workspace ---- */
 
 struct id_adder {
     struct workspace *workspace;
@@ -91,7 +93,7 @@ void member_ids_add(struct workspace *workspace,
     if (request->request_id.size > 0) {
         const struct bytes first = request_first_key(request);
         struct id_adder adder = {workspace, request, member->first_id, slot_of_key(first)};
-        (void)add_id_at_key(&adder, first); /* Both are always true. */
+        (void)add_id_at_key(&adder, first); /* Neither call can fail. */
         (void)request_all_keys(request, workspace->args + request->arg_count,
                                REQUEST_ARGS_MAX - request->arg_count, add_id_at_key, &adder);
     }

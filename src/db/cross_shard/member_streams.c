@@ -1,8 +1,9 @@
-/* Tracks the stream entries that the members of a group add.
+/* Tracks the stream entries that the members of a transaction group add. A group is several
+ * requests (*members*) that run under one set of cross-shard locks.
  *
- * A shard sees only a group's final rows, but owes each committed entry to its blocked readers. So
- * no member may remove an earlier member's entry. Removing older entries, as each XADD to a capped
- * stream does, keeps the group together.
+ * A shard sees only a group's final rows, but must deliver each committed entry to its blocked
+ * readers. So no member may remove an entry that an earlier member added. Removing older entries,
+ * as each XADD to a capped stream does, is allowed.
  */
 #include "base/err.h"
 #include "db/cross_shard/workspace_group.h"
@@ -10,11 +11,11 @@
 #include "db/machine/notify.h"
 #include "db/types/stream/stream.h"
 
-/* Of one key. */
+/* The entries that the group has added to one stream. */
 struct new_entries {
-    struct stream_interval ids; /* Of the entries that earlier members have added. */
+    struct stream_interval ids; /* Id range of the entries that earlier members have added. */
     uint64_t count;
-    struct stream_events pending; /* Of the member that has just run. */
+    struct stream_events pending; /* Events of the member that has just run. */
 };
 
 static struct new_entries *entries_of(struct workspace *workspace, struct bytes key)
@@ -49,7 +50,8 @@ static void add_entries(struct new_entries *known,
     known->count = count_in(stream, known->ids);
 }
 
-/* Takes the key's pending events. True if they have removed an entry of an earlier member. */
+/* Consumes the key's pending events. Returns true if they have removed an entry of an earlier
+ * member. */
 static bool take_pending_events(struct new_entries *known,
                                 struct machine *machine,
                                 struct bytes key)
@@ -76,7 +78,7 @@ bool member_hides_entries(struct workspace *workspace, struct machine *machine, 
 {
     const struct buf *streams = &workspace->group->streams;
     struct reader records = notifications_taken(machine);
-    (void)read_bytes(&records, first_event); /* Those of earlier members. */
+    (void)read_bytes(&records, first_event); /* Skips earlier members' events. */
     struct notification next;
     for (struct reader r = records; notification_read(&r, &next);) {
         struct stream_events events = {0};

@@ -1,7 +1,12 @@
-/* The operations between a transaction's coordinator and its shards (docs/decisions/0110).
+/* The messages between the coordinator of a cross-shard transaction and its shards
+ * (docs/decisions/0110).
  *
- * docs/formats/transactions.md specifies their bytes. Each replies with one bulk, which begins with
- * an enum shard_answer. All may be repeated or arrive late.
+ * The coordinator locks keys and reads their rows (LOCK, ACQUIRE, AWAIT), runs the commands itself,
+ * and sends each shard its *write set*. One shard, the *home*, stores the decision (DECIDE) with
+ * the write sets that the others then get (COMMIT).
+ *
+ * docs/formats/transactions.md specifies the bytes. Each operation replies with one bulk, which
+ * begins with an enum shard_answer. All may be repeated or arrive late.
  */
 #ifndef Q_DB_CROSS_SHARD_MESSAGES_H
 #define Q_DB_CROSS_SHARD_MESSAGES_H
@@ -11,15 +16,17 @@
 #include "base/limits.h"
 #include "base/os/buf.h"
 
-/* Of the rows that a transaction writes in all shards, and of one answer with rows. With its
- * envelope it must fit a frame. */
+/* Size limit of the rows that a transaction writes in all shards, and of one answer with rows. With
+ * its envelope such a message must fit into a peer frame. */
 #define CROSS_SHARD_MESSAGE_MAX (REQUEST_SIZE_MAX + (size_t)4 * 1024 * 1024)
-/* Of one answer with pages, unless its first page is larger. */
+/* Size limit of one answer with pages, unless its first page is larger. */
 #define PAGES_ANSWER_MAX ((size_t)16 * 1024 * 1024)
-/* The large collections that one transaction moves or copies. A shard reserves an id for each. */
+/* The most large collections that one transaction moves or copies. A shard reserves an id for
+ * each. */
 #define TRANSFERS_MAX 4096
 
-/* Names one attempt. A coordinator's numbers rise, roughly with the time in microseconds. */
+/* Identifies one attempt of a transaction. A coordinator's numbers rise, roughly with the time in
+ * microseconds. */
 struct attempt_id {
     uint64_t number;
     uint64_t process;
@@ -34,51 +41,51 @@ enum lock_scope {
 /* The first argument of LOCK. */
 struct lock_head {
     struct attempt_id id;
-    uint64_t age; /* The number of the first attempt: the lower one goes first. */
+    uint64_t age; /* The number of the first attempt; the lower age has priority. */
     uint64_t map_version;
     group_id home;
     uint32_t round;
-    uint32_t patience_ms; /* After so long without an entry, leaders take it for abandoned. */
+    uint32_t patience_ms; /* After this long without an entry, leaders treat it as abandoned. */
     enum lock_scope scope;
 };
 
 /* The first byte of ACQUIRE's second argument. A bit for each key follows: 1 = shared. */
 enum {
-    ACQUIRE_YIELDS = 1,  /* What it holds passes to older transactions that wait for it. */
-    ACQUIRE_RESERVES = 2 /* It keeps only transactions from the keys, so that commands can run. */
+    ACQUIRE_YIELDS = 1,  /* Locks already held pass to older transactions that wait for them. */
+    ACQUIRE_RESERVES = 2 /* Blocks only other transactions; ordinary commands can still run. */
 };
 
 /* The first byte of AWAIT's second argument. The longest wait in ms follows, as a u32. */
 enum {
-    AWAIT_HOLDS = 1,          /* It has its grant, and asks to be told when it should yield. */
+    AWAIT_HOLDS = 1, /* The sender holds its locks, and asks to be told when to yield them. */
     AWAIT_NEEDS_OWN_STAMP = 2 /* No other transaction may write under the same version. */
 };
 
-/* As `a` of LOCK and READ_KEYS: how much of the values the commands look at. What is left out is
- * sent as an empty value of its type. */
+/* Values of `a` in LOCK and READ_KEYS: how much of the values the commands look at. A value that is
+ * left out is sent as an empty value of its type. */
 enum row_detail {
     ROWS_WHOLE,
     ROWS_WITHOUT_VALUES,
-    ROWS_WITH_STRINGS /* One that is stored in chunks comes in one piece. */
+    ROWS_WITH_STRINGS /* Only strings are sent; a chunked string comes in one piece. */
 };
 
-/* As key_count of a shard_state. */
+/* A special value of shard_state.key_count. */
 #define KEY_COUNT_UNKNOWN UINT64_MAX
 
 enum shard_answer {
     ANSWER_OK,
-    ANSWER_WAIT,    /* Then u32: how many are queued before it; u8: 1 if one locks the shard. */
-    ANSWER_MOVED,   /* Then the reshard u64 and the slots passed u16. */
+    ANSWER_WAIT,    /* Then u32: transactions queued ahead; u8: 1 if one locks the shard. */
+    ANSWER_MOVED,   /* Then the reshard's number u64, and the count of migrated slots u16. */
     ANSWER_ABORTED, /* Then u64: the number that the next attempt must exceed. */
-    ANSWER_CHANGED, /* What was read is no longer there. To AWAIT: send another ACQUIRE. */
+    ANSWER_CHANGED, /* What was read has changed. As an answer to AWAIT: send another ACQUIRE. */
     ANSWER_FORGOTTEN,
     ANSWER_TOO_BIG,
     ANSWER_MALFORMED
 };
 
-/* Stands before the rows in an ANSWER_OK of LOCK and READ_KEYS. */
+/* Precedes the rows in an ANSWER_OK of LOCK and READ_KEYS. */
 struct shard_state {
-    hlc_time stamp; /* Of the grant; it becomes the version of the keys that are written. */
+    hlc_time stamp; /* Timestamp of the grant; becomes the version of the written keys. */
     hlc_time time;  /* Shard time. */
     uint64_t applied_index;
     uint64_t reshard;
@@ -93,22 +100,22 @@ enum { WRITES_FLUSH = 1, WRITES_SET_HOLD = 2, WRITES_PUBLISH = 4 };
 /* What a transaction does to one key. */
 struct key_change {
     struct bytes key;
-    struct bytes row;     /* Empty = it is deleted. */
+    struct bytes row;     /* Empty = the key is deleted. */
     struct bytes pages;   /* Each: number u64, size u32, page. */
-    struct bytes garbage; /* References to the pages that it has freed. */
-    uint16_t op;          /* For change feeds. */
+    struct bytes garbage; /* References to the pages that the change has freed. */
+    uint16_t op;          /* The operation that change feeds report. */
     bool keeps_old_pages; /* The stored collection lives on, under this key or another. */
     bool needs_id;        /* The row's collection is new in this shard. */
 };
 
-/* What a transaction does to one shard. All is borrowed. */
+/* What a transaction does to one shard. All fields are borrowed. */
 struct write_set {
     uint8_t flags;
     uint64_t expiry_held_ms;
-    struct bytes changes;  /* For key_change_read. */
-    struct bytes ids;      /* Each: slot u16, the id and its row, both with a size u32. */
-    struct bytes events;   /* db/machine/notify.h. */
-    struct bytes messages; /* With WRITES_PUBLISH, in the home: db/pubsub/logged_messages.h. */
+    struct bytes changes; /* Read with key_change_read. */
+    struct bytes ids;    /* Request ids: slot u16, then the id and its row, each with a size u32. */
+    struct bytes events; /* Keyspace notifications (db/machine/notify.h). */
+    struct bytes messages; /* Home only, with WRITES_PUBLISH: db/pubsub/logged_messages.h. */
 };
 
 /* A write set for another shard, as the home stores it. */
@@ -118,10 +125,11 @@ struct delivery {
     struct bytes writes;
 };
 
-/* Iterates over the deliveries of a decision, which follow the version u64 of the map. */
+/* Iterates over the deliveries of a decision. They are preceded by the cluster map's version, a
+ * u64. */
 struct delivery_iterator {
     uint64_t map_version;
-    struct reader rest; /* It has failed if the bytes are malformed. */
+    struct reader rest; /* Fails if the bytes are malformed. */
 };
 
 static inline bool attempt_id_equal(struct attempt_id a, struct attempt_id b)
@@ -138,17 +146,18 @@ struct shard_state shard_state_read(struct reader *r);
 void key_change_write(struct buf *out, const struct key_change *change);
 struct key_change key_change_read(struct reader *r);
 void write_set_write(struct buf *out, const struct write_set *set);
-/* False unless all of it is well formed. No bytes at all are a set without writes. */
+/* Returns false unless all of `in` is well formed. An empty `in` is a set without writes. */
 bool write_set_read(struct bytes in, struct write_set *out_set);
 void delivery_write(struct buf *out, const struct delivery *delivery);
 struct delivery_iterator delivery_iterator_of(struct bytes deliveries);
 /* False at the end, and at a malformed delivery. */
 bool delivery_next(struct delivery_iterator *iterator, struct delivery *out);
-/* Whether it is a list of keys, each with a size u32. */
+/* Whether `keys` is a well-formed list of keys, each with a size u32. */
 bool key_list_is_sound(struct bytes keys);
-/* Whether it is a list of pages, as in a key_change. */
+/* Whether `pages` is a well-formed list of pages, as in a key_change. */
 bool page_list_is_sound(struct bytes pages);
-/* Appends room for a size u32, which sized_end fills in with that of what has followed. */
+/* sized_begin appends room for a size u32. sized_end fills in the number of bytes appended
+ * since. */
 size_t sized_begin(struct buf *out);
 void sized_end(struct buf *out, size_t start);
 

@@ -1,4 +1,9 @@
-/* The log entries of a transaction in a shard: LOCK, ACQUIRE, DECIDE, COMMIT, ABORT and FORGET. */
+/* Applies the log entries of a cross-shard transaction in one shard: LOCK, ACQUIRE, DECIDE, COMMIT,
+ * ABORT and FORGET.
+ *
+ * An *owner* is the transaction's row in the lock table, a *round* is one of its requests for
+ * locks, and its *home* is the shard that stores its decision.
+ */
 #include "db/cross_shard/participant.h"
 
 #include "base/err.h"
@@ -6,7 +11,7 @@
 #include "db/types/convert.h"
 #include "db/types/fields/fields.h"
 
-/* Expired fields that one LOCK removes from a hash. */
+/* The most expired fields that one LOCK removes from a hash. */
 #define PURGE_FIELDS_MAX 4096
 
 static int reply_answer(struct buf *reply, enum shard_answer what)
@@ -30,7 +35,8 @@ int answer_waiting(const struct machine *machine, const struct lock_owner *owner
                          lock_owner_waits_for_shard(machine, owner));
 }
 
-/* For an entry of the owner's coordinator, which is therefore alive. */
+/* Restarts the timer for an abandoned transaction: an entry from its coordinator shows that the
+ * coordinator is alive. */
 static void restart_recovery(struct lock_owner *owner)
 {
     owner->recover_at_ms = 0;
@@ -47,8 +53,9 @@ struct lock_round {
     bool yields;
 };
 
-/* Removes what has expired of a key, so that it cannot come back at the transaction's time. A
- * collection of 0.1.0 whose elements are needed is converted, by one step in each round. */
+/* Removes a key or its fields if they have expired, so that they cannot reappear at the
+ * transaction's time. A collection in release 0.1.0's layout whose elements are needed is
+ * converted, by one step in each round. */
 static int make_ready(struct machine *machine,
                       struct bytes key,
                       enum row_detail detail,
@@ -108,7 +115,7 @@ static int begin_round(struct machine *machine,
     if (round->yields || scope != owner->head.scope) {
         lock_owner_set(machine, owner, LOCK_WAITING, scope);
     }
-    const uint64_t age = owner->head.age; /* Its queues are sorted by that. */
+    const uint64_t age = owner->head.age; /* Kept: the key queues are sorted by age. */
     owner->head = round->head;
     owner->head.age = age;
     lock_owner_set_kind(machine, owner, round->kind);
@@ -122,7 +129,8 @@ static int begin_round(struct machine *machine,
         Q_MARK(LOCK_QUEUED);
         Q_MARK_IF(LOCK_YIELDED, may_yield);
         lock_owner_set(machine, owner, LOCK_WAITING, scope);
-        /* Each further round does a step of converting or purging a key. */
+        /* An owner that is not blocked polls: each round does a step of converting or purging a
+         * key. */
         const bool waits = lock_owner_is_blocked(machine, owner, machine_expiry_ms(machine));
         lock_owner_set_kind(machine, owner, waits ? round->kind : OWNER_POLLS);
         lock_owner_note_waiting(machine, owner);
@@ -167,8 +175,8 @@ static int apply_round(struct machine *machine,
             return err;
         }
     }
-    /* The first copy of an ACQUIRE may have lost the keys that a release has since given back. Its
-     * coordinator must then read them again. */
+    /* A repeated ACQUIRE gets no rows: its first copy may have yielded keys that a release has
+     * since given back, and the coordinator must then read them again. */
     const bool is_current =
         is_new || (round.kind == OWNER_POLLS && head->round == owner->head.round);
     if (owner->state != LOCK_HELD || !is_current) {
@@ -231,7 +239,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
         return reply_answer(reply, ANSWER_MALFORMED);
     }
     struct lock_owner *owner = lock_owner_find(machine, outcome.id);
-    /* Messages are announced with a stamp by which they are in this log
+    /* A decision that publishes messages is answered with a timestamp by which they are in this log
      * (db/pubsub/logged_messages.h). */
     const size_t stamp_size = (outcome.writes.flags & WRITES_PUBLISH) != 0 ? sizeof(hlc_time) : 0;
     if (owner != NULL && owner->state == LOCK_COMMITTED) {
@@ -242,7 +250,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
                    ? reply_answer(reply, ANSWER_FORGOTTEN)
                    : answer_aborted(machine, reply);
     }
-    owner->staged_id = 0; /* The write set refers to those pages. */
+    owner->staged_id = 0; /* Keep the staged pages: the write set refers to them. */
     lock_owner_set(machine, owner, LOCK_COMMITTED, owner->head.scope);
     restart_recovery(owner);
     lock_owner_store_decision(machine, owner, request->args[2]);
@@ -251,8 +259,8 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
     return err == Q_OK ? locks_grant(machine) : err;
 }
 
-/* With stamp 0 it only releases. Another stamp than the grant's shows that the writes were applied
- * before, and that a late LOCK has made this row. */
+/* With stamp 0 a COMMIT only releases the locks. A stamp other than the grant's shows that the
+ * writes were applied before, and that a late LOCK has recreated this row. */
 int cross_shard_commit(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct outcome outcome;
@@ -282,7 +290,7 @@ int cross_shard_abort(struct machine *machine, const struct request *request, st
     if (owner != NULL && owner->state == LOCK_COMMITTED) {
         return reply_answer(reply, ANSWER_OK);
     }
-    raise_to(&machine->meta.layout.aborted_to, id.number); /* Its LOCK may be on its way. */
+    raise_to(&machine->meta.layout.aborted_to, id.number); /* Refuses a LOCK in flight. */
     (void)answer_aborted(machine, reply);
     if (owner == NULL) {
         return Q_OK;

@@ -1,13 +1,14 @@
-/* A shard's side of moving pages: READ_PATHS sends them to a coordinator, and STAGE_PAGES stores
- * those of a large collection before the transaction that brings it here commits. */
+/* A shard's side of moving collection pages in a cross-shard transaction: READ_PATHS sends pages to
+ * the coordinator, and STAGE_PAGES stores the pages of a large collection before the transaction
+ * that moves it here commits. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/collection/page_export.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/participant.h"
 
-/* Appends the pages of the next collection in the request. Its version vouches for them, so locks
- * are ignored. */
+/* Appends the pages of the next collection in the request. The key's version proves that the pages
+ * are unchanged, so locks are ignored. */
 static int export_collection(struct machine *machine,
                              struct reader *request,
                              struct page_export *export,
@@ -67,7 +68,7 @@ int cross_shard_read_paths(struct machine *machine,
     return err;
 }
 
-/* Parts may be repeated and come in any order. The first one reserves the ids. */
+/* Parts may be repeated and come in any order. The first part reserves the collection ids. */
 int cross_shard_stage_pages(struct machine *machine,
                             const struct request *request,
                             struct buf *reply)

@@ -1,5 +1,6 @@
-/* What a shard shows to a coordinator: the rows of keys, the pages of collections, the list of its
- * keys, and whether keys have changed since they were read. */
+/* The reads that a shard serves to the coordinator of a cross-shard transaction: the rows of keys,
+ * the pages of collections, the list of its keys, and whether keys have changed since they were
+ * read. */
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
@@ -9,9 +10,9 @@
 #include "db/machine/contention.h"
 #include "db/types/string/chunks.h"
 
-/* Of the first and last pages of a collection, which come with its key unasked. */
+/* Size limit for the first and last pages of a collection, which are sent with its key unasked. */
 #define EDGE_BYTES_MAX ((size_t)12 * 1024)
-/* Of one answer to LIST_KEYS. */
+/* Size limit of one answer to LIST_KEYS. */
 #define LISTING_BYTES_MAX ((size_t)4 * 1024 * 1024)
 
 /* ---- answers ---- */
@@ -84,8 +85,8 @@ struct page_walk {
     uint64_t id;
     struct buf stack; /* Page numbers, u64 each; the last one is next. */
     struct buf *out;
-    size_t end;         /* It stops before `out` would exceed this size, ... */
-    bool must_add_next; /* ... but not before this page. */
+    size_t end;         /* The walk stops before `out` would exceed this size. */
+    bool must_add_next; /* The next page is added even if it exceeds `end`. */
 };
 
 enum children { CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
@@ -136,7 +137,8 @@ static int walk_pages(struct page_walk *walk, enum children which)
     return err;
 }
 
-/* Queues, streams and sorted sets are mostly used at their ends. */
+/* Appends the pages along the left and right edges of each tree: queues, streams and sorted sets
+ * are mostly used at their ends. */
 static int append_edges(struct machine *machine, const struct value *value, struct buf *out)
 {
     struct collection collection;
@@ -150,12 +152,12 @@ static int append_edges(struct machine *machine, const struct value *value, stru
         err = walk_pages(&walk, which);
     }
     buf_deinit(&walk.stack);
-    (void)collection_close(&collection); /* Its error was taken above. */
+    (void)collection_close(&collection); /* collection.err was read above. */
     return err;
 }
 
-/* Arguments: the key, and page numbers in the order in which they are wanted. a = bytes, b = the
- * key's version. It ignores locks: the version vouches for the pages. */
+/* Arguments: the key, and page numbers in the order in which they are wanted. a = bytes to send, b
+ * = the key's version. Locks are ignored: the version proves that the pages are unchanged. */
 int cross_shard_read_pages(struct machine *machine,
                            const struct request *request,
                            struct buf *reply)
@@ -218,7 +220,7 @@ static int append_row(struct machine *machine,
     return Q_OK;
 }
 
-/* Its row and its first pages, each with a size u32. */
+/* Appends the key's row and its edge pages, each with a size u32. */
 static int append_key(struct machine *machine,
                       struct bytes key,
                       enum row_detail detail,
@@ -232,7 +234,8 @@ static int append_key(struct machine *machine,
     size_t start = sized_begin(out);
     if (value.exists) {
         err = append_row(machine, &value, detail, out);
-        /* A leader's read waits here for keys and fields that its clock has passed. */
+        /* Called for the side effect: a leader's read is repeated later if its clock has passed the
+         * expiry time of a key or field, and shard time has not. */
         (void)expiry_is_over(machine, value.expires_ms);
         (void)expiry_is_over(machine, value.field_times.due_ms);
     }
@@ -260,7 +263,8 @@ static int append_id(struct machine *machine, struct bytes key, struct bytes id,
     return err;
 }
 
-/* Entries of one millisecond are told apart by the counter of their stamps. */
+/* Returns the shard time to report. The counter of the last timestamp is kept, to tell apart
+ * entries of the same millisecond. */
 static hlc_time time_of(const struct machine *machine)
 {
     const hlc_time stamp = machine->meta.shard_time;
@@ -327,7 +331,8 @@ int cross_shard_read_keys(struct machine *machine, const struct request *request
     return answer_rows(machine, request, 0, reply);
 }
 
-/* a = the first place, b = how many keys. Only for one who has locked the whole shard. */
+/* a = the first position in scan order (key_place), b = how many keys. Only for a transaction that
+ * has locked the whole shard. */
 int cross_shard_list_keys(struct machine *machine, const struct request *request, struct buf *reply)
 {
     if ((uint64_t)request->a >= KEY_PLACE_END) {
@@ -361,9 +366,10 @@ int cross_shard_list_keys(struct machine *machine, const struct request *request
     return err;
 }
 
-/* Arguments: the attempt and the reshard that the shard knew of, and a list of keys, each behind
- * the index u64 at which it was read. a = the earliest time at which one of them expires; b = 1 if
- * all were absent, so that FLUSHDB has not changed them. */
+/* Checks that keys are unchanged since they were read. Arguments: the attempt and the reshard that
+ * the shard knew of; and a list of keys, each preceded by the log index u64 at which it was read. a
+ * = the earliest time at which one of the keys expires; b = 1 if all were absent, so that FLUSHDB
+ * has not changed them. */
 int cross_shard_validate(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct reader head = reader_of(request->args[0]);

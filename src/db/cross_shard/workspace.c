@@ -1,4 +1,5 @@
-/* The keys and pages of a workspace: adding, loading and reading them. */
+/* Adds, loads and reads the keys and pages of a workspace, the coordinator's cache of the rows that
+ * a cross-shard transaction runs on. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -10,11 +11,13 @@
 #include "db/cross_shard/workspace_private.h"
 
 #define BLOCK_SIZE ((size_t)2048)
-/* A script may loop for as long as a key seems absent. */
+/* Limits a run's reads of keys that are not loaded, because a script may loop for as long as a key
+ * seems absent. */
 #define MISSED_READS_MAX 65536
-/* A write set is collected, encoded, logged and stored in the decision, and logged again. */
+/* Copies of a write set in memory: it is collected, encoded, logged and stored in the decision, and
+ * logged again. */
 #define WRITE_SET_COPIES 8
-/* One that takes unused memory must also leave room for the flush of its rows. */
+/* A write set above the usual limit must also leave room for the flush of its rows. */
 #define LARGE_WRITE_SET_COPIES (WRITE_SET_COPIES + 1)
 
 struct workspace_block {
@@ -192,8 +195,8 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
     return key;
 }
 
-/* Rows of request ids are read in the order of the keys, so the search goes on from
- * the last one. */
+/* Rows of request ids are read in the order of the keys, so the search continues from the last
+ * match. */
 struct workspace_key *workspace_key_in_slot(const struct workspace *workspace,
                                             uint16_t slot,
                                             size_t *from)
@@ -399,7 +402,7 @@ struct row_name workspace_row_name(struct bytes storage_key)
     struct row_name name = {.space = (enum space)storage_key.data[4]};
     uint64_t place = 0;
     if (name.space == SPACE_KEY) {
-        (void)storage_key_split(storage_key, &place, &name.text); /* The machine has made it. */
+        (void)storage_key_split(storage_key, &place, &name.text); /* Always well formed. */
     } else if (name.space == SPACE_PAGE) {
         name.id = big_endian_at(storage_key, 5, 8);
         name.number = big_endian_at(storage_key, 13, 8);

@@ -1,33 +1,36 @@
-/* The pages that a run has missed, and the requests that fetch them. */
+/* Records the collection pages that a run of a cross-shard transaction has missed in its workspace,
+ * and builds the requests that fetch them from the shards. A *round* is one run and the fetches
+ * that follow it. */
 #include "base/mark.h"
 #include "db/collection/page_export.h"
 #include "db/cross_shard/workspace_private.h"
 
-/* Bounds the work of one round. */
+/* The most missed lookups that one round records; bounds its work. */
 #define WANTS_MAX          16384
 #define WANT_KEY_BYTES_MAX ((size_t)1024 * 1024)
-/* At cluster version 3: the same, and what an answer may have for each. */
+/* At cluster version 3: the most missed lookups of a round, and the bytes that an answer may have
+ * for each. */
 #define NUMBERED_WANTS_MAX  1024
 #define NUMBERED_PAGE_BYTES ((size_t)4096)
 /* More lookups below one inner page mostly repeat its leaves. */
 #define WANTS_PER_PAGE_MAX 1024
-/* A scan reads ahead so many times what the run has read of its collection. */
+/* A scan reads ahead SCAN_FACTOR times what the run has read of its collection. */
 #define SCAN_FACTOR    3
 #define SCAN_BYTES_MIN ((size_t)16 * 1024)
-/* Lookups that depend on each other read ahead so much more in each round. */
+/* Read-ahead grows by this many bytes in each round, for lookups that depend on each other. */
 #define READ_AHEAD_STEP ((size_t)1024)
 
 /* A lookup that has ended at a missing page. */
 struct want {
     const struct workspace_page *page;
-    uint64_t rank; /* Among the page's entries. */
-    size_t key_at; /* In want_keys. */
+    uint64_t rank; /* Rank among the page's entries. */
+    size_t key_at; /* Offset in want_keys. */
     size_t key_size;
-    size_t next;   /* The number of its collection's next want; 0 = none. */
-    int direction; /* Away from a neighbour that the run had read; 0 = there was none. */
+    size_t next;   /* The number of the same collection's next want; 0 = none. */
+    int direction; /* +1 or -1, away from a sibling page that the run had read; 0 = none. */
 };
 
-/* Numbers begin at 1. */
+/* Wants are numbered from 1. */
 static struct want *want_at(const struct workspace *workspace, size_t number)
 {
     return (struct want *)(void *)workspace->wants.data + number - 1;
@@ -120,8 +123,9 @@ void workspace_note_lookup(struct engine *engine, struct bytes key, uint64_t ran
 
 /* ---- asking ---- */
 
-/* A scan ends at its miss, which is thus the first or last of its collection. Among many lookups by
- * key, neighbours are chance. */
+/* Returns how many bytes to read ahead of a missed page. A miss next to a page that was read
+ * suggests a scan, unless it is one of many lookups by key, where that is chance. A scan ends at
+ * its miss, so that is the first or last want of its collection. */
 static size_t read_ahead_bytes(const struct workspace_key *key, const struct want *want)
 {
     const bool is_only = key->use.first_want == key->use.last_want;
@@ -131,7 +135,8 @@ static size_t read_ahead_bytes(const struct workspace_key *key, const struct wan
     return bytes < PAGES_ANSWER_MAX ? bytes : PAGES_ANSWER_MAX;
 }
 
-/* The answers of a round take at most half of the room that is left: the run may not use them. */
+/* The answers of a round take at most half of the workspace's remaining memory, because the run may
+ * not use them. */
 static size_t answer_room(const struct workspace *workspace)
 {
     const size_t used = workspace_bytes(workspace);

@@ -1,4 +1,5 @@
-/* Runs the members of a group, and decides which of them are left out. */
+/* Runs the members of a transaction group (requests that commit together across shards), and
+ * decides which are left out: *deferred* to a later group, or *expelled* to run alone. */
 #include "db/cross_shard/workspace_group.h"
 
 #include "base/check.h"
@@ -12,18 +13,19 @@
 #include "db/reply_outcome.h"
 #include "db/transaction.h"
 
-/* A run takes no further member after so much script time, so many elements gone through, or so
- * many bytes of writes and replies. */
+/* A run takes no further member once it exceeds this script time, these work steps, or these bytes
+ * of writes and replies. */
 #define RUN_MS_MAX    50
 #define RUN_WORK_MAX  ((uint64_t)4 * 1024 * 1024)
 #define RUN_BYTES_MAX ((size_t)4 * 1024 * 1024)
-/* After so many runs, the others do not wait for a member that still lacks keys or pages. */
+/* After this many runs, a member that still lacks keys or pages is expelled, so that the others do
+ * not wait for it. */
 #define RUNS_MAX 8
 
 struct group_run {
     struct workspace *workspace;
     struct evaluation *evaluation;
-    struct script_usage used; /* By all members so far. */
+    struct script_usage used; /* Used by all members so far. */
     size_t reply_bytes;
     int err;
     bool is_full;
@@ -85,7 +87,8 @@ void workspace_group_begin(struct workspace *workspace)
 
 /* ---- running ---- */
 
-/* An earlier member may have created the key and removed it again. */
+/* Whether an earlier member has written a key that `exec` watches. That member may have created the
+ * key and removed it again, which the version would not show. */
 static bool has_written_watched_key(const struct machine *machine, const struct request *exec)
 {
     for (size_t i = 0; i < (size_t)exec->a; i++) {
@@ -159,8 +162,8 @@ static void end_before(struct workspace_group *group, struct workspace_member *m
     group->must_rerun = true;
 }
 
-/* A member that meets a limit may owe that to the rows of the others, and undoing a script undoes
- * them too. So such a member is expelled, and the others run again. */
+/* A member may hit a limit because of the other members' rows, and undoing a script undoes those
+ * rows too. So such a member is expelled, and the others run again. */
 static void run_member(struct group_run *run, struct workspace_member *member)
 {
     struct workspace *workspace = run->workspace;
@@ -168,7 +171,7 @@ static void run_member(struct group_run *run, struct workspace_member *member)
     struct machine *machine = run->evaluation->machine;
     struct request request = workspace_request(workspace);
     if (workspace->has_watch_failed && request_watches_absent_keys(&request)) {
-        member->state = MEMBER_EXPELLED; /* The shards have not said whose watch has failed. */
+        member->state = MEMBER_EXPELLED; /* The shards do not say whose watch has failed. */
         return;
     }
     const uint64_t rewind_count = machine->overlay.rewind_count;
@@ -199,7 +202,8 @@ static void run_member(struct group_run *run, struct workspace_member *member)
     run->is_full = is_slow || is_full(run);
 }
 
-/* The error of a command that has run, such as WRONGTYPE, halts no pipeline. */
+/* Whether the members that follow this one in its pipeline must be left out. The error of a command
+ * that has run, such as WRONGTYPE, halts no pipeline. */
 static bool stops_followers(const struct workspace_member *member)
 {
     const enum reply_outcome outcome = reply_outcome_of(buf_bytes(&member->reply));

@@ -1,10 +1,12 @@
-/* The names of all keys, for a script that calls KEYS, SCAN or RANDOMKEY. All shards are locked,
- * and list their keys in the ranges of places that the script reaches. */
+/* Provides the names of all keys to a cross-shard script that calls KEYS, SCAN or RANDOMKEY. All
+ * shards are locked, and each lists its keys in the ranges of *places* (positions in scan order)
+ * that the script reaches. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "db/cross_shard/workspace_private.h"
 
-/* The keys that a shard lists at once: so many at first, and four times as many after each miss. */
+/* A shard lists KEYS_FIRST keys at first, and four times as many after each miss, up to GROWTHS_MAX
+ * times. */
 #define KEYS_FIRST  256
 #define GROWTHS_MAX 5
 /* What a listed key takes in memory, beyond its name and header. */
@@ -15,7 +17,7 @@ struct place_range {
     uint64_t to;
 };
 
-/* The first place from `place` on that the shard has not listed. */
+/* Returns the first place from `place` on that the shard has not listed. */
 static uint64_t unlisted_from(const struct workspace_shard *shard, uint64_t place)
 {
     const struct place_range *ranges = (const struct place_range *)(void *)shard->listed.data;
@@ -63,10 +65,10 @@ bool workspace_load_listing(struct workspace *workspace,
         struct storage_key row;
         storage_key_of(&row, WORKSPACE_GROUP, key);
         const struct engine_operation put = {ENGINE_PUT, storage_key_bytes(&row), header};
-        (void)listing->ops->write(listing, &put, 1); /* It cannot fail. */
+        (void)listing->ops->write(listing, &put, 1); /* A memory engine cannot fail. */
         shard->bytes += key.size + header.size + KEY_OVERHEAD;
     }
-    (void)listing->ops->flush(listing, true); /* Drops its undo journal. */
+    (void)listing->ops->flush(listing, true); /* Drops the engine's undo journal. */
     buf_append(&shard->listed, bytes_of(&range, sizeof range));
     return !r.failed && range.from < range.to && range.to <= KEY_PLACE_END;
 }
@@ -87,9 +89,9 @@ void workspace_forget_listing(struct workspace *workspace)
 
 struct listing_iterator {
     struct workspace *workspace;
-    const struct engine_ops *ops; /* Of the listing. */
+    const struct engine_ops *ops; /* Operations of the workspace's `listing` engine. */
     struct engine_iterator *rows; /* Owned; NULL = there are none. */
-    uint64_t end;                 /* All shards have listed the places before it. */
+    uint64_t end;                 /* All shards have listed the places before this one. */
     bool has_missed;
 };
 

@@ -1,4 +1,5 @@
-/* Runs a request on the rows of a workspace. */
+/* Runs a cross-shard request at its coordinator, on the rows that the workspace has gathered from
+ * the shards. */
 #include "base/check.h"
 #include "base/err.h"
 #include "db/collection/rows.h"
@@ -9,15 +10,15 @@
 #include "db/pubsub/logged_messages.h"
 #include "db/transaction.h"
 
-/* For counts of which the workspace knows nothing: they never reach 0. */
+/* Stands in for counts that the workspace does not know, so that they never reach 0. */
 #define MANY ((uint64_t)1 << 40)
-/* A script may name new keys for as long as they seem absent. In one run it may miss so many keys
- * and pages, so many more for each key that it has, and one for so many bytes that could name one.
- */
+/* A script may name new keys for as long as they seem absent, so the keys and pages that one run
+ * may miss are limited: WANTS_FIRST, plus WANTS_PER_KEY for each key of the workspace, plus one per
+ * BYTES_PER_NAME bytes of request and rows, which could name a key. */
 #define WANTS_FIRST    256
 #define WANTS_PER_KEY  8
 #define BYTES_PER_NAME 2
-/* After so many runs with missing keys, absence has proved a poor guess. */
+/* After this many runs with missing keys, the trial stops assuming that such keys are absent. */
 #define ABSENT_RUNS_MAX 3
 
 bool request_reaches_all_keys(const struct request *command)
@@ -59,7 +60,7 @@ static struct request command_at(const struct workspace *workspace,
     const int err =
         request_decode_inner(transaction_command(exec, i), &command,
                              workspace->args + exec->arg_count, REQUEST_ARGS_MAX - exec->arg_count);
-    Q_CHECK(err == Q_OK); /* request_decode has looked. */
+    Q_CHECK(err == Q_OK); /* request_decode has validated it. */
     return command;
 }
 
@@ -121,7 +122,7 @@ void workspace_init(struct workspace *workspace)
         add_request(workspace);
     }
     if (workspace->key_count == 0) {
-        add_request(workspace); /* A group without members still needs a home. */
+        add_request(workspace); /* A group without members still needs a home shard. */
     }
     if (workspace->group != NULL) {
         workspace_group_begin(workspace);
@@ -158,7 +159,7 @@ void workspace_ask_watches(struct workspace *workspace,
 
 /* ---- running ---- */
 
-/* Moves the reader behind one reply. */
+/* Advances the reader past one reply. */
 static void skip_reply(struct reader *r)
 {
     struct reply_item item;
@@ -167,7 +168,8 @@ static void skip_reply(struct reader *r)
     }
 }
 
-/* The replies of REQUEST_SAY_VERSION end with a version, which each key gets from its own shard. */
+/* Replaces provisional versions in the reply. A reply to a command with REQUEST_SAY_VERSION ends
+ * with a version, and each key gets its version from its own shard. */
 static void fill_in_versions(struct workspace *workspace,
                              const struct request *exec,
                              hlc_time provisional)
@@ -194,14 +196,15 @@ static void fill_in_versions(struct workspace *workspace,
     }
 }
 
-/* WATCH dates the absence of a key by the log of its own shard. */
+/* Rewrites the reply to WATCH so that each absent key's version names the group and log index of
+ * the key's own shard. */
 static void date_absent_keys(struct workspace *workspace, const struct request *watch)
 {
     struct buf *reply = &workspace->reply;
     struct buf settled = {0};
     struct reader r = reader_of(buf_bytes(reply));
     struct reply_item item = {0};
-    (void)reply_read(&r, &item); /* The array. */
+    (void)reply_read(&r, &item); /* Skips the array header. */
     reply_array(&settled, watch->arg_count);
     for (size_t i = 0; i < watch->arg_count && reply_read(&r, &item); i++) {
         const struct workspace_shard *shard = workspace_key_of(workspace, watch->args[i])->shard;
@@ -213,7 +216,8 @@ static void date_absent_keys(struct workspace *workspace, const struct request *
     *reply = settled;
 }
 
-/* The shards have said whether keys that were watched as absent have existed since. */
+/* Replaces each watched "absent since" version by one that matches or never matches, now that the
+ * shards have said whether those keys have existed since. */
 static void resolve_watches(const struct workspace *workspace, const struct request *exec)
 {
     static const uint8_t ABSENT[VERSION_SIZE] = {0};
@@ -301,7 +305,7 @@ static uint64_t sum_uncounted_keys(const struct workspace *workspace)
     return sum;
 }
 
-/* The node knows the key by its real shard. */
+/* Reports a conflict under the key's real shard, not under the workspace's group. */
 static void note_conflict(void *context, group_id group, struct bytes key, bool is_in_entry)
 {
     (void)group;
@@ -343,7 +347,7 @@ static void machine_begin(struct machine *machine,
 
 static void machine_end(struct machine *machine, struct workspace_scratch *scratch)
 {
-    (void)notifications_take(machine); /* Leaves them empty for the next run. */
+    (void)notifications_take(machine); /* Empties the notifications for the next run. */
     overlay_clear(&machine->overlay);
     machine_give_back(machine, &scratch->memory);
     machine_deinit(machine);
@@ -429,7 +433,8 @@ enum run_result workspace_run(struct workspace *workspace,
     if (timing != RUN_COMPLETE) {
         return timing;
     }
-    /* SPOP draws by the stamp, which each LOCK raises. A script never shows it as a version. */
+    /* SPOP seeds its choice with the timestamp, which each LOCK raises, so a script keeps the first
+     * one. A script never shows that timestamp as a version. */
     workspace->first_stamp = workspace->run_count == 0 ? machine.entry_hlc : workspace->first_stamp;
     machine.entry_hlc = workspace->has_script ? workspace->first_stamp : machine.entry_hlc;
     const uint64_t held_ms = machine.meta.layout.expiry_held_ms;

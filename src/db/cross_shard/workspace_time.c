@@ -1,18 +1,20 @@
-/* The one time at which a transaction runs (docs/decisions/0128).
+/* Chooses the single time at which a cross-shard transaction runs (docs/decisions/0128).
  *
- * A shard may have purged any key whose deadline is before the time at which it sent its rows. So
- * the transaction must see every deadline up to the latest of those times, its horizon, as passed.
- * It waits for shards that have not reached such a deadline, where the key would come back.
+ * A shard may have purged any key whose expiry time (deadline) is before the time at which the
+ * shard sent its rows. So the transaction must treat every deadline up to the latest of those
+ * times, its *horizon*, as passed. It waits for shards that have not reached such a deadline,
+ * because there the key would reappear.
  *
- * Scripts name keys by the time, so the first run's time stays while the horizon moves on, unless a
- * loaded key shows the difference.
+ * Scripts may derive key names from the time, so later runs keep the first run's time while the
+ * horizon advances, unless a loaded key would reveal the difference.
  */
 #include "base/mark.h"
 #include "core/hlc/hlc.h"
 #include "db/cross_shard/workspace_private.h"
 
-/* Twice what the clocks of two nodes differ at most. A shard that is further ahead stands still or
- * is about to be set back, and no locks are held meanwhile. */
+/* Twice the largest difference between the clocks of two nodes. A larger lag means that the shard
+ * that is ahead has a stopped clock, or is about to have it set back; no locks are held while
+ * waiting for that. */
 #define LAG_MS_MAX 500
 
 static uint64_t earliest_hold_ms(const struct workspace *workspace)
@@ -24,8 +26,8 @@ static uint64_t earliest_hold_ms(const struct workspace *workspace)
     return held_ms;
 }
 
-/* No deadline of the shard's rows lies after the result and up to `until_ms`. Of fields and of
- * listed keys, only the first deadline is known. */
+/* Returns an upper bound on the latest deadline, up to `until_ms`, among the shard's rows. For hash
+ * fields and for listed keys only the earliest deadline is known, so `until_ms` is assumed. */
 static uint64_t last_deadline_ms(const struct workspace_shard *shard, uint64_t until_ms)
 {
     if (shard->listed_due_ms != 0 && shard->listed_due_ms <= until_ms) {
@@ -46,7 +48,7 @@ void workspace_note_time(struct workspace *workspace,
 {
     const hlc_time time = shard->state.time;
     workspace->horizon = time > workspace->horizon ? time : workspace->horizon;
-    /* Versions are ahead of a shard's time once that was set back. */
+    /* Versions can be ahead of a shard's time after that time was set back. */
     if (hlc_to_ms(version < time ? version : time) > hlc_to_ms(workspace->time)) {
         workspace->time = 0;
     }

@@ -1,4 +1,5 @@
-/* Large collections that RENAME or COPY takes to another place (docs/decisions/0128).
+/* Transfers the large collections that a cross-shard RENAME or COPY moves or duplicates
+ * (docs/decisions/0128).
  *
  * Their stored pages pass through the coordinator in parts, and are staged in the target shard
  * under the transaction's lock. The write set then has only the key's row and the pages that the
@@ -15,9 +16,9 @@
 #define PART_BYTES_MIN   ((size_t)16 * 1024)
 #define PART_BYTES_FIRST ((size_t)256 * 1024)
 #define PART_BYTES_MAX   ((size_t)4 * 1024 * 1024)
-/* Under a memory budget, a part takes at most this share of what a transaction may write. */
+/* Under a memory budget, a part takes at most 1/PART_SHARE of what a transaction may write. */
 #define PART_SHARE 4
-/* With `has_tiny_parts`. */
+/* Sizes for tests that set `has_tiny_parts`. */
 #define TINY_LARGE_BYTES ((size_t)2048)
 #define TINY_PART_BYTES  ((size_t)6144)
 
@@ -28,18 +29,18 @@
 struct transfer {
     const struct workspace_key *source;
     struct workspace_shard *target;
-    uint64_t staged_id; /* In the target; 0 = no part has arrived. */
-    uint32_t run;       /* The last one whose writes refer to it. */
+    uint64_t staged_id; /* The collection's id in the target; 0 = no part has arrived. */
+    uint32_t run;       /* The last run whose writes refer to this transfer. */
 };
 
 struct part {
-    struct buf pages; /* Empty = there is none. */
+    struct buf pages; /* Empty = no part. */
     size_t transfer;
 };
 
 struct transfers {
     struct buf all; /* struct transfer. */
-    /* Where reading goes on. */
+    /* Where reading continues: the index of a transfer, and a rank in one of its trees. */
     size_t reading;
     uint64_t rank;
     uint8_t tree;
@@ -90,7 +91,8 @@ bool workspace_is_large(const struct workspace *workspace, uint64_t id)
            source->page_bytes > (workspace->has_tiny_parts ? TINY_LARGE_BYTES : LARGE_BYTES);
 }
 
-/* The clone shares the stored pages, and gets its own copy of what the run has done to them. */
+/* Clones a large collection: the clone shares the stored pages, and gets its own copy of the run's
+ * changes to them. Returns the clone's id; 0 if the collection is not large. */
 uint64_t workspace_clone(struct machine *machine, uint64_t id)
 {
     struct workspace *workspace = ((struct workspace_engine *)machine->engine)->workspace;
@@ -174,7 +176,7 @@ enum run_result workspace_check_transfers(const struct workspace *workspace)
 
 /* ---- the parts ---- */
 
-/* The entries of a stored tree that lie outside the key's row. */
+/* Returns how many entries of a stored tree lie outside the key's row. */
 static uint64_t paged_count(const struct workspace_key *key, uint8_t tree)
 {
     struct reader row = reader_of(key->row);
@@ -276,7 +278,7 @@ bool workspace_note_staged(struct workspace *workspace, struct bytes answer)
     struct transfer *transfer = transfer_at(workspace->transfers, part->transfer);
     struct reader r = reader_of(answer);
     const uint64_t id = read_u64(&r);
-    /* Another id means that the earlier parts were discarded. */
+    /* A different id means that the earlier parts were discarded. */
     if (!reader_is_done(&r) || (transfer->staged_id != 0 && transfer->staged_id != id)) {
         return false;
     }

@@ -1,7 +1,8 @@
-/* Divides what a run has written among the shards.
+/* Divides what a cross-shard transaction has written in its workspace into one write set for each
+ * shard.
  *
- * A collection that stays in its shard sends only its changed pages. One that is new, or that was
- * renamed into another shard, sends all of them, unless it is large (workspace_transfer.c).
+ * For a collection that stays in its shard, only the changed pages are sent. For one that is new,
+ * or was renamed into another shard, all pages are sent, unless it is large (workspace_transfer.c).
  */
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -17,7 +18,7 @@
 /* A page that was written, or a row of the garbage stack. */
 struct page_write {
     uint64_t id;
-    uint64_t number; /* 0 = it is garbage. */
+    uint64_t number; /* Page number; 0 = a row of the garbage stack. */
     size_t order;
     struct bytes bytes;
 };
@@ -25,12 +26,12 @@ struct page_write {
 struct collector {
     struct workspace *workspace;
     struct machine *machine;
-    struct page_write *writes; /* Owned: by id. */
+    struct page_write *writes; /* Owned; sorted by id. */
     size_t write_count;
     struct buf row;
     struct buf pages;
     struct buf garbage;
-    struct bytes request_id; /* Empty = the run has written no row of it. */
+    struct bytes request_id; /* Empty = the run has written no row for a request id. */
 };
 
 /* Whether operation `i` of the overlay is the last one on its row. */
@@ -59,7 +60,8 @@ static uint64_t id_in_row(struct bytes row, struct bytes *out_contents)
     return !r.failed && value_is_tree(header.type) ? collection_id(*out_contents) : 0;
 }
 
-/* The key that the collection was loaded with, if that is in the same shard; else NULL. */
+/* Returns the key that the collection `id` was loaded with, if that is in the same shard as `key`;
+ * else NULL. */
 static struct workspace_key *origin_of(const struct workspace *workspace,
                                        const struct workspace_key *key,
                                        uint64_t id)
@@ -180,8 +182,8 @@ static int add_change(struct collector *collector,
     return trial_looks_ahead(collector->machine->engine, err) ? Q_OK : err;
 }
 
-/* Only placement by slots keeps a slot in one shard, so each shard gets the row of every slot in
- * which it has a key. */
+/* Only placement by slots keeps a slot in one shard, so each shard gets the request id's row for
+ * every slot in which it has a key. */
 static void add_ids(const struct collector *collector, struct workspace_shard *shard)
 {
     uint8_t is_added[SLOT_COUNT / 8] = {0};
@@ -253,7 +255,8 @@ static void gather_messages(struct workspace *workspace, struct buf *out)
     }
 }
 
-/* The home's set has the messages. Q_ETOOBIG, or Q_OK. */
+/* Encodes each shard's write set; only the first shard's (the home's) has the Pub/Sub messages.
+ * Returns Q_OK or Q_ETOOBIG. */
 static int encode_sets(struct workspace *workspace, struct write_set set)
 {
     struct buf messages = {0};
@@ -276,7 +279,7 @@ static int encode_sets(struct workspace *workspace, struct write_set set)
     return size > workspace_writes_max(workspace) ? Q_ETOOBIG : Q_OK;
 }
 
-/* Of the values that the operations from `first` on leave. */
+/* Returns the total size of the final values that the operations from `first` on write. */
 static size_t final_size(const struct overlay *overlay, size_t first)
 {
     size_t size = 0;
@@ -294,7 +297,7 @@ int workspace_collect(struct workspace *workspace, struct machine *machine, uint
                              ? workspace_reserve_writes(workspace, final_size(overlay, flushed))
                              : Q_OK;
     if (reserved != Q_OK) {
-        return reserved; /* Before it is copied. */
+        return reserved; /* Fail before anything is copied. */
     }
     struct collector collector = {
         .workspace = workspace,

@@ -1,5 +1,6 @@
-/* Applies the rows that a transaction has computed elsewhere. What is local to a shard follows from
- * them: the ids of collections, the expiry index, the count of keys and the garbage stack. */
+/* Applies a write set: the rows that the coordinator of a cross-shard transaction has computed. The
+ * shard derives its local state from them: the ids of collections, the expiry index, the count of
+ * keys, and the stack of pages to delete. */
 #include "base/err.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/participant.h"
@@ -26,7 +27,7 @@ static void put_key(struct machine *machine,
         collection_change_id(contents, id, &machine->value);
         contents = buf_bytes(&machine->value);
     }
-    (void)key_row_put(machine, change->key, header, contents); /* Its events came with the set. */
+    (void)key_row_put(machine, change->key, header, contents); /* Events come with the set. */
     page_list_put(machine, id, change->pages);
     garbage_add(machine, id, change->garbage);
 }
@@ -55,7 +56,8 @@ static int apply_change(struct machine *machine, const struct key_change *change
     } else if (old.exists) {
         key_row_delete(machine, change->key);
     } else {
-        /* The transaction has made the key and removed it. WATCH and change feeds must see that. */
+        /* The transaction has created the key and removed it again. WATCH and change feeds must see
+         * that. */
         struct storage_key row;
         storage_key_of(&row, machine->group, change->key);
         overlay_delete(&machine->overlay, storage_key_bytes(&row));

@@ -35,7 +35,7 @@ bool access_parse_key_rule(struct bytes word,
     return true;
 }
 
-/* Takes the next pattern of keys that gives that access off the rules. */
+/* Consumes `rules` up to and including the next key pattern that grants `access`. */
 static bool take_pattern(struct bytes *rules, enum key_access access, struct bytes *out_pattern)
 {
     enum key_access given = KEY_ACCESS_METADATA;
@@ -55,7 +55,7 @@ static bool is_special(uint8_t byte)
     return special[byte];
 }
 
-/* What stands before its first special character. */
+/* Returns the part of the pattern before its first special character. */
 static struct bytes literal_of(struct bytes pattern)
 {
     size_t size = 0;
@@ -81,7 +81,8 @@ static bool pattern_matches(struct bytes pattern, struct bytes key)
 Q_FLATTEN bool access_allows_key(struct bytes rules, struct bytes key, enum key_access access)
 {
     struct bytes pattern;
-    /* A key that is too long is nobody's: matching takes the product of both sizes. */
+    /* A key that is too long matches no pattern, because matching time is the product of both
+     * sizes. */
     while (key.size <= KEY_SIZE_MAX && take_pattern(&rules, access, &pattern)) {
         if (pattern_matches(pattern, key)) {
             return true;
@@ -108,7 +109,7 @@ static bool allows_matches(struct bytes rules, struct bytes pattern, enum key_ac
 {
     struct bytes rest = rules;
     struct bytes own;
-    /* The empty pattern may be taken for none at all. */
+    /* An empty pattern may be treated as no pattern at all, so it must not match by equality. */
     while (pattern.size > 0 && take_pattern(&rest, access, &own)) {
         if (bytes_equal(own, pattern)) {
             return true;
@@ -152,7 +153,8 @@ bool access_has_matches(struct bytes rules, struct bytes pattern)
 
 bool access_has_channel(struct bytes rules, struct bytes name, bool is_pattern)
 {
-    /* As for keys, matching takes the product of both sizes. */
+    /* As for keys, the name's size is limited because matching time is the product of both
+     * sizes. */
     while (name.size <= 2 * KEY_SIZE_MAX && rules.size > 0) {
         const struct bytes word = take_word(&rules);
         if (word.size < 2 || word.data[0] != '&') {
@@ -168,7 +170,7 @@ bool access_has_channel(struct bytes rules, struct bytes name, bool is_pattern)
 
 struct key_check {
     struct bytes rules;
-    struct key_accesses accesses; /* `first` is that of the next key. */
+    struct key_accesses accesses; /* `first` applies to the next key visited. */
     struct bytes last;
 };
 
@@ -224,7 +226,8 @@ bool access_has_keys_of(struct bytes rules,
         return !access_find_denied_key(rules, command, args, arg_count, &unused);
     }
     if (command->id == CMD_KEYS) {
-        return arg_count < 2 || access_has_matches(rules, args[1]); /* Its arity is refused. */
+        /* A bad arity is refused later. */
+        return arg_count < 2 || access_has_matches(rules, args[1]);
     }
     if (command->op == OP_SCAN) {
         return access_has_matches(rules, pattern_of_scan(args, arg_count));

@@ -1,6 +1,6 @@
 #include "db/keys/key_access.h"
 
-/* They return no value. */
+/* Reads that return no stored value. */
 static const bool METADATA[CMD_LIMIT] = {
     [CMD_EXISTS] = true,          [CMD_HEXISTS] = true,     [CMD_HLEN] = true,
     [CMD_HSTRLEN] = true,         [CMD_LLEN] = true,        [CMD_MEMORY_USAGE] = true,
@@ -8,7 +8,8 @@ static const bool METADATA[CMD_LIMIT] = {
     [CMD_OBJECT_REFCOUNT] = true, [CMD_SCARD] = true,       [CMD_SISMEMBER] = true,
     [CMD_STRLEN] = true,          [CMD_TOUCH] = true,       [CMD_TYPE] = true,
     [CMD_WATCH] = true,           [CMD_XLEN] = true,        [CMD_ZCARD] = true};
-/* They change their keys and return no value. Redis also counts XCLAIM and XAUTOCLAIM, which do. */
+/* Writes that return no stored value. Redis also counts XCLAIM and XAUTOCLAIM here, although they
+ * return values. */
 static const bool WRITE_ONLY[CMD_LIMIT] = {[CMD_APPEND] = true,
                                            [CMD_DEL] = true,
                                            [CMD_EXPIRE] = true,
@@ -72,7 +73,7 @@ static const bool STORE_FIRST[CMD_LIMIT] = {
 /* The source comes before the destination. */
 static const bool STORE_LAST[CMD_LIMIT] = {
     [CMD_COPY] = true, [CMD_GEORADIUS] = true, [CMD_GEORADIUSBYMEMBER] = true, [CMD_SORT] = true};
-/* They take from the first key and add to the second. */
+/* Commands that take from the first key and add to the second. */
 static const bool MOVES[CMD_LIMIT] = {
     [CMD_BLMOVE] = true,   [CMD_BRPOPLPUSH] = true, [CMD_LMOVE] = true, [CMD_RENAME] = true,
     [CMD_RENAMENX] = true, [CMD_RPOPLPUSH] = true,  [CMD_SMOVE] = true};
@@ -85,12 +86,12 @@ static bool has_word(const struct bytes *args, size_t from, size_t count, const 
     return from < count;
 }
 
-/* Of a command that treats all its keys alike. */
+/* Returns the access of a command that treats all its keys alike. */
 static enum key_access access_of(const struct command *command,
                                  const struct bytes *args,
                                  size_t count)
 {
-    if (command->id == CMD_SET) { /* A comparison tells of the value, too. */
+    if (command->id == CMD_SET) { /* A comparison reveals the value, too. */
         const bool reads = has_word(args, 3, count, "GET") || has_word(args, 3, count, "IFEQ") ||
                            has_word(args, 3, count, "IFNE");
         return reads ? KEY_ACCESS_BOTH : KEY_ACCESS_WRITE;
@@ -100,7 +101,7 @@ static enum key_access access_of(const struct command *command,
         return writes ? KEY_ACCESS_BOTH : KEY_ACCESS_READ;
     }
     if (command->id == CMD_XREADGROUP) {
-        return KEY_ACCESS_READ; /* It changes only the group. */
+        return KEY_ACCESS_READ; /* It changes only the consumer group. */
     }
     if ((command->flags & COMMAND_WRITE) != 0) {
         return WRITE_ONLY[command->id] ? KEY_ACCESS_WRITE : KEY_ACCESS_BOTH;

@@ -1,5 +1,5 @@
-/* Where the keys of a command line are. Routing, the slot check, access control and libquorate all
- * go by it, so a command must touch no key that its spec does not find.
+/* Locates the keys in a command line. Routing, the slot check, access control and libquorate all
+ * rely on it, so a command must touch no key that its spec does not find.
  *
  * libquorate compiles key_spec.c, so it may neither allocate nor end the process.
  */
@@ -8,20 +8,20 @@
 
 #include "base/bytes.h"
 
-/* Keys whose positions depend on the arguments. A malformed line has none of them. */
+/* How to find keys whose positions depend on the arguments. In a malformed line none are found. */
 enum key_search {
     KEY_SEARCH_NONE,
-    KEY_SEARCH_COUNTED,  /* A count at `count_at`, and then so many keys. */
-    KEY_SEARCH_PAIRS,    /* MSETEX: the same, with a value behind each key. */
+    KEY_SEARCH_COUNTED,  /* A count at `count_at`, followed by that many keys. */
+    KEY_SEARCH_PAIRS,    /* MSETEX: a count at `count_at`, then that many key-value pairs. */
     KEY_SEARCH_STREAMS,  /* XREAD: the first half of the words after STREAMS. */
     KEY_SEARCH_STORE,    /* SORT: the word after the last STORE. */
-    KEY_SEARCH_GEO_STORE /* GEORADIUS: the same or after STOREDIST, from position `count_at` on. */
+    KEY_SEARCH_GEO_STORE /* GEORADIUS: after the last STORE or STOREDIST from `count_at` on. */
 };
 
-/* The name of the command is at position 0. All 0 without keys. */
+/* Positions count the command's name as 0. All fields are 0 for a command without keys. */
 struct key_spec {
-    int first; /* Of the keys at fixed positions; 0 = there are none. */
-    int last;  /* Negative from the end. */
+    int first; /* The first key at a fixed position; 0 = there is none. */
+    int last;  /* The last one; negative counts from the end. */
     int step;
     enum key_search search;
     int count_at;
@@ -51,21 +51,21 @@ struct key_ranges {
 struct key_ranges key_spec_locate(const struct key_spec *spec, const struct key_words *words);
 
 typedef bool (*key_visit_fn)(void *context, struct bytes key);
-/* Visits the keys among `args`, which are the words after the name, until `visit` returns false.
- * Returns whether it never did. */
+/* Visits the keys among `args`, which are the words after the name. Stops and returns false as soon
+ * as `visit` returns false. */
 bool key_spec_each(const struct key_spec *spec,
                    const struct bytes *args,
                    size_t arg_count,
                    key_visit_fn visit,
                    void *context);
 
-/* Whether a line of that command can name a key. */
+/* Whether a command with this spec can name a key. */
 static inline bool key_spec_has_keys(const struct key_spec *spec)
 {
     return spec->first > 0 || spec->search != KEY_SEARCH_NONE;
 }
 
-/* Whether it can name more than one. */
+/* Whether a command with this spec can name more than one key. */
 static inline bool key_spec_has_many(const struct key_spec *spec)
 {
     return spec->last != spec->first || spec->search != KEY_SEARCH_NONE;

@@ -1,4 +1,5 @@
-/* Whether the keys of a command or transaction are all at one point of a placement. */
+/* Checks whether the keys of a command or transaction all map to the same point of a placement
+ * (such as one hash slot), and so to the same shard. */
 #ifndef Q_DB_KEYS_SAME_POINT_H
 #define Q_DB_KEYS_SAME_POINT_H
 
@@ -6,12 +7,12 @@
 
 struct same_point {
     const struct placement *placement; /* Borrowed; NULL = points are hash slots. */
-    size_t key_count;                  /* So far. */
-    uint64_t point;                    /* Of the last key. */
+    size_t key_count;                  /* Keys visited so far. */
+    uint64_t point;                    /* The point of the last key. */
 };
 
-/* A visitor of keys, whose context is a struct same_point. False at the first key that is elsewhere
- * than those before it. */
+/* A key visitor whose context is a struct same_point. Returns false at the first key whose point
+ * differs from that of the keys before it. */
 bool same_point_visit(void *context, struct bytes key);
 
 #endif

@@ -19,13 +19,14 @@ void slot_set_add_all(struct slot_set *set, const struct slot_set *other);
 bool slot_set_has(const struct slot_set *set, uint16_t slot);
 bool slot_set_is_full(const struct slot_set *set);
 
-/* Whether DBSIZE counts the shard. Shards know only their totals, so a shard counts wholly for its
- * first slot, or for slot 0 if it has none. */
+/* Whether a DBSIZE that is limited to `set` counts the shard. Shards know only their totals, so all
+ * of a shard's keys count for its first slot, or for slot 0 if it has none. */
 bool slot_set_counts_shard(const struct slot_set *set,
                            const struct placement *placement,
                            group_id group);
 
-/* The first place (db/machine/keys.h) from `place` on that is in the set, or KEY_PLACE_END. */
+/* Returns the first position in scan order (key_place in db/machine/keys.h) from `place` on whose
+ * slot is in the set, or KEY_PLACE_END. */
 uint64_t slot_set_next_place(const struct slot_set *set, uint64_t place);
 /* Appends the keys that are in the set, and returns their number. `keys` are bulk replies. */
 size_t slot_set_filter_keys(const struct slot_set *set, struct bytes keys, struct buf *out);

@@ -3,7 +3,8 @@
 #include "base/os/heap.h"
 #include "db/collection/rows.h"
 
-/* Decoded pages take at most this much, and at most this part of the limit for a command. */
+/* Decoded pages take at most PAGES_SIZE_MAX, and at most 1/PAGES_PART of a command's memory
+ * limit. */
 #define PAGES_SIZE_MAX ((uint64_t)4 * 1024 * 1024)
 #define PAGES_PART     64
 

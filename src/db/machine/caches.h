@@ -13,13 +13,13 @@
 struct machine_caches {
     struct page_cache *pages;    /* Owned: db/collection/page_cache.c. */
     size_t pages_size_max;       /* Bytes of the cached pages. */
-    uint64_t last_epoch;         /* That an overlay was given for the marks of those pages. */
+    uint64_t last_epoch;         /* The last epoch given to an overlay, to validate cached pages. */
     struct cached_count *counts; /* Owned: db/types/hyperloglog/hyperloglogs.c. */
 };
 
 /* `memory_limit` is the node's limit for a command; 0 = none. The caller owns the result. */
 struct machine_caches *machine_caches_new(uint64_t memory_limit);
-/* NULL is fine. */
+/* Accepts NULL. */
 void machine_caches_free(struct machine_caches *caches);
 
 #endif

@@ -1,8 +1,8 @@
-/* Conditions on the version of a key, and replies that tell it.
+/* Conditions on the version of a key, and replies that report the version.
  *
- * A client that reads, thinks and writes back must not undo what somebody else wrote in between. So
- * the version that it has read is compared here, where entries are applied one after the other: a
- * look before the write is proposed would be as late as the client's own.
+ * A client that reads a key and writes back must not overwrite what another client wrote in
+ * between. So the version that it has read is compared here, where log entries are applied one
+ * after the other. A check before the write is proposed would race just as the client's own would.
  */
 #include "base/err.h"
 #include "base/mark.h"

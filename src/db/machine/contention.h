@@ -1,4 +1,5 @@
-/* Reports contended keys to the node. It has no effect on the state or on replies. */
+/* Reports contended keys to the node, for statistics. This has no effect on the state or on
+ * replies. */
 #ifndef Q_DB_MACHINE_CONTENTION_H
 #define Q_DB_MACHINE_CONTENTION_H
 

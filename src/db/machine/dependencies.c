@@ -1,5 +1,6 @@
-/* What the values of a shard rest on elsewhere: the tokens of those who wrote them, as one for the
- * whole shard (docs/decisions/0027). It may name more than a reader has seen, never less. */
+/* Stores the causal dependencies of a shard's values: the causal tokens of their writers, merged
+ * into one token for the whole shard (docs/decisions/0027). The token may name more writes than a
+ * reader has seen, never fewer. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -28,7 +29,7 @@ void dependencies_add(struct machine *machine, struct bytes encoded)
     struct token token;
     token_decode(&r, &token);
     if (!reader_is_done(&r)) {
-        return; /* Every replica decides alike. */
+        return; /* Every replica ignores the same malformed token. */
     }
     Q_MARK(PAST_KEPT);
     if (machine->dependencies == NULL) {

@@ -1,9 +1,9 @@
-/* Transactions: commands applied one after the other inside one log entry.
+/* Applies a transaction (OP_EXEC): commands that run one after the other inside one log entry.
  *
- * Nothing comes between them, because entries are applied one at a time; a crash leaves all of them
- * or none, because an entry's effects are never divided between two batches of the engine. A
- * command that fails (WRONGTYPE ...) does not undo the others, as in Redis, unless that was asked
- * for. A reply too large to be kept undoes the whole: then nothing was done.
+ * Nothing comes between the commands, because entries are applied one at a time. A crash leaves all
+ * of them or none, because an entry's effects are never divided between two batches of the engine.
+ * A command that fails (WRONGTYPE ...) does not undo the others, as in Redis, unless
+ * REQUEST_ALL_OR_NONE is set. A reply that is too large to be kept undoes the whole transaction.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -17,7 +17,8 @@
 #include "db/types/stream/watch.h"
 #include "db/types/work.h"
 
-/* The first watched key that has changed: its place, exec->a when none has, and its version. */
+/* Finds the first watched key that has changed. Outputs its index (exec->a if none has changed) and
+ * its version. */
 static int find_changed(struct machine *machine,
                         const struct request *exec,
                         size_t *out_place,
@@ -65,12 +66,13 @@ static void reply_changed(const struct request *exec,
 
 /* How far the commands got. */
 struct progress {
-    size_t done;         /* Up to the one that stopped them, or all. */
-    const char *too_big; /* What is too large or too many in sum; NULL = nothing. */
-    struct bytes blamed; /* The reply, an error, for which all are to be undone; in the replies. */
+    size_t done;         /* Commands run before the stop, or all of them. */
+    const char *too_big; /* Message for the limit that was exceeded; NULL = none. */
+    struct bytes blamed; /* The error reply that undoes all commands; points into the reply. */
 };
 
-/* The error that a command's reply is, or that SAY_VERSION put an array around; else empty. */
+/* Returns the command's reply at offset `at` if it is an error, also one that REQUEST_SAY_VERSION
+ * has wrapped in an array; else empty. */
 static struct bytes error_at(const struct buf *reply, size_t at)
 {
     const struct bytes all = buf_bytes(reply);
@@ -86,7 +88,8 @@ static struct bytes error_at(const struct buf *reply, size_t at)
                                                : bytes_of(NULL, 0);
 }
 
-/* Does nothing if only a few are left; keys of earlier commands match no later one. */
+/* Prefetches the first keys of the next commands. Does nothing if only a few commands are left; the
+ * stale `keys` then match no later command. */
 static void prefetch_commands(const struct machine *machine,
                               const struct request *exec,
                               size_t first,
@@ -126,7 +129,7 @@ static int run_commands(struct machine *machine,
         struct request command;
         int err = request_decode_inner(transaction_command(exec, progress->done), &command, spare,
                                        REQUEST_ARGS_MAX - exec->arg_count);
-        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        Q_CHECK(err == Q_OK); /* request_decode has validated it. */
         const size_t begin = buf_size(reply);
         const int64_t work = transaction_work(machine, reply, 0);
         err = machine_operate_placed(machine, &command, keys[at], reply);
@@ -137,7 +140,7 @@ static int run_commands(struct machine *machine,
                 return err;
             }
             buf_chop_to(reply, begin);
-            reply_integer(reply, 0); /* Stands for any reply, also one that ends with a version. */
+            reply_integer(reply, 0); /* A placeholder reply, which also serves as a version. */
         }
         if (is_all_or_none(exec)) {
             progress->blamed = error_at(reply, begin);
@@ -164,7 +167,7 @@ static int run_commands(struct machine *machine,
     return Q_OK;
 }
 
-/* Takes the place of all replies from `before` on. */
+/* Replaces all replies from offset `before` on by [index of the failed command, its error]. */
 static void reply_blamed(const struct progress *progress, size_t before, struct buf *reply)
 {
     struct buf error = {0};

@@ -1,13 +1,16 @@
-/* Keys that expire: when they are gone, and how they are found and removed.
+/* Decides when keys have expired, and finds and removes them.
  *
- * Time is shard time, which only applied entries move (shard_time.h), so that every replica forgets
- * at the same entry. Each key that expires has one row in the EXPIRY space, in order of time, and
- * so has each hash whose fields expire (docs/decisions/0103-field-expiry.md). META
- * knows how many there are and a time before which there is none, so that an entry looks into the
+ * Time is shard time, which only applied entries advance (shard_time.h), so that every replica
+ * removes a key at the same entry. Each key that expires has one row in the EXPIRY space, in order
+ * of time, and so has each hash whose fields expire (docs/decisions/0103-field-expiry.md). The META
+ * row holds the number of those rows and a lower bound on their times, so that an entry reads the
  * engine only when something may be due.
  *
- * Q.HOLDEXPIRY stops that time for a shard that replays the writes of another server, which decides
- * when keys expire (docs/decisions/0108-following-redis.md).
+ * Q.HOLDEXPIRY stops the time for expiry (a *hold*) in a shard that replays the writes of another
+ * server, which decides when keys expire (docs/decisions/0108-following-redis.md).
+ *
+ * During slot migration, a key is *frozen* in the shard that it leaves, and *staged* in the shard
+ * that has received it but does not own it yet.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -21,9 +24,9 @@
 
 /* How long the removal of fields waits while their hash moves to another shard. */
 #define POSTPONE_MS 250
-/* A purge steps over so many locked or frozen keys before they count against its limit. */
+/* A purge skips this many locked or frozen keys before further ones count against its limit. */
 #define LOCKED_KEYS_PASSED_MAX 256
-/* After so many staged keys, a purge stops at the next millisecond. */
+/* After this many staged keys, a purge stops at the next millisecond. */
 #define STAGED_KEYS_PASSED_MAX 256
 
 uint64_t machine_ms(const struct machine *machine)
@@ -43,8 +46,9 @@ uint64_t machine_expiry_ms(const struct machine *machine)
     return limit_by_hold(machine, machine_ms(machine));
 }
 
-/* From cluster version 5 on, `b` is the version of the map by which the command went to all shards.
- * A later reshard may have passed this shard's hold to a shard that the command does not reach. */
+/* From cluster version 5 on, `b` is the version of the cluster map with which the command was sent
+ * to all shards. A later reshard may have passed this shard's hold to a shard that the command does
+ * not reach. */
 static bool refuse_if_resharded(const struct machine *machine,
                                 const struct request *request,
                                 struct buf *reply)
@@ -68,7 +72,8 @@ int expiry_hold(struct machine *machine, const struct request *request, struct b
     }
     reply_integer(reply, layout->expiry_held_ms == 0);
     if (layout->expiry_held_ms == 0) {
-        /* Expired keys must stay gone. Without any, the other server's clock may be far behind. */
+        /* Keys that have expired must stay gone, so hold at the current time. If no key has an
+         * expiry time, hold at 1, because the other server's clock may be far behind. */
         layout->expiry_held_ms = machine->meta.expiring_count > 0 ? machine_ms(machine) : 1;
     }
     return Q_OK;
@@ -107,7 +112,8 @@ int64_t expiry_of_request(const struct machine *machine, const struct request *r
         return request->a;
     }
     int64_t time = 0;
-    /* The fronts refuse what could overflow; whatever comes here must mean the same everywhere. */
+    /* The front ends refuse times that could overflow; any that get here must give the same result
+     * on all replicas. */
     if (__builtin_add_overflow((int64_t)machine_ms(machine), request->a, &time)) {
         return INT64_MAX;
     }
@@ -173,23 +179,23 @@ static struct engine_iterator *index_iterator(struct machine *machine, uint64_t 
                                               storage_key_bytes(&to));
 }
 
-/* A hash that is gone with its last field has the events of expired fields. */
+/* Removes an expired key. A hash that expires with its last field raises the events of expired
+ * fields. */
 static int remove_expired(struct machine *machine, struct bytes key, const struct value *value)
 {
     const uint16_t tag = machine->overlay.tag;
     const uint64_t own_ms = key_own_expiry(value->expires_ms, &value->field_times);
     machine->overlay.tag = own_ms == value->expires_ms ? tag : OP_EXPIRE_FIELDS;
     if (!slot_ownership_has(&machine->ownership, key)) {
-        machine->overlay.tag =
-            OP_CLEAN; /* Its owner raises the event, and may have a later time. */
+        machine->overlay.tag = OP_CLEAN; /* The shard that owns the key raises the event. */
     }
     const int err = key_remove(machine, key, value);
     machine->overlay.tag = tag;
     return err;
 }
 
-/* The pages of a hash that is being copied must not change, and may not all have arrived. It keeps
- * its version. */
+/* Delays the removal of expired fields from a hash that is being migrated: its pages must not
+ * change, and may not all have arrived. The hash keeps its version. */
 static void postpone_fields(struct machine *machine, struct bytes key, struct value *value)
 {
     const hlc_time entry_hlc = machine->entry_hlc;
@@ -202,7 +208,8 @@ static void postpone_fields(struct machine *machine, struct bytes key, struct va
     machine->entry_hlc = entry_hlc;
 }
 
-/* Removes expired fields of the hash that a row names, and adds what that counts as to *purged. */
+/* Removes expired fields of the hash that an EXPIRY row names, and adds the work, counted in keys,
+ * to *purged. */
 static int purge_fields(
     struct machine *machine, struct bytes key, uint64_t due_ms, size_t limit, size_t *purged)
 {
@@ -230,7 +237,8 @@ static int purge_fields(
     return err;
 }
 
-/* Removes the key that a row names. A row without its key would be removed by one replica only. */
+/* Removes the key that an EXPIRY row names. A row that does not match its key is corruption:
+ * silently removing it would make this replica differ from the others. */
 static int purge_key(struct machine *machine, struct bytes key, uint64_t expires_ms)
 {
     struct value value;
@@ -244,7 +252,7 @@ static int purge_key(struct machine *machine, struct bytes key, uint64_t expires
     return err;
 }
 
-/* The iterator does not see what the running purge does to rows. */
+/* Whether the running purge has changed the row; the iterator does not see such changes. */
 static bool has_moved(const struct machine *machine, struct bytes row)
 {
     struct bytes value;
@@ -264,7 +272,7 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     struct deferral_cache stages = {0};
     uint64_t last_ms = 0;
     int err = Q_OK;
-    /* A hash can have two rows, and both go when either removes it. */
+    /* A hash can have two rows, and removing the hash through either deletes both. */
     const bool has_hashes = machine->meta.layout.field_expiry_rows > 0;
     machine->meta.expiring_from_ms = 0; /* Becomes the earliest time of the new rows. */
     while (err == Q_OK && from_ms == UINT64_MAX && ops->iterator_next(iterator)) {
@@ -321,7 +329,7 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     return err;
 }
 
-/* The first time in the index from `from_ms` on; UINT64_MAX = none. */
+/* Finds the first time in the expiry index from `from_ms` on; UINT64_MAX = none. */
 static int first_row(struct machine *machine, uint64_t from_ms, uint64_t *out_ms)
 {
     *out_ms = UINT64_MAX;

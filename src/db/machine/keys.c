@@ -199,7 +199,8 @@ void storage_key_expiry(struct storage_key *out, group_id group, uint64_t unix_m
     append_to_key(out, key);
 }
 
-/* No place has this bit. */
+/* Set in the place of an EXPIRY row that is for the fields of a hash. No real place has this
+ * bit. */
 #define OF_FIELDS (UINT64_C(1) << 63)
 
 void storage_key_field_expiry(struct storage_key *out,
@@ -322,7 +323,8 @@ void value_header_read(struct reader *r, struct value_header *out_header)
     if (flags == 0) {
         return;
     }
-    /* One value has one header: "never" is said by the flag alone. */
+    /* A header has only one encoding: "never expires" is expressed by a clear flag, not by the time
+     * 0. */
     if ((flags & VALUE_EXPIRES) != 0) {
         out_header->expires_ms = read_u64(r);
         r->failed = r->failed || out_header->expires_ms == 0;

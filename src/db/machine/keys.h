@@ -1,21 +1,22 @@
-/* Where a shard's state lives in the storage engine: the layout of storage keys and values.
+/* The layout of a shard's state in the storage engine: storage keys and value headers.
  *
- * Every storage key starts with [group u32 BE][space u8]:
- *   - META: the applied index, shard time and counters.
- *   - KEY: one row for each key, with its value header and contents.
- *   - ELEMENT: the elements of lists, and the fields of hashes and sets, in the layout of 0.1.0.
- *   - ID and ID_ORDER: the first reply to each request id, and the ids by age (id_store.h).
- *   - EXPIRY: the keys that expire or have fields that do, in order of time.
- *   - PAGE: the pages of collections (db/collection/collection.h), by their ids.
- *   - WORK: pages to be deleted, and the key that is being converted (layout.h).
+ * Every storage key starts with [group u32 BE][space u8]. The spaces are:
+ * - META: the applied index, shard time and counters.
+ * - KEY: one row for each key, with its value header and contents.
+ * - ELEMENT: list elements, and fields of hashes and sets, in the layout of release 0.1.0.
+ * - ID and ID_ORDER: the first reply to each request id, and the ids by age (id_store.h).
+ * - EXPIRY: the keys that expire or have fields that do, in order of time.
+ * - PAGE: the pages of collections (db/collection/collection.h), by their ids.
+ * - WORK: pages to be deleted, and the key that is being converted (layout.h).
  *
- * Keys are ordered by hash slot and then by a 48-bit hash, so that a slot can be moved as one range
- * and SCAN needs no state: its cursor is made of the place it stopped at, 14 + 37 bits of it. Keys
- * that share those are always returned together. The applied index lives in the same column family
- * and batch as the data it describes (docs/decisions).
+ * Keys are ordered by their *place*: the hash slot and then a 48-bit hash. So a slot can be moved
+ * as one range, and SCAN needs no state: its cursor holds the upper 14 + 37 bits of the place where
+ * it stopped. Keys that share those bits are always returned together. The applied index lives in
+ * the same column family and batch as the data it describes (docs/decisions).
  *
  * Each value starts with a header: its type (string, list, hash, set, or one of the leaderless
- * types), flags, the hlc of the entry that wrote it, and its expiry time if it has one.
+ * types), flags, the hybrid timestamp of the entry that wrote it, and its expiry time if it has
+ * one.
  *
  * docs/formats/storage.md specifies the bytes of every row.
  */
@@ -55,17 +56,17 @@ static inline struct bytes storage_key_bytes(const struct storage_key *key)
     return (struct bytes){.data = key->data, .size = key->size};
 }
 
-/* Where a key stands in the order of SCAN: slot << 48 | hash. Below 2^62. */
+/* Returns a key's position in the order of SCAN: slot << 48 | hash. It is below 2^62. */
 uint64_t key_place(struct bytes key);
 #define KEY_PLACE_END       ((uint64_t)1 << 62)
-#define KEY_PLACE_HASH_BITS 48 /* Below the slot. */
-/* SCAN stops only where a place differs above these bits from the one before, and says nothing of
- * them: that leaves a cursor room for the number of a shard. A slot has 2^37 such places, so hardly
- * ever do two keys share one. */
+#define KEY_PLACE_HASH_BITS 48 /* The bits of a place below the slot. */
+/* A SCAN cursor omits this many low bits of a place, which leaves it room for the number of a
+ * shard. So SCAN stops only between places that differ in the higher bits. A slot has 2^37 such
+ * coarse places, so two keys hardly ever share one. */
 #define KEY_PLACE_COARSE_BITS 11
 
 void storage_key_meta(struct storage_key *out, group_id group);
-/* Of the cluster map, in group 0. */
+/* The row of the cluster map, in group 0. */
 void storage_key_map(struct storage_key *out, group_id group);
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key);
 #define STORAGE_KEY_PREFIX_SIZE ((size_t)4 + 1 + 8) /* Group, space and place. */
@@ -74,16 +75,17 @@ struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, str
 /* The first possible storage key at a place. */
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq);
-/* A command builds many of these, and each struct storage_key costs a probe for every page of stack
- * that it takes. The result borrows `room`. */
+/* storage_key_page builds a page's key in a small buffer, which the result borrows. A command
+ * builds many page keys, and each struct storage_key would cost a stack probe for every memory page
+ * that it takes. */
 #define STORAGE_KEY_PAGE_SIZE 21
 struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
                               group_id group,
                               uint64_t id,
                               uint64_t number);
-/* False unless it is the storage key of a page. */
+/* Returns false unless `storage_key` is the key of a page. */
 bool storage_key_page_split(struct bytes storage_key, uint64_t *out_id, uint64_t *out_number);
-/* A row of the garbage stack, from 0 at the bottom. */
+/* A row of the stack of pages to delete; `depth` is 0 at the bottom. */
 void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth);
 void storage_key_conversion(struct storage_key *out, group_id group);
 void storage_key_id(struct storage_key *out, group_id group, uint16_t slot, struct bytes id);
@@ -93,33 +95,33 @@ void storage_key_id_order(struct storage_key *out,
                           struct bytes id_key);
 /* The first possible ID_ORDER row of a time. */
 void storage_key_id_order_from(struct storage_key *out, group_id group, uint64_t unix_ms);
-/* Of an ID_ORDER row: the id's time, and the key of its ID row. */
+/* From the key of an ID_ORDER row, these derive the id's time, and the key of its ID row. */
 uint64_t storage_key_id_order_ms(struct bytes order);
 void storage_key_id_of_order(struct storage_key *out, group_id group, struct bytes order);
-/* The row of a key in the order of times; a key that expires has exactly one. */
+/* A key's row in EXPIRY; a key that expires has exactly one. */
 void storage_key_expiry(struct storage_key *out,
                         group_id group,
                         uint64_t unix_ms,
                         struct bytes key);
-/* The row of a hash whose fields expire, in the same order, at its `due_ms`. */
+/* The EXPIRY row of a hash whose fields expire, at its `due_ms`. */
 void storage_key_field_expiry(struct storage_key *out,
                               group_id group,
                               uint64_t unix_ms,
                               struct bytes key);
-/* Whether an EXPIRY row is of that kind. */
+/* Whether an EXPIRY row is one for the fields of a hash. */
 bool storage_key_is_field_expiry(struct bytes storage_key);
-/* The first possible row of a time. */
+/* The first possible EXPIRY row of a time. */
 void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t unix_ms);
-/* Says that all rows of a leaderless replica were deleted before it. */
+/* The marker row which says that all earlier rows of a leaderless replica were deleted. */
 void storage_key_gone(struct storage_key *out, group_id group);
-/* Of what the shard knows of its keyspace's reshards. */
+/* The row of the shard's slot ownership: what it knows of its keyspace's reshards. */
 void storage_key_ownership(struct storage_key *out, group_id group);
-/* Of the unfinished copy from a source shard (staging.h). */
+/* The row that tracks an unfinished slot copy from a source shard (staging.h). */
 void storage_key_stage(struct storage_key *out, group_id group, uint16_t source);
-/* Of a transaction across shards. */
+/* A row of the lock table for cross-shard transactions. */
 void storage_key_lock(struct storage_key *out, group_id group, uint64_t row);
 void storage_key_message_stamp(struct storage_key *out, group_id group);
-/* Of what the values of the shard rest on elsewhere. */
+/* The row of the shard's causal dependencies. */
 void storage_key_dependencies(struct storage_key *out, group_id group);
 /* The first possible row of a hash slot in KEY, ELEMENT or ID; SLOT_COUNT for the end of the space.
  */
@@ -128,13 +130,14 @@ void storage_key_slot(struct storage_key *out, group_id group, enum space space,
 bool storage_key_is_scan_only(struct bytes storage_key);
 /* The start of a space; SPACE_END for the end of the group. */
 void storage_key_space(struct storage_key *out, group_id group, enum space space);
-/* Takes a KEY storage key apart; the key is borrowed from it. False when malformed. */
+/* Splits a KEY storage key into its place and the key, which borrows from it. Returns false if it
+ * is malformed. */
 bool storage_key_split(struct bytes storage_key, uint64_t *out_place, struct bytes *out_key);
-/* The key that an ELEMENT row is of. */
+/* Extracts the key that an ELEMENT row belongs to. */
 bool storage_key_element_split(struct bytes storage_key, struct bytes *out_key);
-/* Its number; of any ELEMENT row. */
+/* Returns the element number of an ELEMENT row. */
 uint64_t storage_key_element_number(struct bytes storage_key);
-/* Likewise an EXPIRY row. */
+/* Splits an EXPIRY storage key into its time and the key. Returns false if it is malformed. */
 bool storage_key_expiry_split(struct bytes storage_key,
                               uint64_t *out_unix_ms,
                               struct bytes *out_key);
@@ -142,11 +145,11 @@ bool storage_key_expiry_split(struct bytes storage_key,
 #define VALUE_STRING          'S'
 #define VALUE_LIST            'L'
 #define VALUE_HASH            'H'
-#define VALUE_FIELDS          'F' /* A set of a raft keyspace: fields without values (fields.h). */
-#define VALUE_SET             'M' /* Of leaderless keyspaces only (versions.h). */
-#define VALUE_MAP             'D' /* Likewise: a hash. */
-#define VALUE_EXPIRES         1   /* The flags. */
-#define VALUE_FIELDS_EXPIRE   2   /* Cluster version 3. */
+#define VALUE_FIELDS          'F' /* A set in a Raft keyspace: fields without values (fields.h). */
+#define VALUE_SET             'M' /* A set in a leaderless keyspace (versions.h). */
+#define VALUE_MAP             'D' /* A hash in a leaderless keyspace. */
+#define VALUE_EXPIRES         1   /* Header flag: the key has an expiry time. */
+#define VALUE_FIELDS_EXPIRE   2   /* Header flag: fields expire. Cluster version 3. */
 #define VALUE_HEADER_SIZE_MAX 42
 
 /* Collections that are trees have the lower-case tags. Cluster version 2. */
@@ -162,10 +165,10 @@ static inline bool value_is_tree(uint8_t tag)
     return tag >= 'a' && tag <= 'z';
 }
 
-/* Of a hash whose fields expire; all zero in any other value. */
+/* The expiry times of a hash whose fields expire; all zero in any other value. */
 struct field_times {
     uint64_t due_ms;  /* When expired fields are to be removed next. */
-    uint64_t last_ms; /* When the last field expires; 0 = one never does. */
+    uint64_t last_ms; /* When the last field expires; 0 = some field never does. */
     uint64_t key_ms;  /* The time that EXPIRE gave the key; 0 = none. */
 };
 
@@ -176,14 +179,15 @@ struct value_header {
     struct field_times field_times;
 };
 
-/* When a key with that expiry time of its own is gone. */
+/* Returns when a key is gone: at its own expiry time `own_ms` or with its last field, whichever is
+ * first. 0 = never. */
 static inline uint64_t field_times_end(const struct field_times *field_times, uint64_t own_ms)
 {
     const uint64_t last_ms = field_times->last_ms;
     return last_ms != 0 && (own_ms == 0 || last_ms < own_ms) ? last_ms : own_ms;
 }
 
-/* The time that TTL reports, of a value with these members. */
+/* Returns the key's own expiry time, which TTL reports, from these two fields of its header. */
 static inline uint64_t key_own_expiry(uint64_t expires_ms, const struct field_times *field_times)
 {
     return field_times->due_ms != 0 ? field_times->key_ms : expires_ms;
@@ -191,7 +195,7 @@ static inline uint64_t key_own_expiry(uint64_t expires_ms, const struct field_ti
 
 void value_header_write(struct writer *w, const struct value_header *header);
 void value_header_append(struct buf *out, const struct value_header *header);
-/* Fails `r` when it is none. */
+/* Marks `r` as failed if the header is malformed. */
 void value_header_read(struct reader *r, struct value_header *out_header);
 
 #endif

@@ -8,7 +8,7 @@
 #include "db/collection/rows.h"
 #include "db/types/convert.h"
 
-/* Expired keys that machine_count_keys looks at. */
+/* The most expired keys that machine_count_keys looks at. */
 #define DUE_KEYS_MAX 10000
 
 void layout_write(const struct layout *layout, struct writer *w)
@@ -89,7 +89,8 @@ bool key_walk_next(struct key_walk *walk)
         if (!storage_key_split(row, &walk->place, &walk->key)) {
             continue;
         }
-        /* Keys of one place go together, or the next walk could begin with them for ever. */
+        /* Stop only between places (positions in scan order): if keys of one place were split, the
+         * next walk could restart at them forever. */
         if (walk->place != before && (walk->visits >= machine_step_limit(machine, MAINTAIN_ROWS) ||
                                       walk->bytes >= SCAN_MET_BYTES)) {
             return false;
@@ -197,7 +198,8 @@ Q_NOINLINE static bool row_exists(struct machine *machine, struct bytes row)
     return exists;
 }
 
-/* Commands have read the key before they write it, so this seldom reads. */
+/* Whether the key's row exists. Commands read a key before they write it, so this seldom has to
+ * read. */
 static bool is_stored(struct machine *machine, struct bytes key, uint64_t place, struct bytes row)
 {
     const struct met_key *met = &machine->met_key;

@@ -14,7 +14,7 @@
 #include "db/machine/notify.h"
 #include "db/pubsub/logged_messages.h"
 
-/* An SPOP behind more operations has its batch written first. */
+/* Before an SPOP, a batch with more operations than this is committed. */
 #define POP_OPERATIONS_MAX 500
 
 /* Under a memory budget, larger scratch memory is freed after its batch. */
@@ -24,8 +24,8 @@
 /* Longer storage keys are built in a struct storage_key, which takes pages of stack. */
 #define SHORT_KEY_SIZE_MAX 256
 
-#define META_SIZE_1   56 /* Of version 1, before keys could expire. */
-#define META_SIZE_2   72 /* Of version 2, before members were in it. */
+#define META_SIZE_1   56 /* Size of the META row in format 1, which has no expiry fields. */
+#define META_SIZE_2   72 /* Size in format 2, which has no members. */
 #define META_SIZE_MAX (META_SIZE_2 + RAFT_CONFIGURATION_SIZE_MAX + LAYOUT_SIZE)
 
 static void meta_write(const struct shard_meta *meta, struct writer *w)
@@ -66,7 +66,7 @@ static bool meta_read(struct bytes in, struct shard_meta *meta)
     return err == Q_OK && reader_is_done(&r);
 }
 
-/* What the engine holds of the shard. */
+/* Loads the shard's state from the engine. */
 static int load_state(struct machine *machine)
 {
     struct storage_key key;
@@ -309,8 +309,9 @@ void reply_wrong_type(struct buf *reply)
     reply_error(reply, "WRONGTYPE", "Operation against a key holding the wrong kind of value");
 }
 
-/* All that it does is done by any entry: shard time rises, keys go. Or it is not done here: what a
- * checksum entry asks for is no part of the state. */
+/* An operation with no effect of its own. Applying any entry already advances shard time and
+ * removes expired keys, and the node, not the state machine, computes what a checksum entry asks
+ * for. */
 int machine_tick(struct machine *machine, const struct request *request, struct buf *reply)
 {
     (void)machine;
@@ -394,9 +395,10 @@ static bool walks_keys(const struct machine *machine, const struct request *requ
              (machine->meta.list_count > 0 && op_has(request->op, COMMAND_LOCKS))));
 }
 
-/* Reading old ids, and removing keys whose time has come or that have gone to another shard, walks
- * the engine, which must therefore hold the rows of every earlier entry; batch boundaries differ
- * between replicas and must not show in the state. `request`: NULL when the entry has none. */
+/* Commits the overlay if the entry needs that. Reading old request ids, and removing keys that have
+ * expired or migrated, iterates over the engine, which must therefore hold the rows of every
+ * earlier entry: batch boundaries differ between replicas and must not show in the state. `request`
+ * is NULL when the entry has none. */
 static int prepare_engine_walk(struct machine *machine, const struct request *request, bool purges)
 {
     const size_t pending = machine->overlay.operation_count;
@@ -404,7 +406,7 @@ static int prepare_engine_walk(struct machine *machine, const struct request *re
         request != NULL && request->request_id.size > 0 && ids_must_read_ahead(machine);
     const bool forgets = reads_ids && machine->overlay_has_ids;
     const bool cleans = (pending > 0 || machine->overlay_has_ids) && walks_keys(machine, request);
-    /* Each looks through all that the batch has done to its set. */
+    /* Each SPOP on a set in the old layout searches all of the batch's operations. */
     const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX &&
                       machine->meta.list_count > 0;
     const bool spills =
@@ -574,7 +576,7 @@ Q_NOINLINE int machine_commit(struct machine *machine)
 {
     machine->overlay_has_ids = false;
     machine->overlay_has_expiry = false;
-    if (machine->defers_own_rows) { /* Only loading reads them. */
+    if (machine->defers_own_rows) { /* Only load_state reads the omitted rows. */
         id_store_close_pages(machine);
         return write_overlay(machine);
     }

@@ -1,16 +1,19 @@
 /* The state machine of one shard: applies log entries to the storage engine and answers reads.
  *
- * Deterministic: state after entry i depends on entries 1..i alone, so every replica holds the
- * same. Entries are applied into an overlay; machine_commit writes it as one engine batch together
- * with the applied index, so that a crash leaves a consistent prefix. Reads (machine_read) are
- * answered from committed state only.
+ * It is deterministic: the state after entry i depends on entries 1..i alone, so every replica
+ * holds the same. Entries are applied into the *overlay*, a batch of pending writes in memory.
+ * machine_commit writes the overlay as one engine batch together with the applied index, so that a
+ * crash leaves a consistent prefix. Reads (machine_read) are answered from committed state only.
  *
- * Exactly once: a request with an idempotency id leaves a row id -> first reply, written with its
- * effect. Rows expire by shard time (shard_time.h), never by a local clock.
+ * *Shard time* is the clock that the timestamps of applied entries advance (shard_time.h).
  *
- * Expiry: a key whose time is not after shard time is gone, for reads and writes alike, whether its
- * bytes are still there or not. They are removed while entries are applied: by the operation that
- * meets them, and by each entry a few more, found by the index in order of time (expiry.c).
+ * Exactly once: a request with a request id leaves a row that maps the id to the first reply,
+ * written together with its effect. Those rows expire by shard time, never by a local clock.
+ *
+ * Expiry: a key whose expiry time is not after shard time is gone, for reads and writes alike,
+ * whether its bytes are still stored or not. The bytes are removed while entries are applied: by
+ * the operation that meets the key, and a few more by each entry, which finds them in the expiry
+ * index (expiry.c).
  */
 #ifndef Q_DB_MACHINE_MACHINE_H
 #define Q_DB_MACHINE_MACHINE_H
@@ -48,19 +51,19 @@ struct met_key {
 
 /* The node's memory of recent changes. Only reads may use it: it differs between replicas. */
 struct key_history {
-    /* Whether one of the keys, each behind an index u64 and with a size u32, has changed in a later
-     * entry, or too little is remembered to tell. */
+    /* Whether one of `keys` has changed in an entry after the index given for it, or too little is
+     * remembered to tell. Each key is preceded by that index u64 and its size u32. */
     bool (*may_have_changed)(void *context, group_id group, struct bytes keys, bool counts_flush);
     void *context;
-    /* For statistics: the key has held up or failed a request. If that happened in a log entry,
-     * every replica says so. May be NULL. */
+    /* For statistics: the key has delayed or failed a request. If that happened in a log entry,
+     * every replica reports it. May be NULL. */
     void (*note_conflict)(void *context, group_id group, struct bytes key, bool is_in_entry);
 };
 
 /* What machines of one thread share. */
 struct machine_shared {
-    struct bytes *args; /* REQUEST_ARGS_MAX, for decoding: holds nothing between two calls. */
-    struct list tables; /* Of reshards: struct migration_tables. */
+    struct bytes *args; /* Scratch for REQUEST_ARGS_MAX arguments; not kept between calls. */
+    struct list tables; /* Placement tables of reshards: struct migration_tables. */
     const struct key_history *history; /* Borrowed; may be NULL. */
     struct command_memory memory;
     struct machine_caches *caches; /* Borrowed; may be NULL. */
@@ -68,10 +71,10 @@ struct machine_shared {
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
 struct oldest_ids {
-    struct buf rows; /* Owned: of each its ids u32, their bytes u32, its key with a size u32. */
+    struct buf rows; /* Owned. Per row: id count u32, id bytes u32, key size u32, key. */
     size_t count;
-    uint64_t last_ms; /* The time of the last one. */
-    bool is_stale;    /* For the next entry: these may not be the first ones any more. */
+    uint64_t last_ms; /* The time of the last row. */
+    bool is_stale;    /* The next entry must reread them: these may not be the first rows. */
 };
 
 struct machine {
@@ -80,10 +83,10 @@ struct machine {
     struct computed *computed;           /* Borrowed (db/script/computed.h); may be NULL. */
     group_id group;
     bool is_speculative;       /* Another machine will apply the same entries. */
-    bool defers_own_rows;      /* Commits omit the rows of `meta`, `past` and `time`. */
-    bool overlay_has_ids;      /* Rows of request ids are among what is not committed yet. */
-    bool has_new_dependencies; /* ... and `past` is not, since it was stored. */
-    bool owns_args;            /* And `caches`; else both are borrowed. */
+    bool defers_own_rows;      /* Commits omit the rows of `meta`, `dependencies` and `time`. */
+    bool overlay_has_ids;      /* The overlay has rows of request ids. */
+    bool has_new_dependencies; /* `dependencies` has changed since it was stored. */
+    bool owns_args;            /* Owns `args` and `caches`; else both are borrowed. */
     struct shard_meta meta;
     struct shard_time time;
     struct message_stamp message_stamp;
@@ -91,51 +94,51 @@ struct machine {
     struct oldest_ids oldest_ids;
     struct overlay overlay;
     struct machine_caches *caches; /* May be NULL. */
-    struct bytes *args;            /* Scratch of REQUEST_ARGS_MAX for decoding. */
-    struct list *tables; /* Borrowed: where tables of reshards are shared; NULL = nowhere. */
-    struct slot_ownership ownership; /* Which keys it has. */
-    struct token *dependencies; /* Owned: what its values rest on elsewhere; NULL = on nothing. */
+    struct bytes *args;            /* Scratch for decoding REQUEST_ARGS_MAX arguments. */
+    struct list *tables; /* Borrowed: the shared placement tables of reshards; may be NULL. */
+    struct slot_ownership ownership; /* Which keys the shard owns. */
+    struct token *dependencies; /* Owned: the causal dependencies of its values; NULL = none. */
     struct buf value;           /* Scratch for values under construction. */
-    hlc_time entry_hlc;         /* Of the entry being applied, ... */
-    size_t entry_start;         /* ... and how many operations the overlay had before it. */
-    hlc_time met_hlc;           /* Of the value that was read last; 0 = there was none. */
+    hlc_time entry_hlc;         /* Timestamp of the entry being applied. */
+    size_t entry_start;         /* The overlay's operation count before that entry. */
+    hlc_time met_hlc;           /* Version of the value that was read last; 0 = it was absent. */
     struct met_key met_key;
     /* The running request's first key and its place, from machine_prefetch. It is matched by
      * address, so the caller clears it after the request. */
     struct placed_key placed;
-    uint64_t rows_read;             /* By point gets; only grows. */
-    uint64_t work_steps;            /* Only grows: see db/types/work.h. */
-    size_t rows_deleted;            /* Element rows, by the entry being applied. */
-    int failure;                    /* An error of that entry, from a function that returns none. */
-    struct slowest_command slowest; /* Of the transaction that ran last. */
-    /* Owned: the cluster map as of the last entry applied; group 0 only, else NULL. Version 0 until
-     * the first entry that says something of it. */
+    uint64_t rows_read;  /* Number of point gets; only grows. */
+    uint64_t work_steps; /* Only grows: see db/types/work.h. */
+    size_t rows_deleted; /* Element rows deleted by the entry being applied. */
+    int failure;         /* An error of that entry, from a function that cannot return one. */
+    struct slowest_command slowest; /* The slowest command of the last transaction. */
+    /* Owned: the cluster map as of the last entry applied; NULL except in group 0. Its version is 0
+     * until the first entry that sets it. */
     struct cluster_map *map;
-    /* Rows of EXPIRY are among what is not committed yet. */
+    /* The overlay has rows of EXPIRY. */
     bool overlay_has_expiry;
-    /* For tests: keys removed by one entry, a tick or not, or because they have gone to another
-     * shard, and rows of background work; 0 = as above. Pages are tiny, too. The state depends on
+    /* For tests: lowers the limits on the keys that one entry removes (expired or migrated) and on
+     * the rows of background work, and makes pages tiny; 0 = the usual limits. The state depends on
      * it. Set it after machine_init. */
     uint32_t purge_max;
-    bool is_applying;       /* What is met beyond its time is removed. */
-    bool follows_version_3; /* Of the request that is being served. */
-    bool follows_version_4; /* Likewise. */
-    bool has_locks;         /* A transaction holds some, or is to be granted them. */
-    uint64_t read_now_ms;   /* Of machine_read_at; 0 = none. */
+    bool is_applying;       /* A write is running, so expired keys that it reads are removed. */
+    bool follows_version_3; /* Copied from the request that is being served. */
+    bool follows_version_4; /* Also copied from that request. */
+    bool has_locks;         /* A transaction holds locks, or is about to be granted some. */
+    uint64_t read_now_ms;   /* `now_ms` of the running machine_read_at; 0 = none. */
     uint64_t read_due_ms;
     /* Transactions across shards (db/cross_shard/locks.h). */
-    struct lock_table *locks;          /* Owned; NULL until the shard takes part in one. */
-    raft_index last_lock_index;        /* That this replica has proposed. */
+    struct lock_table *locks;   /* Owned; NULL until the shard takes part in one. */
+    raft_index last_lock_index; /* Index of the last lock entry that this replica has proposed. */
     const struct key_history *history; /* Borrowed; may be NULL. */
-    /* Borrowed: is told of every batch (slot_copy.h); NULL = no slots are being copied. */
+    /* Borrowed: is notified of every batch (slot_copy.h); NULL = no slots are being copied. */
     struct slot_copy *slot_copy;
-    /* Cache of machine_next_expiry, good for one applied index. */
+    /* Caches the result of machine_next_expiry for one applied index. */
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
     struct meter meter;
 };
 
-/* The stored keys that expire. */
+/* Returns the number of stored keys that have an expiry time. */
 static inline uint64_t machine_expiring_keys(const struct machine *machine)
 {
     return machine->meta.expiring_count - machine->meta.layout.field_expiry_rows;
@@ -147,22 +150,23 @@ static inline bool machine_has_trees(const struct machine *machine)
     return machine->meta.layout.is_on;
 }
 
-/* Counted work, in about the time to copy so many bytes. Only differences have a meaning. */
+/* Returns the work counted so far, in units of about the time to copy one byte. Only differences
+ * are meaningful. */
 static inline int64_t machine_work(const struct machine *machine)
 {
     return (int64_t)(16 * machine->work_steps + 1024 * machine->rows_read + machine->overlay.bytes);
 }
 
-/* Reads META. Q_OK or the engine's error. */
+/* Loads the shard's state from the engine. Returns Q_OK or the engine's error. */
 int machine_init(struct machine *machine, struct engine *engine, group_id group);
-/* As machine_init, with what machines may share. Borrowed until machine_deinit. */
+/* As machine_init, but uses `shared`, which is borrowed until machine_deinit. */
 int machine_init_with(struct machine *machine,
                       struct engine *engine,
                       group_id group,
                       struct machine_shared *shared);
 void machine_deinit(struct machine *machine);
-/* The members that the group began with: kept unless the state knows its members itself. From then
- * on they are part of it, so every replica of a group must be told the same. */
+/* Sets the members that the group began with, unless the state already has members. They become
+ * part of the state, so every replica of a group must be given the same. */
 void machine_set_members(struct machine *machine, const struct raft_configuration *members);
 
 /* Memory for applying, which machines may share. Zeroed at first, and empty between batches. */
@@ -170,23 +174,26 @@ struct machine_scratch {
     struct overlay overlay;
     struct buf value;
 };
-/* Takes it for a batch, before the first machine_apply, and gives it back after machine_commit. */
+/* machine_borrow takes the scratch memory for a batch, before the first machine_apply.
+ * machine_give_back returns it after machine_commit. */
 void machine_borrow(struct machine *machine, struct machine_scratch *scratch);
 void machine_give_back(struct machine *machine, struct machine_scratch *scratch);
 void machine_scratch_deinit(struct machine_scratch *scratch);
 
-/* Applies one entry into the overlay; the reply is appended to `reply`. Returns Q_OK;
- * Q_EPROTO when this program cannot decode the entry: nothing has changed, and no later entry may
- * be applied; Q_ENOMEM (meter.h) or the engine's error, after which the state is not to be trusted.
- */
+/* Applies one entry into the overlay, and appends its reply to `reply`. Returns:
+ * - Q_OK;
+ * - Q_EPROTO if this release cannot decode the entry: nothing has changed, and no later entry may
+ *   be applied;
+ * - Q_ENOMEM (meter.h) or the engine's error, after which the state is not to be trusted. */
 int machine_apply(struct machine *machine,
                   raft_index index,
                   const struct raft_entry *entry,
                   struct buf *reply);
-/* What the entry that was applied last has done to a key; its batch is not committed. */
+/* What the entry that was applied last has done to a key. Available until its batch is
+ * committed. */
 struct machine_change {
-    struct bytes key; /* Borrowed until then. */
-    enum op op;       /* That did it; OP_TICK: the key's time had come. */
+    struct bytes key; /* Borrowed until the batch is committed. */
+    enum op op;       /* The operation that changed the key; OP_TICK = it expired. */
     bool is_gone;
 };
 /* Whether an operation writes rows of keys without changing what clients see of them. */
@@ -200,20 +207,20 @@ static inline bool op_takes_keys(enum op op)
 {
     return op == OP_TAKE || op == OP_STAGE;
 }
-/* One after the other, from *at 0 on; false when there is none left. Each key comes once. Keys that
- * go to other shards, or come from there, have not changed. */
+/* Iterates over the last entry's changes; start with *at = 0. Returns false when none is left. Each
+ * key comes once. Keys that migrate to or from other shards do not count as changed. */
 bool machine_next_change(const struct machine *machine,
                          size_t *at,
                          struct machine_change *out_change);
 /* Writes what was applied as one batch. */
 int machine_commit(struct machine *machine);
 
-/* True when the shard has the keys that the request is about. Else it was answered that they are
- * elsewhere (db/reply.h). */
+/* Whether the shard owns the keys of the request. If not, a redirect is appended to `reply`
+ * (db/reply.h). */
 bool machine_has_keys(const struct machine *machine,
                       const struct request *request,
                       struct buf *reply);
-/* The same, and no transaction has locked them. */
+/* As machine_has_keys, and also checks that no transaction has locked the keys. */
 bool machine_admits(const struct machine *machine,
                     const struct request *request,
                     struct buf *reply);
@@ -221,10 +228,10 @@ bool machine_admits(const struct machine *machine,
 /* Answers a read from committed state; an engine error becomes an error reply, and is returned. Not
  * OP_DBSIZE or OP_SLOT_COUNT. */
 int machine_read(struct machine *machine, const struct request *request, struct buf *reply);
-/* As machine_read for a leader whose clock says `now_ms`: *out_due_ms is the latest time, of the
- * keys met, that this clock has passed and shard time has not; 0 = none. The reply then shows a key
- * that should be gone: read again when shard time has got there. Remaining times are by `now_ms`.
- */
+/* As machine_read, for a leader whose clock says `now_ms`. *out_due_ms is the latest expiry time,
+ * among the keys read, that this clock has passed and shard time has not; 0 = none. If it is not 0,
+ * the reply shows a key that should be gone: read again once shard time has reached it. Remaining
+ * lifetimes are computed from `now_ms`. */
 int machine_read_at(struct machine *machine,
                     const struct request *request,
                     uint64_t now_ms,
@@ -235,8 +242,8 @@ int machine_read_before(struct machine *machine,
                         const struct raft_entry *entry,
                         const struct request *request,
                         struct buf *reply);
-/* OP_SCAN in a snapshot that was taken at that shard time, with no reshard since. Q_OK, or the
- * engine's error and a reply of no use. */
+/* Runs OP_SCAN on an engine snapshot that was taken at `shard_time`, with no reshard since. Returns
+ * Q_OK, or the engine's error, in which case the reply is unusable. */
 int machine_scan_snapshot(const struct machine *machine,
                           struct engine_snapshot *snapshot,
                           hlc_time shard_time,
@@ -246,11 +253,12 @@ int machine_scan_snapshot(const struct machine *machine,
 uint64_t machine_ms(const struct machine *machine);
 /* The time up to which keys have expired: shard time, unless Q.HOLDEXPIRY has stopped it. */
 uint64_t machine_expiry_ms(const struct machine *machine);
-/* A time in (shard time, now_ms] by which all keys are gone that `now_ms` has passed; 0 = there is
- * none of them. Of committed state. Q_OK or the engine's error. */
+/* Finds a time in (shard time, now_ms] that shard time must reach for all keys to be gone that have
+ * expired by `now_ms`; 0 = there is no such key. Reads committed state. Returns Q_OK or the
+ * engine's error. */
 int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due_ms);
-/* The earliest time at which a key that is stored goes, UINT64_MAX when none does; of committed
- * state. Q_OK or the engine's error. */
+/* Finds the earliest expiry time of a stored key; UINT64_MAX = none. Reads committed state. Returns
+ * Q_OK or the engine's error. */
 int machine_next_expiry(struct machine *machine, uint64_t *out_ms);
 
 /* The storage keys [from, to) of a hash slot. */
@@ -259,7 +267,7 @@ void slot_range(group_id group,
                 struct storage_key *out_from,
                 struct storage_key *out_to);
 
-/* Applied index that would be found after a crash now. */
+/* Reads the applied index that would be found after a crash now. */
 int machine_persisted(struct machine *machine, uint64_t *out_index);
 
 /* Hash over everything the shard holds, META included. O(n). */

@@ -1,4 +1,8 @@
-/* What the files of the state machine share: typed access to keys, and one function per operation.
+/* Internal declarations of a shard's state machine: typed access to keys, and one function per
+ * operation.
+ *
+ * The *overlay* is the batch of writes that is not committed to the engine yet. EXPIRY, ID and the
+ * other spaces of rows are described in keys.h.
  */
 #ifndef Q_DB_MACHINE_MACHINE_PRIVATE_H
 #define Q_DB_MACHINE_MACHINE_PRIVATE_H
@@ -9,7 +13,7 @@
 struct value {
     bool exists;
     uint8_t type;
-    struct bytes contents; /* Behind the header. */
+    struct bytes contents; /* The bytes after the header. */
     hlc_time hlc;
     uint64_t expires_ms; /* As in struct value_header. */
     struct field_times field_times;
@@ -17,24 +21,24 @@ struct value {
     bool is_pinned;
 };
 
-/* What is stored, its time come or not. */
+/* Reads the stored value of a key, even if it has expired. */
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value);
-/* A value whose time has come does not exist; while entries are applied it is removed. */
+/* Reads a key. An expired value does not exist, and is removed if a log entry is being applied. */
 int value_read(struct machine *machine, struct bytes key, struct value *out_value);
 void value_release(struct machine *machine, struct value *value);
-/* The stored bytes of any storage key, no header expected: contents is the whole. */
+/* Reads the row of any storage key, without expecting a header: `contents` is the whole row. */
 int row_read(struct machine *machine, struct bytes storage_key, struct value *out_value);
-/* The same, with overlay_get_marked. */
+/* As row_read, and also outputs the overlay's mark for the row (overlay_get_marked). */
 int row_read_marked(struct machine *machine,
                     struct bytes storage_key,
                     struct value *out_value,
                     struct overlay_mark *out_mark);
-/* As row_read without what the batch has done; *out_value is all zero before. */
+/* As row_read, but bypasses the overlay. *out_value must be zeroed beforehand. */
 int row_read_stored(struct machine *machine, struct bytes storage_key, struct value *out_value);
 
 /* Makes machine_apply return that error, unless it is Q_OK. */
 void machine_fail(struct machine *machine, int err);
-/* `usual`, unless a test has lowered the limits. */
+/* Returns `usual`, unless a test has lowered the limits. */
 static inline size_t machine_step_limit(const struct machine *machine, size_t usual)
 {
     return machine->purge_max > 0 ? machine->purge_max : usual;
@@ -47,28 +51,29 @@ static inline bool meter_fits(struct machine *machine, uint64_t extra)
     return machine->meter.limit == 0 || meter_check(machine, extra);
 }
 
-/* The same for a part of the reply that is being collected in a buffer of its own. */
+/* As meter_fits, for a part of the reply that is being collected in a buffer of its own. */
 static inline bool meter_fits_reply(struct machine *machine, uint64_t size)
 {
     return meter_fits(machine, METER_REPLY_COPIES * size);
 }
 
-/* The same for scratch memory, which counts until the command ends. */
+/* Charges `size` bytes of scratch memory, which count until the command ends. Returns
+ * meter_fits. */
 static inline bool meter_take(struct machine *machine, uint64_t size)
 {
     machine->meter.scratch += size;
     return meter_fits(machine, 0);
 }
 
-/* Every write of a key's row goes through these, which count keys (layout.c). True: the key is new;
- * never while the layout is off. */
+/* Every write of a key's row goes through key_row_put or key_row_delete, which count keys
+ * (layout.c). Returns true if the key is new; always false while the layout of layout.h is off. */
 bool key_row_put(struct machine *machine,
                  struct bytes key,
                  const struct value_header *header,
                  struct bytes contents);
-/* As key_place, which it does not compute again for machine->placed. */
+/* As key_place, but does not recompute the place of machine->placed. */
 uint64_t machine_key_place(const struct machine *machine, struct bytes key);
-/* The row exists. */
+/* The row must exist. */
 void key_row_delete(struct machine *machine, struct bytes key);
 
 /* A bounded walk over the stored keys, for an entry that has only deleted keys so far. */
@@ -76,7 +81,8 @@ struct key_walk {
     const struct machine *machine;
     struct engine_iterator *iterator;
     struct bytes key; /* Borrowed until the next step. */
-    uint64_t place;   /* Of the key. After the last step: where to go on, or KEY_PLACE_END. */
+    /* The key's position in scan order. At the end: where to continue, or KEY_PLACE_END. */
+    uint64_t place;
     size_t visits;
     size_t bytes;
     uint8_t tag;
@@ -86,18 +92,19 @@ bool key_walk_next(struct key_walk *walk);
 /* Q_OK or the engine's error. */
 int key_walk_end(struct key_walk *walk);
 
-/* A string of that expiry; the key's row in EXPIRY is the caller's business. */
+/* Writes a string with this expiry time. The caller updates the key's row in EXPIRY. */
 void string_write(struct machine *machine,
                   struct bytes key,
                   struct bytes contents,
                   uint64_t expires_ms);
-/* As string_write with the same contents, for a value of any type. */
+/* Rewrites a value of any type with a new expiry time. The caller updates the key's row in
+ * EXPIRY. */
 void value_write_expiry(struct machine *machine,
                         struct bytes key,
                         const struct value *value,
                         uint64_t expires_ms);
 /* Writes `value` with `own_ms` as the key's own expiry time, and moves its rows in EXPIRY from the
- * times of `old`. The two may be the same. */
+ * times of `old`. `old` and `value` may be the same. */
 void value_write_timed(struct machine *machine,
                        struct bytes key,
                        const struct value *old,
@@ -109,28 +116,30 @@ int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_remov
  * error.
  */
 int key_remove(struct machine *machine, struct bytes key, const struct value *value);
-/* The part of that which removes what the key stores outside its row. */
+/* The part of key_remove that removes what the key stores outside its row. */
 int key_free_elements(struct machine *machine, struct bytes key, const struct value *value);
 void reply_wrong_type(struct buf *reply);
 
 /* Reads the map of group 0. Q_OK, also when there is none yet; Q_ECORRUPT or the engine's error. */
 int map_load(struct machine *machine);
 
-/* The functions that ops.def and commands.def name. Each appends exactly one reply, a user's error
- * included, and returns Q_OK or the engine's error. Every replica runs it, so it may depend only on
- * the request and the stored state.
+/* The type of the functions that ops.def and commands.def name. Each appends exactly one reply,
+ * which may be an error for the user, and returns Q_OK or the engine's error. Every replica runs
+ * it, so it may depend only on the request and the stored state.
  *
- * That of a COMMAND checks its arguments first, and reads a key (value_read) before any other row:
- * command_parse runs it up to that read, to refuse bad arguments before they are sent. */
+ * The function of a COMMAND row must check its arguments first, and read a key (value_read) before
+ * any other row: command_parse runs it up to that read, to refuse bad arguments before they are
+ * sent.
+ */
 typedef int (*operation_fn)(struct machine *, const struct request *, struct buf *);
 #define OP(id, number, flags, least, most, keys, function, event)                                  \
     int function(struct machine *machine, const struct request *request, struct buf *reply);
 #include "db/ops.def"
 #include "db/types/type.h"
 
-/* What GETRANGE means of a value. */
+/* Returns the part of `value` that the GETRANGE request `range` selects. */
 struct bytes string_part(struct bytes value, const struct request *range);
-/* `operation` of a request with REQUEST_IF_VERSION or REQUEST_SAY_VERSION. */
+/* Runs `operation` for a request with REQUEST_IF_VERSION or REQUEST_SAY_VERSION. */
 int condition_operate(struct machine *machine,
                       operation_fn operation,
                       const struct request *request,
@@ -139,42 +148,44 @@ int condition_operate(struct machine *machine,
  * the commands of a transaction. */
 int machine_operate(struct machine *machine, const struct request *request, struct buf *reply);
 
-/* What TTL and its like say of a key that is there; expires_ms 0 = never. */
+/* Returns the reply of TTL and related commands for an existing key; expires_ms 0 = never. */
 int64_t expiry_left(const struct request *request, uint64_t expires_ms, uint64_t now_ms);
 
-/* Expiry (expiry.c). True when the time has come, 0 being never; notes what a leader's clock has
- * passed for machine_read_at. */
+/* Whether `expires_ms` has passed in shard time; 0 = never. For machine_read_at, also records a
+ * time that only the leader's clock has passed. */
 bool expiry_is_over(struct machine *machine, uint64_t expires_ms);
-/* The time that a request of REQUEST_EXPIRES, or OP_EXPIRE, means; it may have passed. */
+/* Returns the absolute expiry time of a request with REQUEST_EXPIRES, or of OP_EXPIRE; it may have
+ * passed. */
 int64_t expiry_of_request(const struct machine *machine, const struct request *request);
 /* Moves a key's row in EXPIRY from one time to another; 0 = none. */
 void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
-/* The same for the row of a hash whose fields expire. */
+/* As expiry_move, for the row of a hash whose fields expire. */
 void field_expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
 /* Whether keys may be due at this shard time: expiry_purge is to be called. */
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
-/* Removes up to `limit` keys whose time has come, or PURGE_FIELDS_PER_KEY times as many fields. The
- * engine must hold every row of earlier entries. */
+/* Removes up to `limit` expired keys, or PURGE_FIELDS_PER_KEY times as many fields. The engine must
+ * hold every row of earlier entries. */
 int expiry_purge(struct machine *machine, size_t limit);
 
-/* Reads which keys the shard has. Q_OK, also when it has all; Q_ECORRUPT or the engine's error. */
+/* Loads which keys the shard owns. Returns Q_OK (also if nothing is stored: it owns all),
+ * Q_ECORRUPT or the engine's error. */
 int slot_ownership_load(struct machine *machine);
 
-/* Whether the shard has all of the key, and is not copying it to another one. */
+/* Whether the shard has the key completely, and is not copying it to another shard. */
 bool slot_ownership_may_change(const struct machine *machine, struct bytes key);
 
-/* What values rest on elsewhere (dependencies.c). Reads it: Q_OK, also when there is nothing;
- * Q_ECORRUPT or the engine's error. */
+/* Loads the causal dependencies of the shard's values (dependencies.c). Returns Q_OK (also if there
+ * are none), Q_ECORRUPT or the engine's error. */
 int dependencies_load(struct machine *machine);
-/* The token of a writer, encoded, joins it. */
+/* Merges a writer's encoded causal token into the dependencies. */
 void dependencies_add(struct machine *machine, struct bytes encoded);
-/* Into the overlay, if it has grown since it was stored. */
+/* Writes the dependencies into the overlay, if they have grown since they were stored. */
 void dependencies_store(struct machine *machine);
 
 /* The version of a key, 0 when there is none (condition.c). Q_OK or the engine's error. */
 int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_version);
 
-/* Idempotency ids: does a request that has one, unless an earlier try has done it. */
+/* Runs a request that has a request id, unless an earlier try has run it. */
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply);
 /* The steps of ids_apply before and after a request runs. *out_is_answered: a reply was appended,
  * and the request must not run. */
@@ -185,11 +196,12 @@ int ids_look_up(struct machine *machine,
 int ids_remember_reply(struct machine *machine, const struct request *request, struct bytes reply);
 /* Whether the id's time is in the window in which ids are remembered. */
 bool ids_window_has(const struct machine *machine, const struct id_key *key);
-/* Before an entry with an id: ids_read_ahead is due, with no row of an id left in the overlay. */
+/* Whether ids_read_ahead must be called before the next entry with a request id. For that call, the
+ * overlay must hold no rows of ids. */
 bool ids_must_read_ahead(const struct machine *machine);
 int ids_read_ahead(struct machine *machine);
-/* Forgets a few ids that are out of the window or over the caps. Once for an entry, with the
- * time of its own id. */
+/* Forgets a few ids that are out of the window or over the caps. Called once per entry, with the
+ * time of that entry's own id. */
 void ids_evict(struct machine *machine, uint64_t id_ms);
 /* Whether the id's time is in the window in which ids are remembered; a refusal is appended if
  * not. `is_repeat`: something is remembered of an earlier try. */
@@ -199,13 +211,14 @@ bool ids_admit(const struct machine *machine,
                struct buf *reply);
 /* What is remembered of a request id in one hash slot. */
 struct id_row {
-    uint64_t fingerprint; /* Of its request; 0 = that had none. */
-    hlc_time version;     /* Of the key afterwards; only with a fingerprint. */
+    uint64_t fingerprint; /* Fingerprint of the first request; 0 = it had none. */
+    hlc_time version;     /* The key's version after that request; only with a fingerprint. */
     struct bytes reply;
 };
 struct id_row id_row_read(struct bytes contents);
 void id_row_write(const struct id_row *row, struct buf *out);
-/* The row is of another operation or of other keys than the request; the error to reply then. */
+/* ids_is_reused tells whether the row is for a different operation or different keys than the
+ * request. ids_reply_reused appends the error for that case. */
 bool ids_is_reused(const struct id_row *row, const struct request *request);
 void ids_reply_reused(struct buf *reply);
 /* Stores the row of an id that has none (id_store_add). An error fails the entry. */
@@ -213,15 +226,17 @@ void ids_remember(struct machine *machine,
                   const struct id_key *key,
                   const struct id_row *row,
                   bool may_pack);
-/* The same for requests on several keys that may be parted (ids_multi_key.c). */
+/* ids_are_many tells whether a request has several keys that may be split over shards;
+ * ids_apply_many is ids_apply for such a request (ids_multi_key.c). */
 bool ids_are_many(const struct request *request);
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);
-/* What is remembered, and answered, then. */
+/* The reply that is remembered, and returned, for a request id that Q.OUTCOME has withdrawn before
+ * its write ran. */
 void ids_reply_withdrawn(struct buf *reply);
 bool ids_is_withdrawn(struct bytes row);
-/* A row of ID that comes from another shard; one that is there is kept. */
+/* Stores a row of ID that comes from another shard. An existing row is kept. */
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply);
-/* Of group 0. False for a first map or a map command that this program cannot decode. */
+/* For group 0. Returns false for a first map or a map command that this release cannot decode. */
 bool map_can_apply(const struct machine *machine, const struct request *request);
 
 #endif

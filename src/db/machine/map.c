@@ -1,4 +1,4 @@
-/* Group 0's state: the cluster map, one row beside META, and the operations that change it. */
+/* The state of group 0: the cluster map, stored as one row, and the operations that change it. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -18,7 +18,7 @@ int map_load(struct machine *machine)
         engine_value_release(machine->engine, &value);
     }
     if (err != Q_OK && err != Q_ENOTFOUND) {
-        heap_free(map); /* Nobody ends a machine that did not begin. */
+        heap_free(map); /* machine_deinit is not called after a failed load. */
         return err;
     }
     machine->map = map;
@@ -46,7 +46,8 @@ bool map_can_apply(const struct machine *machine, const struct request *request)
     if (request->op != OP_MAP_CHANGE || cluster_command_read(request->args[0], &command) == Q_OK) {
         return true;
     }
-    /* Release 0.1.0 proposed its commands unchecked, and refused malformed ones when applying. */
+    /* Release 0.1.0 proposed its commands unchecked, and refused malformed ones when applying, so
+     * those are not an obstacle. */
     return machine->map->cluster_version <= CLUSTER_VERSION_1 &&
            cluster_command_is_of_version_1(request->args[0]);
 }

@@ -8,7 +8,8 @@ hlc_time message_stamp_bound(const struct machine *machine)
     if (machine->message_stamp.is_stored) {
         return machine->message_stamp.last;
     }
-    /* A shard switches to trees with its first write that can have a record. */
+    /* A shard switches to the tree layout no later than its first write that can have a message
+     * record. */
     return machine_has_trees(machine) ? machine->meta.shard_time : 0;
 }
 

@@ -1,8 +1,10 @@
-/* The stamp of a shard's last entry that has a message record (db/pubsub/logged_messages.h).
+/* Stores the timestamp of a shard's last log entry that has a Pub/Sub message record
+ * (db/pubsub/logged_messages.h).
  *
- * Records are kept only in memory. The stamp is part of the shard's state, so after a restart or a
- * snapshot it shows which readers have missed none (docs/decisions/0144-message-stamp.md). It is
- * stored from the first entry with REQUEST_STAMP_MESSAGES on, which needs cluster version 5.
+ * The records are kept only in memory. The timestamp is part of the shard's state, so after a
+ * restart or a snapshot it shows which readers have missed no record
+ * (docs/decisions/0144-message-stamp.md). It is stored from the first entry with
+ * REQUEST_STAMP_MESSAGES on, which needs cluster version 5.
  */
 #ifndef Q_DB_MACHINE_MESSAGE_STAMP_H
 #define Q_DB_MACHINE_MESSAGE_STAMP_H
@@ -18,8 +20,8 @@ struct message_stamp {
     bool is_stored;
 };
 
-/* No applied entry after the result has a record; 0 = none has. Without a stored stamp, any entry
- * of a shard that has been written may have one. */
+/* Returns a timestamp after which no applied entry has a record; 0 = no entry has one. Without a
+ * stored timestamp, any entry of a shard that has been written to may have one. */
 hlc_time message_stamp_bound(const struct machine *machine);
 
 /* Q_OK, Q_ECORRUPT or the engine's error. */

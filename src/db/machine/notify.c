@@ -6,8 +6,8 @@
 #include "base/short_bytes.h"
 #include "db/machine/machine.h"
 
-/* The number of an event is its place in EVENTS, and is logged by transactions across shards: new
- * events go to the end. The code below refers to these. */
+/* An event's number is its index in EVENTS. Cross-shard transactions log these numbers, so new
+ * events go to the end. Only the events that the code below refers to have an enumerator. */
 enum {
     EVENT_NONE,
     EVENT_SET,
@@ -28,7 +28,7 @@ enum {
 static const struct event {
     char name[30];
     char class;
-    bool precedes_del; /* It is also sent when the command leaves the key empty. */
+    bool precedes_del; /* Also sent, before `del`, when the command empties the key. */
 } EVENTS[] = {
     {"", 0, false},
     {"set", '$', false},
@@ -107,20 +107,20 @@ static const char *const ALIASES[][2] = {
 
 /* A record: events u32 | key size u16 | key. */
 #define RECORD_HEAD_SIZE 6
-/* What a large entry needed beyond this is given back. */
+/* Buffer memory beyond this size is freed after a large entry. */
 #define BUFFER_KEEP ((size_t)64 * 1024)
 
 struct notifications {
-    struct buf records; /* Of the entry. */
-    size_t last;        /* Where the last record begins; SIZE_MAX = it takes no more events. */
-    size_t covered;     /* The overlay's operations before this one have their events. */
+    struct buf records; /* The records of the current log entry. */
+    size_t last;        /* Offset of the last record; SIZE_MAX = it takes no more events. */
+    size_t covered;     /* The overlay's operations before this index have their events. */
     uint64_t expired_count;
-    /* Of the running command. */
+    /* The next three describe the running command. */
     struct buf created;
     struct buf named;
     bool has_default;
     uint8_t defaults[OP_LIMIT];
-    uint8_t last_named[OP_LIMIT]; /* By notify_event, for each operation; saves a search. */
+    uint8_t last_named[OP_LIMIT]; /* Per operation, notify_event's last event; saves a search. */
 };
 
 /* ---- names ---- */
@@ -289,11 +289,12 @@ struct key_write {
     struct bytes key;
     bool is_gone;
     bool has_expired;
-    bool has_lost_fields; /* Their time had come. */
-    bool is_final;        /* Nothing was written to the key after it. */
+    bool has_lost_fields; /* Fields of the hash have expired. */
+    bool is_final;        /* Nothing was written to the key afterwards. */
 };
 
-/* False for operations that are not on the row of a key, and for keys that change shards. */
+/* Describes overlay operation `i`. Returns false if it is not on the row of a key, or only moves
+ * the key between shards. */
 static bool key_write_at(const struct overlay *overlay, size_t i, struct key_write *out_write)
 {
     const struct engine_operation *operation = &overlay->operations[i];
@@ -343,7 +344,7 @@ Q_FLATTEN Q_NOINLINE void notify_created(struct machine *machine, struct bytes k
     }
 }
 
-/* Returns whether any other key was written. */
+/* Adds the events of expired keys and fields. Returns whether any other key was written. */
 Q_FLATTEN Q_NOINLINE static bool add_expired(const struct machine *machine)
 {
     bool has_others = false;
@@ -376,7 +377,7 @@ static event_list default_events(const struct notifications *all,
     return events_around(persists ? EVENT_PERSIST : event, is_gone);
 }
 
-/* Redis sends the events of each pair in turn. */
+/* Adds the events of MSET. Redis sends the events of each key-value pair in turn. */
 static void add_pairs(struct notifications *all, const struct request *request)
 {
     struct reader created = reader_of(buf_bytes(&all->created));
@@ -422,8 +423,8 @@ Q_NOINLINE static void add_all_writes(const struct machine *machine, const struc
     }
 }
 
-/* As add_all_writes, for the usual command: it has changed the row of one existing key. False for
- * any other. */
+/* Fast path of add_all_writes for the usual command, which has changed the row of one existing key.
+ * Returns false for any other command. */
 static bool add_only_write(const struct machine *machine, const struct request *request)
 {
     struct notifications *all = machine->notifications;
@@ -463,7 +464,7 @@ size_t notify_begin(struct machine *machine)
         buf_recycle(&all->records, BUFFER_KEEP);
     }
     if (first_uncovered(machine) < machine->overlay.operation_count) {
-        (void)add_expired(machine); /* Those that the entry has purged. */
+        (void)add_expired(machine); /* For the keys that the entry has purged. */
     }
     all->covered = machine->overlay.operation_count;
     all->last = SIZE_MAX;
@@ -478,7 +479,7 @@ void notify_end(struct machine *machine, const struct request *request, size_t b
     }
     const size_t written = machine->overlay.operation_count;
     if (written < all->covered) {
-        buf_chop_to(&all->records, begun); /* The commands inside it were undone. */
+        buf_chop_to(&all->records, begun); /* The nested commands were undone. */
         all->last = SIZE_MAX;
     } else if (written > all->covered && !add_only_write(machine, request)) {
         add_all_writes(machine, request);

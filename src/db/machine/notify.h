@@ -1,9 +1,10 @@
-/* Keyspace notifications: the events, under Redis's names, that the commands of a log entry cause.
+/* Derives keyspace notifications: the events, under Redis's names, that the commands of a log entry
+ * cause.
  *
- * They are derived from what each command wrote. A key whose row was written gets the command's
- * name, `new` before it if the key was created, and `del` after it if the key was removed. A
- * command whose events differ from that names them itself. Events are not part of the replicated
- * state: the node collects them for its subscribers (node/groups/changes.h).
+ * Events are derived from what each command wrote. By default, a key whose row was written gets an
+ * event with the command's name, preceded by `new` if the key was created, and followed by `del` if
+ * the key was removed. A command whose events differ from that names them itself. Events are not
+ * part of the replicated state: the node collects them for its subscribers (node/groups/changes.h).
  */
 #ifndef Q_DB_MACHINE_NOTIFY_H
 #define Q_DB_MACHINE_NOTIFY_H
@@ -17,12 +18,12 @@ struct request;
 
 /* ---- for commands; all do nothing unless the machine collects notifications ---- */
 
-/* Adds an event to the running command, which then has no default one. It is dropped if the command
- * writes nothing or is undone. `name` is in the table of notify.c. */
+/* Adds an event to the running command, which then has no default event. The event is dropped if
+ * the command writes nothing or is undone. `name` must be in the table of notify.c. */
 void notify_event(struct machine *machine, const char *name, struct bytes key);
-/* The running command has no default event. */
+/* Suppresses the running command's default event. */
 void notify_no_event(struct machine *machine);
-/* The running command has just written the row of a key that had none. */
+/* Records that the running command has just created the key's row. */
 void notify_created(struct machine *machine, struct bytes key);
 
 /* ---- for the state machine ---- */
@@ -30,11 +31,13 @@ void notify_created(struct machine *machine, struct bytes key);
 /* Set in the overlay's tag while a command removes an expired key that it has met. */
 #define NOTIFY_TAG_EXPIRED 0x8000U
 
-/* Surround each command; they may nest. notify_end takes the result of notify_begin. */
+/* Call these before and after each command; they may nest. notify_end takes the result of
+ * notify_begin. */
 size_t notify_begin(struct machine *machine);
 void notify_end(struct machine *machine, const struct request *request, size_t begun);
-/* The running command has written the rows of commands that ran elsewhere. These are their records,
- * as notifications_take returned them, and the number of `expired` events among them. */
+/* Adds the events of commands that ran elsewhere, whose rows the running command has written.
+ * `records` are as notifications_take returned them, and `expired_count` is the number of `expired`
+ * events among them. */
 void notify_repeat(struct machine *machine, struct bytes records, uint64_t expired_count);
 
 /* ---- for the node ---- */
@@ -53,11 +56,12 @@ void notifications_free(struct notifications *notifications);
 /* Takes the notifications of the entry that was just applied, for notification_read. Borrowed until
  * the next entry. */
 struct reader notifications_take(struct machine *machine);
-/* Drops those of an entry that is undone. `expired_count` is from before the entry. */
+/* Drops the notifications of an entry that is undone. `expired_count` is the count from before the
+ * entry. */
 void notifications_discard(struct machine *machine, uint64_t expired_count);
-/* What notifications_take has returned last. */
+/* Returns the same records as the last notifications_take. */
 struct reader notifications_taken(const struct machine *machine);
-/* The `expired` events so far. */
+/* Returns the number of `expired` events so far. */
 uint64_t notifications_expired_count(const struct notifications *notifications);
 /* Whether records that came from elsewhere are well formed. */
 bool notifications_are_sound(struct bytes records);
@@ -74,8 +78,8 @@ char event_class(struct bytes name);
 struct stream_events {
     uint64_t add_count;
     bool may_remove;
-    bool replaces_key; /* It was deleted or overwritten. Implies may_remove. */
-    bool may_import;   /* It got a whole value, by RENAME, COPY, MOVE or RESTORE. */
+    bool replaces_key; /* The key was deleted or overwritten. Implies may_remove. */
+    bool may_import;   /* The key got a whole value, by RENAME, COPY, MOVE or RESTORE. */
 };
 
 void stream_events_add(struct stream_events *sum, event_list events);

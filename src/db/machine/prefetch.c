@@ -5,7 +5,7 @@
 #include "base/short_bytes.h"
 #include "db/machine/machine_private.h"
 
-/* Longer storage keys are left out. */
+/* Longer storage keys are not prefetched. */
 #define ROW_KEY_SIZE_MAX 128
 
 _Static_assert(PREFETCH_REQUESTS_MAX <= ENGINE_PREFETCH_MAX, "one call of the engine");

@@ -6,8 +6,8 @@
 
 #define PREFETCH_REQUESTS_MAX 16
 
-/* One key of each request, or an empty one; at most PREFETCH_REQUESTS_MAX. Fills in the places that
- * it computes, for machine->placed. */
+/* `keys` has one key of each request, or an empty key; at most PREFETCH_REQUESTS_MAX. Fills in each
+ * key's `place` (its hash position) where it computes one, so that machine->placed can reuse it. */
 void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count);
 /* As machine_prefetch, for the first PREFETCH_REQUESTS_MAX of `left` keys of one command. */
 void machine_prefetch_keys(const struct machine *machine,

@@ -1,11 +1,12 @@
-/* What a hash slot holds: storage keys begin with the slot, so it is one range. */
+/* Lists the keys of a hash slot. Storage keys begin with the slot, so a slot is one key range. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
 #include "db/types/encodings.h"
 
-/* Keys that are over cost time as well, and one turn of the loop must stay short. */
+/* The most keys visited. Expired keys cost time as well, and one turn of the event loop must stay
+ * short. */
 #define VISIT_MAX (2 * SCAN_COUNT_MAX)
 
 void slot_range(group_id group,

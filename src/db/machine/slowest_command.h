@@ -1,4 +1,4 @@
-/* The command that does the most work in a transaction, for the slow log. */
+/* Finds the command that does the most work in a transaction, for the slow log. */
 #ifndef Q_DB_MACHINE_SLOWEST_COMMAND_H
 #define Q_DB_MACHINE_SLOWEST_COMMAND_H
 
@@ -6,17 +6,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A heavy command of a transaction does this much machine_work, and this part of the whole. */
+/* A command counts as heavy if its machine_work is at least HEAVY_WORK_MIN, and at least
+ * 1/HEAVY_PART of the transaction's. */
 #define HEAVY_WORK_MIN ((int64_t)256 * 1024)
 #define HEAVY_PART     10
 
 struct slowest_command {
     int64_t work;
-    int64_t work_sum; /* Of all its commands. */
-    uint32_t number;  /* Its place in the transaction, from 1; 0 = none. */
+    int64_t work_sum; /* The work of all commands of the transaction. */
+    uint32_t number;  /* The command's position in the transaction, from 1; 0 = none. */
 };
 
-/* Command `i` of the running transaction has done that much work. */
+/* Records that command `i` of the running transaction has done `work`. */
 static inline void slowest_command_note(struct slowest_command *slowest, size_t i, int64_t work)
 {
     slowest->work_sum += work;
@@ -26,7 +27,8 @@ static inline void slowest_command_note(struct slowest_command *slowest, size_t 
     }
 }
 
-/* Its number, or 0 if it is too light to explain why the transaction was slow. */
+/* Returns the slowest command's number, or 0 if that command is too light to explain why the
+ * transaction was slow. */
 static inline uint32_t slowest_command_number(const struct slowest_command *slowest)
 {
     const bool is_heavy =

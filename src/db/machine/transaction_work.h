@@ -7,8 +7,8 @@
 /* The machine_work that one step of Lua stands for. */
 #define LUA_STEP_WORK 16
 
-/* As machine_work, with the reply and the steps of Lua. A command's work is the difference between
- * the results before and after it. */
+/* As machine_work, plus the size of the reply and the steps of Lua. A command's work is the
+ * difference between the results before and after it. */
 static inline int64_t transaction_work(const struct machine *machine,
                                        const struct buf *reply,
                                        uint64_t lua_steps)

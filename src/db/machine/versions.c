@@ -14,7 +14,7 @@ enum row_flag { ROW_HAS_TOKEN = 1, ROW_HAS_STAMP = 2 };
 
 /* ---- rows ---- */
 
-/* When a version may be forgotten at the earliest, in ms; 0 = never. */
+/* Returns the earliest time at which a version may be purged, in ms; 0 = never. */
 static uint64_t purge_ms(const struct version *version)
 {
     if (!version_exists(version) || (!version->is_tombstone && version->expires == 0)) {
@@ -24,7 +24,7 @@ static uint64_t purge_ms(const struct version *version)
     return hlc_to_ms(time) + 1;
 }
 
-/* Takes a row apart behind its header. */
+/* Parses the part of a row after its header. */
 static int parse_row(const struct value *row,
                      struct bytes key,
                      struct leaderless_record *out_record)
@@ -131,9 +131,9 @@ void stored_write(struct machine *machine,
     expiry_move(machine, record->key, purge_ms(&before->version), purge_ms(version));
 }
 
-/* ---- forgetting ---- */
+/* ---- purging ---- */
 
-/* Leaves nothing of a key that is `before`. */
+/* Deletes all rows of a key whose stored version is `before`. */
 static void delete_version(struct machine *machine,
                            struct bytes key,
                            const struct leaderless_record *before)
@@ -145,7 +145,7 @@ static void delete_version(struct machine *machine,
     expiry_move(machine, key, purge_ms(&before->version), 0);
 }
 
-/* A row of EXPIRY whose time has come. */
+/* Handles a row of EXPIRY whose time has come. */
 static int purge_expired_row(struct machine *machine,
                              struct bytes key,
                              uint64_t at_ms,
@@ -214,7 +214,7 @@ struct walk {
     struct leaderless_record record;
 };
 
-/* The next key of the walk, taken apart. False at the end, or on *out_err. */
+/* Parses the next key of the walk. Returns false at the end, or after an error in *out_err. */
 static bool next_row(struct walk *walk, int *out_err)
 {
     const struct engine_ops *ops = walk->ops;
@@ -264,7 +264,8 @@ int stored_walk(struct engine *engine,
     int err = Q_OK;
     *place = 0;
     while (next_row(&walk, &err)) {
-        /* Keys of one place go together: a cursor cannot point between them. */
+        /* Stop only between places (positions in scan order): a cursor cannot point between keys of
+         * one place. */
         if ((!goes_on || looked_at >= keys_max) && walk.place != last_place) {
             *place = walk.place;
             break;
@@ -319,8 +320,9 @@ int stored_walk_expiring(struct machine *machine,
     return err;
 }
 
-/* Some replicas have forgotten by now what was taken away from a value that merges, and others have
- * not; and what one holds as a plain version may be made of cells elsewhere. */
+/* Hashes only what reads can see. Some replicas have already purged what was removed from a CRDT
+ * value, and others have not; and what one replica holds as a plain version may consist of CRDT
+ * entries on another. */
 uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, uint64_t hash)
 {
     struct crdt crdt = {0};
@@ -329,7 +331,7 @@ uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, u
     struct crdt_entry entry;
     char number[24];
     if (record->is_merged) {
-        const bool is_sound = crdt_read(record->value, &crdt); /* By whoever has read the row. */
+        const bool is_sound = crdt_read(record->value, &crdt); /* Checked when the row was read. */
         Q_CHECK(is_sound);
         crdt_view(&crdt, now, &view);
         dot = crdt_shown_dot(&crdt, now);
@@ -352,7 +354,7 @@ uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, u
 int stored_hash(struct machine *machine, hlc_time now, uint64_t *out_hash)
 {
     struct walk walk = walk_from(machine->engine, machine->group, 0);
-    uint64_t hash = 1; /* Of no keys. */
+    uint64_t hash = 1; /* The hash of no keys. */
     int err = Q_OK;
     while (next_row(&walk, &err)) {
         if (!version_is_gone(&walk.record.version, now)) {

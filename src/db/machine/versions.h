@@ -1,19 +1,17 @@
-/* The state of a leaderless shard: for each key its version (core/leaderless/version), in the rows
- * that any shard has.
+/* Stores the state of a leaderless shard: for each key its version (core/leaderless/version), in
+ * the same kinds of rows that a Raft shard has.
  *
  * A KEY row is a value header (machine/keys.h), then
+ *     origin u32 | flags u8 | stamp, as in a record, if flag 2 | causal token, if flag 1 | value
  *
- *     origin u32 | flags u8 [| 2: stamp, as in a record] [| 1: token of who wrote it] | value
+ * A deletion (tombstone) is a row of type 'T' with an expiry time in 1970, so that code that walks
+ * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A CRDT value
+ * (core/leaderless/crdt/crdt.h) has the type 'M' for a set, 'D' for a hash, else 'C', and has the
+ * same expiry time once it is empty. shard_meta.list_count, which has no other use here, counts the
+ * CRDT values. A row that can be purged one day has a row in EXPIRY, at the earliest time for that.
  *
- * A deletion is a row of type 'T'; it says of itself that it expired in 1970, so that whoever walks
- * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A value that merges with others
- * (core/leaderless/crdt/crdt.h) is one of type 'M' when it is a set, 'D' when a hash, else 'C', and
- * says the same when nothing is left of it; how many there are is META's count of lists, which
- * copies have not. Rows that can be forgotten one day have one in EXPIRY, at the time from which on
- * that may be.
- *
- * Which version stays is for core/leaderless to say. Replicas log different entries in different
- * orders, so what META counts is not the same on them; the KEY rows are, in the end.
+ * core/leaderless decides which version wins. Replicas log different entries in different orders,
+ * so their META counters differ; their KEY rows converge.
  */
 #ifndef Q_DB_MACHINE_VERSIONS_H
 #define Q_DB_MACHINE_VERSIONS_H
@@ -21,7 +19,7 @@
 #include "core/leaderless/record.h"
 #include "db/machine/machine_private.h"
 
-/* A value that merges and is neither set nor hash. */
+/* A CRDT value that is neither a set nor a hash. */
 #define VALUE_CRDT 'C'
 
 static inline bool value_is_merged(uint8_t type)
@@ -29,19 +27,19 @@ static inline bool value_is_merged(uint8_t type)
     return type == VALUE_CRDT || type == VALUE_SET || type == VALUE_MAP;
 }
 
-/* A version with what belongs to it; value and key are borrowed until stored_release. */
+/* A key's stored version; value and key are borrowed until stored_release. */
 struct stored_version {
-    struct leaderless_record record; /* version.dot.hlc 0: there is none. */
+    struct leaderless_record record; /* version.dot.hlc is 0 if nothing is stored. */
     struct value row;
 };
 
-/* Moves behind what stands before the value in a row's contents. */
+/* Advances `r` past the fields that precede the value in a row's contents. */
 void stored_skip_head(struct reader *r);
 /* Reads a key through the overlay. Q_OK, also when there is nothing; Q_ECORRUPT or the engine's
  * error. */
 int stored_read(struct machine *machine, struct bytes key, struct stored_version *out_stored);
 void stored_release(struct machine *machine, struct stored_version *stored);
-/* Puts a version in the place of `before`. */
+/* Stores `record`, replacing the version `before`. */
 void stored_write(struct machine *machine,
                   const struct leaderless_record *record,
                   const struct leaderless_record *before);
@@ -51,17 +49,17 @@ struct stored_purge {
     size_t limit;
     void (*tell)(void *context, const struct leaderless_record *record);
     void *context;
-    /* Result: EXPIRY rows that were removed because they did not match their keys. Only damage
-     * leaves such rows. */
+    /* Output: the number of EXPIRY rows that were removed because they did not match their keys.
+     * Only damage leaves such rows. */
     size_t stale_count;
 };
 
-/* Forgets up to `limit` keys that are gone for everybody (version_may_be_purged). The overlay must
- * be empty, and is committed. Tells of each. */
+/* Removes up to `limit` keys that are gone on all replicas (version_may_be_purged), and calls
+ * `tell` for each. The overlay must be empty, and is committed afterwards. */
 int stored_purge(struct machine *machine, struct stored_purge *purge);
 
-/* Visits a group's versions from *place on, until `visit` returns false or so
- * many keys were looked at. *place is then the one to go on from, 0 at the end. */
+/* stored_walk visits a group's versions from the scan position *place on, until `visit` returns
+ * false or `keys_max` keys were looked at. *place is then where to continue, or 0 at the end. */
 typedef bool (*stored_visit_fn)(void *context, const struct leaderless_record *record);
 int stored_walk(struct engine *engine,
                 group_id group,
@@ -70,9 +68,9 @@ int stored_walk(struct engine *engine,
                 stored_visit_fn visit,
                 void *context);
 
-/* Visits the versions that may be purged in [from_ms, until_ms], in that order, until `visit`
- * returns false. It continues at `position`, which is empty at first, and leaves it at the version
- * for which `visit` returned false, or behind the last. */
+/* Visits the versions that may be purged in [from_ms, until_ms], in order of time, until `visit`
+ * returns false. It continues at `position`, which is empty at first, and leaves `position` at the
+ * version for which `visit` returned false, or after the last. */
 int stored_walk_expiring(struct machine *machine,
                          struct buf *position,
                          uint64_t from_ms,
@@ -80,10 +78,11 @@ int stored_walk_expiring(struct machine *machine,
                          stored_visit_fn visit,
                          void *context);
 
-/* Goes on with what reads find of one version by `now`, which is not gone. */
+/* Extends `hash` with what a read at time `now` would find in one version, which must not be
+ * deleted or expired. */
 uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, uint64_t hash);
-/* The same for replicas in which reads find the same versions by `now`: some may have forgotten
- * deletions that others have not. O(n). */
+/* Computes a hash that is equal on replicas in which reads at time `now` find the same versions,
+ * even if only some of them have purged a deletion. O(n). */
 int stored_hash(struct machine *machine, hlc_time now, uint64_t *out_hash);
 
 #endif

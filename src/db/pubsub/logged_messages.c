@@ -81,7 +81,7 @@ bool request_may_publish(const struct request *request)
     return request->op == OP_SCRIPT;
 }
 
-/* Reads on to the reply's next message that is published through the log. */
+/* Advances to the reply's next message that is published through the log. */
 static bool next_message(struct reader *r, struct publication *out_publication, size_t *out_size)
 {
     struct reply_item item;
@@ -116,7 +116,8 @@ void messages_of_reply(struct bytes request, struct bytes reply, struct buf *out
     }
 }
 
-/* A DECIDE that publishes answers with its own stamp, and a repeat of it with an earlier one. */
+/* A DECIDE (the commit of a cross-shard transaction) that publishes answers with its own timestamp,
+ * and a repeat of it with an earlier one. */
 static bool is_first_decision(hlc_time stamp, struct bytes reply)
 {
     struct reader r = reader_of(reply);
@@ -128,13 +129,14 @@ static bool is_first_decision(hlc_time stamp, struct bytes reply)
     return read_u8(&r) == ANSWER_OK && read_u64(&r) == stamp;
 }
 
-/* Whatever used a transaction's keys before it precedes the grant of their locks. */
+/* Extracts the messages of a DECIDE, and as predecessors the lock grants in the other shards:
+ * whatever used the transaction's keys earlier precedes those grants. */
 static void read_decision(const struct request *decide,
                           struct buf *predecessors,
                           struct buf *messages)
 {
     struct write_set set = {0};
-    (void)write_set_read(decide->args[1], &set); /* It was applied. */
+    (void)write_set_read(decide->args[1], &set); /* Valid, since it was applied. */
     buf_append(messages, set.messages);
     struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);
     for (struct delivery delivery; delivery_next(&iterator, &delivery);) {

@@ -1,10 +1,10 @@
-/* What a log entry publishes, from cluster version 4 on
+/* Derives the Pub/Sub messages that a log entry publishes, from cluster version 4 on
  * (docs/decisions/0131-messages-follow-the-log.md).
  *
- * Every replica derives the same record from an entry and its reply. A record also names the
+ * Every replica derives the same *record* from an entry and its reply. A record also names the
  * entries of other shards that precede it: those of a transaction's shards, or of a shard that
- * hands keys over. A sized item is its size u32 and its bytes.
- *
+ * migrates keys here. In the formats below, a stamp is an entry's timestamp, and a sized item is
+ * its size u32 and its bytes.
  *   position  group u32, stamp u64
  *   record    stamp u64, sized positions, sized messages (each a sized publication)
  *   page      complete_after u64, reached u64, quiet_ms u64, records
@@ -34,19 +34,19 @@ struct message_record {
 
 #define MESSAGE_RECORD_EMPTY_SIZE 16
 void message_record_write(struct buf *out, const struct message_record *record);
-/* False at the end, or with `r` failed. */
+/* Returns false at the end, or with `r` failed if the record is malformed. */
 bool message_record_read(struct reader *r, struct message_record *out_record);
 
 struct message_page {
     hlc_time complete_after; /* Records up to this stamp may be forgotten. */
     hlc_time reached;        /* The page covers the entries up to this stamp. */
-    uint64_t quiet_ms;       /* The replica has applied no message for so long. */
+    uint64_t quiet_ms;       /* Time since the replica last applied a message. */
     struct bytes records;    /* Borrowed. */
 };
 
 #define MESSAGE_PAGE_HEAD_SIZE 24
 void message_page_write(struct buf *out, const struct message_page *page);
-/* False when it is malformed. */
+/* Returns false if `in` is malformed. */
 bool message_page_read(struct bytes in, struct message_page *out_page);
 
 /* Whether a well formed request has a script that may write, or a queued PUBLISH. */

@@ -2,7 +2,7 @@
 
 #include "base/os/heap.h"
 
-/* The newest item stays, whatever its size. */
+/* The default memory limit. The newest item stays, whatever its size. */
 #define BYTES_MAX ((size_t)16 * 1024 * 1024)
 #define COUNT_MAX 2048
 
@@ -10,14 +10,14 @@ struct item {
     struct list bucket_link;
     struct list use_link;
     struct script_sha sha;
-    struct arena_image *image; /* Owned; in place of the contents. */
+    struct arena_image *image; /* Owned; used instead of `contents`. */
     size_t size;
     uint8_t contents[];
 };
 
 static struct list *bucket_of(struct script_cache *cache, const struct script_sha *sha)
 {
-    uint64_t digits = 0; /* Of a hash already, but each byte has only 16 values. */
+    uint64_t digits = 0; /* Hexadecimal digits: each byte has only 16 values, so mix them. */
     memcpy(&digits, sha->digits, sizeof digits);
     return &cache->buckets[(digits * UINT64_C(0x9e3779b97f4a7c15) >> 48) % SCRIPT_CACHE_BUCKETS];
 }
@@ -51,7 +51,7 @@ void script_cache_clear(struct script_cache *cache)
     }
 }
 
-/* Also makes it the most recently used. */
+/* Also makes the item the most recently used. */
 static struct item *find_item(struct script_cache *cache, const struct script_sha *sha)
 {
     struct list *bucket = bucket_of(cache, sha);

@@ -1,5 +1,5 @@
-/* Texts or compiled images by the SHA-1 of a script, within a memory limit; the least recently used
- * go first. One cache holds only one of the two kinds. */
+/* An LRU cache of scripts by their SHA-1, within a memory limit. One cache holds either source
+ * texts or compiled images, never both. */
 #ifndef Q_DB_SCRIPT_CACHE_H
 #define Q_DB_SCRIPT_CACHE_H
 
@@ -27,10 +27,10 @@ bool script_cache_get(struct script_cache *cache,
 void script_cache_put(struct script_cache *cache,
                       const struct script_sha *sha,
                       struct bytes contents);
-/* NULL when there is none. Borrowed until the cache next changes. */
+/* Returns NULL if the script is not cached. The result is borrowed until the cache next changes. */
 struct arena_image *script_cache_get_image(struct script_cache *cache,
                                            const struct script_sha *sha);
-/* Takes over the image of a script that the cache does not have. */
+/* Takes ownership of the image of a script that the cache does not have. */
 void script_cache_put_image(struct script_cache *cache,
                             const struct script_sha *sha,
                             struct arena_image *image);

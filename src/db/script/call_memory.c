@@ -1,5 +1,6 @@
-/* The memory of a request with scripts. The meter counts each command. This adds what stays
- * between them, and what the log entry will take on each replica. */
+/* Accounts for the memory of a request with scripts. The memory meter counts each single command.
+ * This file adds what stays allocated between the commands, and what the log entry will take on
+ * each replica. */
 #include "base/err.h"
 #include "db/machine/prefetch.h"
 #include "db/script/calls.h"
@@ -21,7 +22,8 @@ uint64_t calls_memory_held(const struct calls *calls)
            buf_size(&evaluation->reply) + buf_size(&calls->publications);
 }
 
-/* False after replacing what `reply` has from `start` on: the request is interrupted. */
+/* Waits until the script may hold `memory` bytes. If the request is interrupted instead, replaces
+ * what `reply` has from `start` on by an error, and returns false. */
 static bool await_memory(struct calls *calls, size_t memory, struct buf *reply, size_t start)
 {
     if (sandbox_await_memory(calls->evaluation->sandbox, &calls->evaluation->usage, memory)) {
@@ -41,7 +43,7 @@ bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply,
     struct machine *machine = calls->evaluation->machine;
     const uint64_t entry =
         buf_size(&calls->evaluation->writes) + buf_size(&calls->publications) + reply_size;
-    /* The request stays in the client's input, and in the node. */
+    /* The request counts twice: it stays in the client's input, and in the node. */
     if (METER_ENTRY_COPIES * entry + 2 * calls->request_size > limit ||
         entry + 2 * meter_written(&machine->overlay) > limit) {
         buf_chop_to(reply, start);

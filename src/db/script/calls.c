@@ -12,12 +12,13 @@
 #include "db/redis_version.h"
 #include "db/transaction.h"
 
-/* Roughly what a row costs; a write is executed again by every replica. */
+/* Script steps charged for a unit of work, a row read and a row written. A write costs more,
+ * because every replica executes it again. */
 #define WORK_STEPS      1
 #define READ_ROW_STEPS  50
 #define WRITE_ROW_STEPS 100
 
-/* MONITOR shows so much of the calls of one request. They travel in its reply. */
+/* The most bytes of one request's calls that MONITOR shows. They travel in the request's reply. */
 #define TRACE_BYTES_MAX ((size_t)1024 * 1024)
 
 void calls_deinit(struct calls *calls)
@@ -74,7 +75,7 @@ static bool is_callable(struct calls *calls, const struct command *command, size
         (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0)) {
         return refuse_call(calls, "This Redis command is not allowed from script");
     }
-    /* Scripts themselves need version 2. */
+    /* Scripts themselves need cluster version 2, so only later versions must be checked. */
     const uint16_t version = op_cluster_version(command->op);
     if (version > CLUSTER_VERSION_2 && version > calls->evaluation->host->cluster_version) {
         reply_error(&calls->reply, "ERR",
@@ -190,7 +191,8 @@ static bool run_operation(struct calls *calls,
     const size_t before = buf_size(reply);
     const size_t operations = machine->overlay.operation_count;
     const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
-    /* A read is not repeated by the entry, so it must not remove the expired keys that it meets. */
+    /* The log entry does not repeat a read, so a read must not remove the expired keys that it
+     * meets. */
     machine->is_applying = op_writes(request->op);
     machine->meter.is_exceeded = false;
     calls->err = calls_memory_max(calls) != 0
@@ -202,7 +204,7 @@ static bool run_operation(struct calls *calls,
         return false;
     }
     const struct bytes own = bytes_of(buf_bytes(reply).data + before, buf_size(reply) - before);
-    /* A hold on expiry changes META and no row. */
+    /* Q.HOLDEXPIRY is a write too, although it changes only the shard's metadata and no row. */
     if (op_writes(request->op) && (machine->overlay.operation_count > operations ||
                                    machine->meta.layout.expiry_held_ms != held_ms)) {
         effects_add(&evaluation->writes, request, own);
@@ -218,8 +220,8 @@ static bool run_operation(struct calls *calls,
     return calls_fit_memory(calls, 0, reply, before);
 }
 
-/* Queue libraries delete several keys for each job, most of which do not exist. Only those that do
- * are logged. */
+/* Splits a DEL into one for each key, so that only the keys that exist are logged. Queue libraries
+ * delete several keys for each job, most of which do not exist. */
 static bool delete_each(struct calls *calls, const struct request *request, struct buf *reply)
 {
     const size_t before = buf_size(reply);
@@ -253,7 +255,7 @@ bool calls_operate(struct calls *calls, const struct request *request, struct bu
                         : run_operation(calls, request, (struct placed_key){0}, reply);
 }
 
-/* The fields that scripts ask for, and that are the same on every node. */
+/* Answers INFO with the fields that scripts ask for, and that are the same on every node. */
 static void reply_info(struct calls *calls, const struct bytes *args, size_t count)
 {
     const char *version = redis_version_text(calls->evaluation->machine->follows_version_4);
@@ -298,7 +300,8 @@ static void select_database(struct calls *calls, struct bytes text)
     }
 }
 
-/* False, with no reply, if the node does not know the cluster's subscriptions. */
+/* Asks the node about subscriptions. Returns false, with no reply, if the node does not know the
+ * cluster's subscriptions. */
 static bool ask_audience(struct calls *calls,
                          enum command_id id,
                          const struct bytes *args,
@@ -317,7 +320,7 @@ static bool ask_audience(struct calls *calls,
     return buf_size(&calls->reply) > 0;
 }
 
-/* The commands that have no operation. */
+/* Serves the commands that have no operation in the state machine. */
 static void serve_here(struct calls *calls, enum command_id id, struct bytes *args, size_t count)
 {
     if (id == CMD_TIME) {
@@ -347,9 +350,9 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
     }
 }
 
-/* The message leaves with the script's reply, so its receivers are counted beforehand. A
- * notification about keys that the user lacks is dropped: scripts of earlier releases go on then.
- */
+/* Keeps the message of a PUBLISH. It leaves with the script's reply, so its receivers are counted
+ * beforehand. A notification about keys that the user may not access is dropped without an error,
+ * so that scripts written for earlier releases continue. */
 static void keep_publication(struct calls *calls, const struct parse *parse)
 {
     if (buf_size(&calls->reply) == 0 || buf_bytes(&calls->reply).data[0] != REPLY_PUBLICATION) {
@@ -369,7 +372,7 @@ static void keep_publication(struct calls *calls, const struct parse *parse)
     }
 }
 
-/* False after putting the reason into calls->reply. */
+/* Whether this shard may run the command now. If not, puts the reason into calls->reply. */
 static bool is_admitted(struct calls *calls, const struct request *command)
 {
     struct evaluation *evaluation = calls->evaluation;
@@ -396,7 +399,7 @@ static bool is_admitted(struct calls *calls, const struct request *command)
     return false;
 }
 
-/* False when the script must end. */
+/* Returns false if the script must end. */
 static bool execute_command(struct calls *calls, struct parse *parse)
 {
     const enum command_id id = parse->command->id;

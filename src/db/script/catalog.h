@@ -7,10 +7,10 @@
 #include "base/cursor.h"
 #include "db/script/source.h"
 
-/* Every replica must have the same limits. */
+/* Every replica must have the same limits, because they decide the result of log entries. */
 #define CATALOG_LIBRARIES_MAX 4096
 #define CATALOG_SIZE_MAX      ((size_t)1024 * 1024)
-#define CATALOG_TEXTS_MAX     ((size_t)15 * 1024 * 1024) /* Their dump fits into one argument. */
+#define CATALOG_TEXTS_MAX     ((size_t)15 * 1024 * 1024) /* So their dump fits into one argument. */
 
 /* Bit i of a function's flags has the name function_flag_names[i]. */
 #define FUNCTION_FLAG_COUNT      5
@@ -19,7 +19,7 @@
 #define FUNCTION_HAS_DESCRIPTION 0x80U
 extern const char *const function_flag_names[FUNCTION_FLAG_COUNT];
 
-/* Both borrow from the catalog. */
+/* A library and a function both borrow from the catalog. */
 struct catalog_library {
     struct bytes name;
     struct bytes sha;
@@ -35,7 +35,7 @@ struct catalog_function {
 
 void catalog_write_library(struct buf *out, const struct catalog_library *library);
 void catalog_write_function(struct buf *out, const struct catalog_function *function);
-/* False at the end, and when the input is malformed (then r->failed). */
+/* Both return false at the end, and if the input is malformed (then r->failed is set). */
 bool catalog_read_library(struct reader *r, struct catalog_library *out_library);
 bool catalog_read_function(struct reader *r, struct catalog_function *out_function);
 /* False when there is no library with exactly that name. */
@@ -48,7 +48,7 @@ bool catalog_refuse_size(struct buf *error);
 
 struct function_entry {
     struct bytes name;
-    struct bytes sha; /* Of its library. */
+    struct bytes sha; /* The SHA-1 of the function's library. */
     uint8_t flags;
 };
 
@@ -64,7 +64,7 @@ void function_index_deinit(struct function_index *index);
 /* NULL = there is none. */
 const struct function_entry *function_index_find(const struct function_index *index,
                                                  struct bytes name);
-/* A function whose name an earlier one in the catalog has too; NULL = there is none. */
+/* Returns a function with the same name as an earlier one in the catalog; NULL = there is none. */
 const struct function_entry *function_index_duplicate(const struct function_index *index);
 
 #endif

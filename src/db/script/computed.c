@@ -5,7 +5,7 @@
 #include "db/machine/notify.h"
 
 #define SLOT_COUNT_MAX 1024
-/* Between the slots of equal indexes in neighbouring shards. */
+/* The distance between the cache slots of equal log indexes in neighbouring shards. */
 #define GROUP_STRIDE     389
 #define RESULT_BYTES_MAX ((size_t)256 * 1024)
 #define ALL_BYTES_MAX    ((size_t)4 * 1024 * 1024)
@@ -14,7 +14,7 @@
 #define ROW_HEAD_SIZE 11
 
 struct result {
-    struct shard_meta meta; /* Afterwards; its index, term and time are those of the entry. */
+    struct shard_meta meta; /* After the entry; its index, term and time identify the entry. */
     group_id group;
     bool has_expiry;
     uint64_t expired_count;
@@ -24,9 +24,9 @@ struct result {
 };
 
 struct computed {
-    struct notifications *notifications;    /* Owned: collects the events of an evaluation. */
-    uint64_t expired_before;                /* Its count when the evaluation began. */
-    size_t bytes;                           /* Of all results. */
+    struct notifications *notifications; /* Owned: collects the events of an evaluation. */
+    uint64_t expired_before;             /* Its count of expired keys when the evaluation began. */
+    size_t bytes;                        /* Total size of all results. */
     struct result *results[SLOT_COUNT_MAX]; /* Owned; NULL = free. */
 };
 
@@ -45,7 +45,8 @@ static void drop_result(struct computed *computed, struct result **slot)
     }
 }
 
-/* Deleted ranges and the element rows of 0.1.0 need more than puts and deletes. */
+/* Whether the overlay can be replayed as puts and deletes. Deleted ranges and the element rows of
+ * release 0.1.0 cannot. */
 static bool has_only_plain_rows(const struct overlay *overlay)
 {
     for (size_t i = 0; i < overlay->operation_count; i++) {
@@ -56,7 +57,7 @@ static bool has_only_plain_rows(const struct overlay *overlay)
     return overlay->family_count == 0;
 }
 
-/* The newest operation on each key, in order. */
+/* Writes the newest operation on each key, in order. */
 static void write_rows(const struct overlay *overlay, struct writer *w)
 {
     for (size_t i = 0; i < overlay->operation_count; i++) {
@@ -148,7 +149,8 @@ void computed_end(struct machine *machine, bool is_exact)
     *slot_of(machine) = result;
 }
 
-/* A leader proposes one entry for each index of its term. */
+/* A leader proposes only one entry for each index of its term, so these fields identify the
+ * entry. */
 static bool is_of_entry(const struct result *result, const struct machine *machine)
 {
     return result != NULL && result->group == machine->group &&

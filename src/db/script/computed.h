@@ -1,7 +1,8 @@
-/* The rows and events that a leader's scripts have computed, kept until their entries are applied.
+/* Caches the rows and events that a leader's scripts have computed, until their log entries are
+ * applied.
  *
  * An EFFECTS entry repeats the writes of a script. The leader has executed those already, on the
- * same state, so its machines copy the result instead (docs/decisions/0080). It is a cache of
+ * same state, so its state machines copy the result instead (docs/decisions/0080). The cache has a
  * bounded size: an entry that is not in it is executed, with the same outcome.
  */
 #ifndef Q_DB_SCRIPT_COMPUTED_H
@@ -11,16 +12,18 @@
 
 /* The caller owns the result, and lends it to machines as machine->computed. */
 struct computed *computed_new(void);
-/* NULL is fine. */
+/* Accepts NULL. */
 void computed_free(struct computed *computed);
 
-/* These do nothing for a machine without a cache. */
+/* The remaining functions do nothing for a machine without this cache. */
 
-/* Surround the commands that the entry in machine->meta will repeat; the overlay is empty before.
- * `is_exact`: nothing else in that entry changes the state before them. */
+/* Call these before and after the commands that the entry described by machine->meta will repeat.
+ * The overlay must be empty before. `is_exact` means that nothing else in that entry changes the
+ * state before those commands. */
 void computed_begin(struct machine *machine);
 void computed_end(struct machine *machine, bool is_exact);
-/* Writes what was computed for the entry that is being applied. False: that is not known. */
+/* Writes what was computed for the entry that is being applied. Returns false if that is not
+ * cached. */
 bool computed_apply(struct machine *machine);
 
 #endif

@@ -55,7 +55,7 @@ static void prefetch_writes(const struct machine *machine,
     machine_prefetch(machine, keys, count);
 }
 
-/* *out_agrees: the writes had the replies that the leader saw. */
+/* Sets *out_agrees if the writes had the replies that the leader saw. */
 static int repeat_writes(struct machine *machine,
                          struct bytes writes,
                          struct buf *reply,
@@ -74,7 +74,7 @@ static int repeat_writes(struct machine *machine,
         struct request write;
         int err = request_decode_inner(read_sized(&r), &write, machine->args + EFFECTS_ARG_COUNT,
                                        REQUEST_ARGS_MAX - EFFECTS_ARG_COUNT);
-        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        Q_CHECK(err == Q_OK); /* request_decode has validated it. */
         err = machine_operate_placed(machine, &write, keys[at], reply);
         if (err != Q_OK) {
             return err;
@@ -121,7 +121,8 @@ int constant_reply(struct machine *machine, const struct request *request, struc
     return Q_OK;
 }
 
-/* Entries of one millisecond are told apart by the counter of their stamps. */
+/* Answers TIME. The counter of the entry's timestamp gives the microseconds, to tell apart entries
+ * of the same millisecond. */
 int time_reply(struct machine *machine, const struct request *request, struct buf *reply)
 {
     (void)request;

@@ -95,7 +95,7 @@ static bool read_key_count(struct bytes text, size_t left, size_t *out_count, st
     return true;
 }
 
-/* The front adds what only it knows: front/resp/scripts/scripts.h. */
+/* The front end adds what only it knows to the request: front/resp/scripts/scripts.h. */
 bool parse_eval(struct parse *parse)
 {
     size_t count = 0;
@@ -136,7 +136,7 @@ static bool read_library(const struct request *script,
     return true;
 }
 
-/* False after appending an error. */
+/* Fills in `run` from the script's request. Returns false after appending an error. */
 static bool describe_run(struct calls *calls, struct script_run *run, struct buf *error)
 {
     const struct request *script = calls->script;
@@ -213,7 +213,7 @@ static bool run_on_trial(struct calls *calls, const struct script_run *run, stru
     return is_kept;
 }
 
-/* As calls_operate. */
+/* Runs one script. Returns false if the request must end with nothing written. */
 static bool run_script(struct calls *calls, const struct request *script, struct buf *reply)
 {
     struct evaluation *evaluation = calls->evaluation;
@@ -244,7 +244,7 @@ static bool run_script(struct calls *calls, const struct request *script, struct
 
 /* ---- a transaction ---- */
 
-/* Does nothing if only a few are left. */
+/* Prefetches the watched keys from index `first` on. Does nothing if only a few are left. */
 static void prefetch_watched(const struct machine *machine,
                              const struct request *exec,
                              size_t first)
@@ -292,7 +292,7 @@ static bool run_queued(struct calls *calls, const struct request *command, struc
     return (is_script(command->op) ? run_script : calls_operate)(calls, command, reply);
 }
 
-/* As calls_operate: a command that must end takes the whole transaction with it. */
+/* Returns false if the request must end with nothing written; any one command can cause that. */
 static bool run_transaction(struct calls *calls, const struct request *exec, struct buf *reply)
 {
     struct machine *machine = calls->evaluation->machine;
@@ -310,7 +310,7 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
         const int err = request_decode_inner(transaction_command(exec, i), &command,
                                              machine->args + exec->arg_count,
                                              REQUEST_ARGS_MAX - exec->arg_count);
-        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        Q_CHECK(err == Q_OK); /* request_decode has validated it. */
         const size_t start = buf_size(reply);
         if (machine->work_steps - work_before > work_steps_max(machine)) {
             buf_clear(reply);
@@ -341,7 +341,8 @@ static struct calls calls_of(struct evaluation *evaluation, const struct request
                           .has_home = !is_keyless_script};
 }
 
-/* False when nothing is to be kept. A shard that turns the request away says so in `reply`. */
+/* Returns false if nothing is to be kept. A shard that turns the request away says so in
+ * `reply`. */
 static bool run_request(struct calls *calls, const struct request *request, struct buf *reply)
 {
     struct evaluation *evaluation = calls->evaluation;
@@ -372,7 +373,7 @@ int evaluate_in_place(struct evaluation *evaluation,
         machine->meta = meta;
         overlay_rewind(&machine->overlay, 0);
         if (machine->notifications != NULL) {
-            (void)notifications_take(machine); /* The events of the undone writes. */
+            (void)notifications_take(machine); /* Drops the events of the undone writes. */
         }
     }
     calls_deinit(&calls);
@@ -400,7 +401,7 @@ int evaluate_write(struct evaluation *evaluation,
     machine->entry_start = 0;
     machine->follows_version_3 = request->follows_version_3;
     machine->follows_version_4 = request->follows_version_4;
-    machine->meta.layout.is_on = true; /* As the entry will say. */
+    machine->meta.layout.is_on = true; /* The entry will switch the layout on too. */
     effects_clear(&evaluation->writes);
     computed_begin(machine);
     bool is_kept = run_request(&calls, request, reply);
@@ -443,7 +444,7 @@ int evaluate_read(struct evaluation *evaluation,
     machine->follows_version_4 = request->follows_version_4;
     machine->read_now_ms = now_ms;
     machine->read_due_ms = 0;
-    (void)run_request(&calls, request, &evaluation->reply); /* There is nothing to undo. */
+    (void)run_request(&calls, request, &evaluation->reply); /* A read has nothing to undo. */
     *out_due_ms = machine->read_due_ms;
     machine->read_now_ms = 0;
     machine->read_due_ms = 0;

@@ -8,7 +8,7 @@
 #include "wire/rdb/write.h"
 
 #define OPCODE_LIBRARY         245
-#define OPCODE_LIBRARY_PREVIEW 246 /* Of the release candidates of Redis 7.0. */
+#define OPCODE_LIBRARY_PREVIEW 246 /* Used by the release candidates of Redis 7.0. */
 #define CHECKSUM_SIZE          8
 #define FOOTER_SIZE            (2 + CHECKSUM_SIZE)
 

@@ -6,7 +6,8 @@
 
 /* In both functions `texts` holds the text of each library as a bulk reply (db/reply.h). */
 void function_payload_write(struct bytes texts, struct buf *payload);
-/* Appends to `texts`, and counts them. False after appending an error reply. */
+/* Appends the libraries to `texts`, and counts them. Returns false after appending an error
+ * reply. */
 bool function_payload_read(struct bytes payload,
                            struct buf *texts,
                            size_t *out_count,

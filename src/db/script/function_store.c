@@ -20,7 +20,7 @@ static struct bytes catalog_key(const struct machine *machine, struct storage_ke
     return bytes_of(key->data, key->size + writer_size(&w));
 }
 
-/* The caller releases the catalog, also after an error. */
+/* The caller frees stored->catalog, even after an error. */
 static int read_stored(struct machine *machine, struct stored *stored)
 {
     struct storage_key key;
@@ -77,7 +77,7 @@ static int commit_catalog(struct machine *machine,
     return err;
 }
 
-/* Whether the first argument describes the others. */
+/* Whether the catalog in the first argument describes the texts in the other arguments. */
 static bool is_well_formed(const struct request *request)
 {
     struct reader r = reader_of(request->args[0]);
@@ -131,7 +131,8 @@ static bool merge_catalogs(const struct request *request,
     return true;
 }
 
-/* False after appending an error. */
+/* Checks the catalog's limits, and that function names are unique. Returns false after appending an
+ * error. */
 static bool is_acceptable(struct bytes catalog, struct buf *error)
 {
     struct reader r = reader_of(catalog);

@@ -4,14 +4,15 @@
 #include "db/machine/machine_private.h"
 #include "db/script/source.h"
 
-/* Rows are in META: "script", one of these, the queue, and a suffix. */
+/* The rows are in the META space. Their key is "script", a row_kind, the queue's number, and a
+ * suffix. */
 enum row_kind {
     ROW_BODY = 'b',  /* sha -> body */
     ROW_PLACE = 'p', /* position u64 -> size of the body u64, sha */
     ROW_QUEUE = 'q'  /* -> struct queue */
 };
 
-/* The numbers that follow those of enum script_queue. Libraries in use have only ROW_BODY. */
+/* Queue numbers that follow those of enum script_queue. Libraries in use have only ROW_BODY. */
 enum { QUEUE_RETIRED = SCRIPT_QUEUE_COUNT, LIBRARIES_IN_USE, NUMBER_COUNT };
 
 #define PAGE_SIZE ((size_t)1024 * 1024)
@@ -21,13 +22,13 @@ struct queue {
     uint64_t first;
     uint64_t end;
     uint64_t bytes;
-    uint64_t generation; /* The same in both queues. */
+    uint64_t generation; /* The same in both queues of enum script_queue. */
 };
 
 struct registry {
     struct machine *machine;
     struct queue queue;
-    uint8_t number; /* Of that queue. */
+    uint8_t number; /* The number of `queue`. */
     struct storage_key key;
 };
 
@@ -57,7 +58,7 @@ static int open_queue(struct registry *registry, struct machine *machine, size_t
     registry->number = (uint8_t)number;
     struct value row;
     const int err = row_read(machine, row_key(registry, ROW_QUEUE, bytes_of("", 0)), &row);
-    struct reader r = reader_of(row.exists ? row.contents : bytes_of("", 0)); /* Reads zeros. */
+    struct reader r = reader_of(row.exists ? row.contents : bytes_of("", 0)); /* Zeros if absent. */
     registry->queue.first = read_u64(&r);
     registry->queue.end = read_u64(&r);
     registry->queue.bytes = read_u64(&r);
@@ -203,7 +204,8 @@ int script_flush(struct machine *machine, const struct request *request, struct 
     return Q_OK;
 }
 
-/* Appends the body that the registry's current number must have. */
+/* Appends the body stored under `sha` in the registry's current queue. A missing body is
+ * Q_ECORRUPT. */
 static int reply_body(struct registry *registry, struct bytes sha, struct buf *reply)
 {
     struct value body;
@@ -224,7 +226,7 @@ static int reply_place(struct registry *registry, uint64_t position, struct buf 
         return err != Q_OK ? err : Q_ECORRUPT;
     }
     struct reader r = reader_of(place.contents);
-    (void)read_u64(&r); /* The size. */
+    (void)read_u64(&r); /* Skips the size. */
     err = reply_body(registry, read_bytes(&r, SCRIPT_SHA_SIZE), reply);
     value_release(registry->machine, &place);
     return err;

@@ -1,5 +1,6 @@
-/* The caller's ACL inside a script. The node that the client talks to sends it with the script, so
- * it does not depend on how new the leader's copy of the cluster map is. */
+/* Checks a script's commands against the caller's ACL. The node that the client talks to sends the
+ * ACL with the script, so the check does not depend on how recent the leader's copy of the cluster
+ * map is. */
 #include "base/check.h"
 #include "db/keys/access_rules.h"
 #include "db/pubsub/notification_channel.h"
@@ -7,7 +8,7 @@
 
 #include <stdio.h>
 
-/* Takes what stands before the first `end`, or all. */
+/* Takes the text before the first `end` byte off `text`, or all of it if there is none. */
 static struct bytes take_until(struct bytes *text, uint8_t end)
 {
     const uint8_t *found = text->size > 0 ? memchr(text->data, end, text->size) : NULL;
@@ -133,7 +134,8 @@ bool script_may_read_any_key(const struct request *script,
     return find_refusal(script, command, args, arg_count, true) == NULL;
 }
 
-/* The commands of a user who is limited to keyspaces include "=", and "=7" for database 7. */
+/* If a user is limited to some keyspaces, the list of commands includes the word "=", and a word
+ * such as "=7" for each allowed database. */
 static bool has_database(struct bytes command_lines, int64_t number)
 {
     const struct bytes words = take_until(&command_lines, '\n');

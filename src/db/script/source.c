@@ -11,7 +11,7 @@
 struct script_sha script_sha_of(struct bytes text)
 {
     char digits[SHA1_DIGEST_STRING_LENGTH];
-    (void)SHA1Data(text.data, text.size, digits); /* It returns `digits`. */
+    (void)SHA1Data(text.data, text.size, digits); /* Returns `digits`. */
     struct script_sha sha;
     memcpy(sha.digits, digits, sizeof sha.digits);
     return sha;
@@ -56,7 +56,7 @@ static bool is_separator(uint8_t byte, const char *separators)
     return byte <= ',' && strchr(separators, byte) != NULL;
 }
 
-/* Takes the next nonempty word off `text`; an empty one at the end. */
+/* Takes the next nonempty word off `text`. Returns an empty word at the end. */
 static struct bytes take_word(struct bytes *text, const char *separators)
 {
     size_t start = 0;
@@ -79,7 +79,8 @@ static bool refuse_word(struct buf *error, const char *what, struct bytes word)
     return false;
 }
 
-/* The other flags lift restrictions that Quorate does not have, or depend on Redis's modes. */
+/* Only no-writes and allow-oom have an effect. The other flags lift restrictions that Quorate does
+ * not have, or depend on Redis's modes. */
 static bool read_flags(struct bytes flags, struct script_source *source, struct buf *error)
 {
     for (struct bytes flag = take_word(&flags, ","); flag.size > 0; flag = take_word(&flags, ",")) {

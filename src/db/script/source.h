@@ -1,4 +1,4 @@
-/* The text of a script: its SHA-1, and the flags or the library name in its first line. */
+/* Parses the text of a script: its SHA-1, and the flags or the library name in its first line. */
 #ifndef Q_DB_SCRIPT_SOURCE_H
 #define Q_DB_SCRIPT_SOURCE_H
 
@@ -12,7 +12,7 @@ struct script_sha {
 };
 
 struct script_sha script_sha_of(struct bytes text);
-/* Accepts either case. False when the text is no SHA-1. */
+/* Accepts either case. Returns false if the text is not a SHA-1. */
 bool script_sha_read(struct bytes text, struct script_sha *out_sha);
 
 static inline struct bytes script_sha_bytes(const struct script_sha *sha)
@@ -21,13 +21,13 @@ static inline struct bytes script_sha_bytes(const struct script_sha *sha)
 }
 
 struct script_source {
-    struct bytes code; /* Borrowed: from the end of the shebang line, so that line numbers hold. */
+    struct bytes code; /* Borrowed. Starts at the shebang's newline, to keep line numbers. */
     bool allows_oom;
     bool has_shebang;
     bool is_read_only; /* flags=no-writes. */
 };
 
-/* False after appending an error reply. */
+/* Returns false after appending an error reply. */
 bool script_source_read(struct bytes body, struct script_source *out_source, struct buf *error);
 
 /* ---- function libraries ---- */
@@ -36,7 +36,7 @@ bool script_source_read(struct bytes body, struct script_source *out_source, str
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one " \
     "character long"
 
-/* Of a library or a function. */
+/* Whether `name` is valid for a library or a function. */
 bool script_name_is_valid(struct bytes name);
 /* As bytes_compare, without regard to case. */
 int script_names_compare(struct bytes a, struct bytes b);
@@ -49,7 +49,7 @@ static inline uint8_t script_name_lower(uint8_t c)
 /* Both are borrowed from the text. */
 struct library_source {
     struct bytes name;
-    struct bytes code; /* As of a script. */
+    struct bytes code; /* As in struct script_source. */
 };
 
 /* Reads "#!lua name=...". False after appending an error reply. */

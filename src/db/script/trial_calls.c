@@ -1,8 +1,9 @@
-/* The commands of a script in a trial run (db/machine/trial.h).
+/* Runs the commands of a script in a trial run, in which keys and pages may be missing and are to
+ * be found for fetching (db/machine/trial.h).
  *
  * After a miss the script runs on a state that never existed, so it gets few steps. A loop over
- * keys or fields often fails at a nil, and would then find one of them in each run. So a command
- * that has missed gets the reply of an earlier command of its kind.
+ * keys or fields often fails at a nil, and would then find only one missing key in each run. So a
+ * command that has missed gets a *guessed* reply: that of an earlier command of its kind.
  */
 #include "base/hash.h"
 #include "base/mark.h"
@@ -10,12 +11,13 @@
 #include "db/machine/trial.h"
 #include "db/script/calls.h"
 
-/* After its first miss, a script may take as many steps as before it, and these. */
+/* After its first miss, a script may take as many steps as before it, plus STEPS_AFTER_MISS, plus
+ * STEPS_PER_WANT for each new miss. */
 #define STEPS_AFTER_MISS 50000
 #define STEPS_PER_WANT   2000
 
-/* A script that follows pointers goes in a circle on guesses. It ends after so many in a row that
- * have missed nothing new. */
+/* A script that follows pointers goes in a circle on guessed replies. It ends after this many
+ * guesses in a row that have missed nothing new. */
 #define IDLE_GUESSES_MAX 32
 
 #define SAMPLE_SLOTS    64
@@ -27,8 +29,8 @@ struct reply_sample {
 };
 
 struct reply_samples {
-    /* By the command and its number of arguments, and by its second argument too, such as a field.
-     */
+    /* `loose` is keyed by the command and its number of arguments, and `exact` also by its second
+     * argument, such as a field. */
     struct reply_sample loose[SAMPLE_SLOTS];
     struct reply_sample exact[SAMPLE_SLOTS];
     size_t idle_count;

@@ -1,5 +1,6 @@
-/* Commands about all keys, inside a script or transaction. The front serves them with many
- * requests; here the machine has the whole keyspace, which is walked at once. */
+/* Runs commands on all keys (KEYS, SCAN, RANDOMKEY, DBSIZE) inside a script or transaction.
+ * Outside, the front end serves them with many requests. Here the state machine has the whole
+ * keyspace, and walks it at once. */
 #include "base/err.h"
 #include "base/min_max.h"
 #include "db/keys/key_cursor.h"
@@ -20,8 +21,9 @@ void walk_layer_deinit(struct walk_layer *layer)
     }
 }
 
-/* Walks need only the headers of keys. A script that scans and deletes has most of its writes
- * before the place `from`, and those are left out. */
+/* Copies one write of the request into the layer that walks read. Walks need only the headers of
+ * keys. A script that scans and deletes has most of its writes before the scan position `from`, and
+ * those are left out. */
 static void add_to_layer(struct calls *calls, struct engine_operation operation, uint64_t from)
 {
     struct walk_layer *layer = &calls->walk;
@@ -39,12 +41,13 @@ static void add_to_layer(struct calls *calls, struct engine_operation operation,
         }
         operation.value.size = min_u64(operation.value.size, VALUE_HEADER_SIZE_MAX);
     }
-    (void)layer->engine->ops->write(layer->engine, &operation, 1); /* It cannot fail. */
+    (void)layer->engine->ops->write(layer->engine, &operation, 1); /* A layer cannot fail. */
     calls->steps += KEY_STEPS;
 }
 
-/* A walk reads the engine, so the overlay is laid over that until end_walk. The layer is kept, and
- * the next walk adds only the new writes. */
+/* A walk reads only the engine, so until end_walk the engine is replaced by a layer that also has
+ * the request's uncommitted writes. The layer is kept, and the next walk adds only the new
+ * writes. */
 static void begin_walk(struct calls *calls, uint64_t from, bool needs_expiry)
 {
     struct machine *machine = calls->evaluation->machine;
@@ -163,7 +166,7 @@ void calls_random_key(struct calls *calls)
         .op = OP_SCAN, .a = (int64_t)prng_below(&calls->random, KEY_PLACE_END), .b = 16};
     struct buf keys = {0};
     size_t count = 0;
-    size_t ends = 0; /* It starts in the middle, so it passes the end twice at most. */
+    size_t ends = 0; /* The scan starts at a random position, so it may reach the end twice. */
     for (size_t pages = 0; count == 0 && ends < 2 && pages < PAGE_KEYS; pages++) {
         count = read_page(calls, &scan, &keys);
         ends += calls->err != Q_OK ? 2 : scan.a == 0 ? 1 : 0;
@@ -172,7 +175,7 @@ void calls_random_key(struct calls *calls)
     struct reader r = reader_of(buf_bytes(&keys));
     struct reply_item item = {.kind = REPLY_NIL};
     for (uint64_t i = count > 0 ? 1 + prng_below(&calls->random, count) : 0; i > 0; i--) {
-        (void)reply_read(&r, &item); /* There are `count` of them. */
+        (void)reply_read(&r, &item); /* `keys` has `count` items. */
     }
     reply_write(&calls->reply, item);
     buf_deinit(&keys);

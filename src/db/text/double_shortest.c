@@ -17,8 +17,9 @@ struct scaled {
     int exponent;
 };
 
-/* Steele and White's digit generation, exact in 128 bits, for a value from 2^-64 on that is no
- * integer. `rest` and the distances to the rounding boundaries count quarters of the last bit. */
+/* Steele and White's digit generation, exact in 128 bits, for a value of at least 2^-64 that is not
+ * an integer. `rest` and the distances to the rounding boundaries count quarters of the last
+ * bit. */
 static struct scaled scale_fraction(double value)
 {
     uint64_t bits = 0;
@@ -42,7 +43,8 @@ static struct scaled scale_fraction(double value)
     return result;
 }
 
-/* For any positive finite value, and much slower. */
+/* Tries ever more digits until they read back. Works for any positive finite value, but is much
+ * slower. */
 static struct scaled scale_by_trial(double value)
 {
     char text[DOUBLE_TEXT_MAX];

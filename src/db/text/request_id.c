@@ -23,7 +23,7 @@ bool request_id_is_sound(struct bytes id)
     if (digits == 0 || digits > ID_DIGITS_MAX || digits == id.size || id.data[digits] != '-') {
         return false;
     }
-    /* One spelling per time, or one id could be two. */
+    /* No leading zero, so that each id has only one spelling. */
     if (id.data[0] == '0') {
         return false;
     }

@@ -1,4 +1,4 @@
-/* The timeout argument of blocking commands. 0 means no limit. */
+/* Parses the timeout argument of blocking commands. 0 means no limit. */
 #ifndef Q_DB_TEXT_TIMEOUT_H
 #define Q_DB_TEXT_TIMEOUT_H
 

@@ -1,5 +1,5 @@
-/* The version of a key as clients have it: "<hybrid time>.<origin>". It is made of digits and a
- * dot, so that it can stand in an ETag as it is. */
+/* The version of a key as clients see it: "<hybrid time>.<origin>". It consists of digits and a
+ * dot, so that it can be used in an ETag as it is. */
 #ifndef Q_DB_TEXT_VERSION_TEXT_H
 #define Q_DB_TEXT_VERSION_TEXT_H
 
@@ -11,8 +11,8 @@
 #define VERSION_TEXT_SIZE 40
 
 void version_print(struct dot version, char out[VERSION_TEXT_SIZE]);
-/* What a write in a raft keyspace can ask for (REQUEST_IF_VERSION). False: that is no version, or
- * one of a leaderless keyspace. */
+/* Parses a version that a write in a Raft keyspace can use as its condition (REQUEST_IF_VERSION).
+ * Returns false if the text is not a version, or is one of a leaderless keyspace. */
 bool version_parse(struct bytes text, int64_t *out_version);
 
 #endif

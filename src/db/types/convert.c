@@ -6,14 +6,14 @@
 #include "db/types/elements.h"
 
 struct conversion {
-    struct value row; /* That it was read from. */
+    struct value row; /* The row that this state was read from. */
     struct bytes key;
-    /* The tree has the element rows numbered [from, end). Of a list it may also have elements that
+    /* The tree has the element rows numbered [from, end). For a list it may also have elements that
      * were popped since, which the next step removes. */
     uint64_t from;
     uint64_t end;
     struct collection copy;
-    uint8_t tag; /* Of the old layout. */
+    uint8_t tag; /* The key's type tag in the old layout. */
 };
 
 /* What is left of one step. */
@@ -35,7 +35,7 @@ static void spend_budget(struct budget *budget, size_t bytes)
 
 /* ---- the conversion row ---- */
 
-/* To be closed, also after an error. */
+/* The caller closes the conversion, even after an error. */
 static int conversion_open(struct conversion *conversion, struct machine *machine)
 {
     struct storage_key key;
@@ -87,7 +87,8 @@ static int conversion_close(struct conversion *conversion, struct machine *machi
 
 /* ---- copying ---- */
 
-/* The number of a row of fields is their hash, and their keys in the tree begin with it. */
+/* The number of a row of fields is the hash of their names, and their keys in the tree begin with
+ * that hash. */
 static void copy_fields(struct conversion *conversion, uint64_t number, struct bytes row)
 {
     struct buf key = {0};
@@ -229,7 +230,8 @@ int convert_step(struct machine *machine)
                                    advance_conversion(&conversion, machine, &budget));
         }
     }
-    /* RENAME and other shards may have put old keys behind the walk, so it wraps around. */
+    /* RENAME and slot migration may have put keys in the old layout behind the walk, so it wraps
+     * around. */
     layout->convert_place = walk.place < KEY_PLACE_END ? walk.place : 0;
     const int walked = key_walk_end(&walk);
     return err != Q_OK ? err : walked;
@@ -244,7 +246,7 @@ int convert_step_at(struct machine *machine, struct bytes key)
         machine->meta.layout.convert_place = key_place(key);
     }
     const uint16_t tag = machine->overlay.tag;
-    machine->overlay.tag = OP_MAINTAIN; /* Change feeds leave it out. */
+    machine->overlay.tag = OP_MAINTAIN; /* So change feeds leave the step out. */
     const int err = convert_step(machine);
     machine->overlay.tag = tag;
     return err;

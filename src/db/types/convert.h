@@ -1,27 +1,30 @@
 /* Converts the lists, hashes and sets of release 0.1.0 to trees, in bounded steps.
  *
- * A key stays in the old layout, and in use, until its tree is complete. Meanwhile the tree is kept
- * in the conversion row, and writes to the part that was copied go to both. The key keeps its
- * version, and causes no change event.
+ * A key stays in the old layout, and in use, until its tree is complete. Meanwhile the tree's root
+ * is kept in a special row, the conversion row, and writes to the part that was copied go to both
+ * layouts. The key keeps its version, and causes no change event.
  */
 #ifndef Q_DB_TYPES_CONVERT_H
 #define Q_DB_TYPES_CONVERT_H
 
 #include "db/machine/machine_private.h"
 
-/* The engine must hold the rows of all earlier entries. Q_OK, Q_ECORRUPT or the engine's error. */
+/* Does one step. The engine must hold the rows of all earlier entries. Returns Q_OK, Q_ECORRUPT or
+ * the engine's error. */
 int convert_step(struct machine *machine);
-/* The same, but this key comes next once the current one is done. Does nothing while keys move. */
+/* As convert_step, but `key` comes next once the current key is done. Does nothing while keys move
+ * between shards. */
 int convert_step_at(struct machine *machine, struct bytes key);
 
-/* For elements.c. Both do nothing unless the key is being converted; errors go to machine_fail. */
+/* The next two are for elements.c. Both do nothing unless the key is being converted; errors go to
+ * machine_fail. */
 
-/* An element row is written, or deleted if `row` is NULL. */
+/* Mirrors the write of an element row in the tree, or its deletion if `row` is NULL. */
 void convert_follow(struct machine *machine,
                     struct bytes key,
                     uint64_t number,
                     const struct bytes *row);
-/* The key is removed. */
+/* Abandons the conversion, because the key is removed. */
 void convert_cancel(struct machine *machine, struct bytes key);
 
 #endif

@@ -1,24 +1,24 @@
-/* The values that a collection gives to its backup record (base/backup/record.h). Errors are
- * sticky, as in collection.h. */
+/* Iterates over the values that a collection contributes to its backup record
+ * (base/backup/record.h). Errors are sticky, as in collection.h. */
 #ifndef Q_DB_TYPES_DUMP_H
 #define Q_DB_TYPES_DUMP_H
 
 #include "db/collection/collection.h"
 
 struct dump {
-    enum record_kind kind; /* Of the record, ... */
-    uint64_t count;        /* ... and the number of its values. */
-    uint64_t index;        /* Of the next element. */
+    enum record_kind kind; /* The kind of the record. */
+    uint64_t count;        /* The number of its values. */
+    uint64_t index;        /* Index of the next element. */
     /* The rest is private. */
     struct collection *collection; /* Borrowed. */
     const struct type *type;
     uint64_t alive_ms;
-    size_t part; /* Of that element's next value. */
+    size_t part; /* Index of the next value within that element. */
 };
 
 /* Fields of a hash that expire up to `alive_ms` are left out. */
 struct dump dump_begin(struct collection *collection, const struct type *type, uint64_t alive_ms);
-/* To be called until it has returned true `count` times; false: it passed a field that is left out.
+/* Call this until it has returned true `count` times; false means that it skipped an expired field.
  * The value is borrowed until the next call, and may be in `scratch`. */
 bool dump_next(struct dump *dump, struct buf *scratch, struct bytes *out_value);
 

@@ -3,15 +3,17 @@
 #include "base/err.h"
 #include "db/types/convert.h"
 
-/* Each range delete makes the engine's next read sort all that it has of them: they are for what
- * would take long one by one. The state does not depend on it. */
+/* Each range delete makes the engine's next read sort all range deletes that it has, so they are
+ * used only above this many rows. The state does not depend on the choice. */
 #define POINT_DELETES_MAX 2000
-/* Once an entry has deleted that many, only collections this small are deleted row by row. */
+/* Once an entry has deleted POINT_DELETES_MAX rows, only collections this small are deleted row by
+ * row. */
 #define POINT_DELETES_FEW 16
 
 static bool deletes_one_by_one(struct machine *machine, uint64_t count)
 {
-    /* Deletes count towards what a transaction may write, which must stay as released. */
+    /* Deletes count towards a transaction's write limit, so the behaviour of release 0.1.0 must
+     * stay for its entries. */
     const bool is_bounded = machine_has_trees(machine) || machine->overlay.tag == OP_TICK;
     const bool is_spent = is_bounded && machine->rows_deleted >= POINT_DELETES_MAX;
     if (count > (is_spent ? POINT_DELETES_FEW : POINT_DELETES_MAX)) {
@@ -48,7 +50,8 @@ void element_put(struct machine *machine, struct bytes key, uint64_t number, str
     overlay_put_member(&machine->overlay, storage_key_bytes(&row), value);
     const struct overlay *overlay = &machine->overlay;
     const struct bytes kept = overlay->operations[overlay->operation_count - 1].value;
-    convert_follow(machine, key, number, &kept); /* It reuses machine->value. */
+    /* Gets the stored copy: it reuses machine->value. */
+    convert_follow(machine, key, number, &kept);
 }
 
 void element_delete(struct machine *machine, struct bytes key, uint64_t number)
@@ -181,7 +184,7 @@ bool element_walk_next(struct element_walk *walk, uint64_t *out_number, struct b
             walk->has_stored = false;
             return true;
         }
-        /* What is stored under the same key is out of date. */
+        /* A stored row with the same key as the batch's write is out of date. */
         walk->has_stored = walk->has_stored && order > 0;
         walk->newer_at++;
         if (newer->kind == ENGINE_PUT) {

@@ -1,5 +1,5 @@
-/* The rows of a collection in the layout of 0.1.0: elements of a list, fields of a hash,
- * members of a set. Each has a number, in the order of which they can be walked through.
+/* The element rows of a collection in the layout of release 0.1.0: elements of a list, fields of a
+ * hash, members of a set. Each row has a number, and rows can be walked in that order.
  *
  * All functions see what the batch being applied has done so far (machine/layers/overlay.h).
  */
@@ -8,11 +8,11 @@
 
 #include "db/machine/machine_private.h"
 
-/* Numbers are below it. */
+/* All element numbers are below this. */
 #define ELEMENT_END UINT64_MAX
 
-/* Reads one; release it with value_release. Q_OK, also when there is none; or the engine's error.
- */
+/* Reads an element; release it with value_release. Returns Q_OK, also when there is none, or the
+ * engine's error. */
 int element_read(struct machine *machine,
                  struct bytes key,
                  uint64_t number,
@@ -25,22 +25,24 @@ void collection_write(struct machine *machine,
                       struct bytes key,
                       const struct value *value,
                       uint64_t count_before);
-/* Deletes those numbered [from, end), which are never read again before they are put anew. */
+/* Deletes the elements numbered [from, end), which must not be read again before they are put
+ * anew. */
 void elements_delete_part(struct machine *machine, struct bytes key, uint64_t from, uint64_t end);
-/* Deletes all of a key. `count`: how many there are; a few are deleted one by one, because range
- * deletes slow RocksDB's reads down. Q_OK or the engine's error. */
+/* Deletes all `count` elements of a key. A few are deleted one by one, because range deletes slow
+ * RocksDB's reads down. Returns Q_OK or the engine's error. */
 int elements_delete(struct machine *machine, struct bytes key, uint64_t count);
 
-/* A walk over those numbered [from, end) as they are at its beginning; they may be changed
- * meanwhile. Stay within the value's extent: of a list, the batch may have deleted others in a way
- * that a walk does not see. */
+/* A walk over the elements numbered [from, end) as they are at its beginning; they may be changed
+ * meanwhile. Stay within the value's extent: in a list, the batch may have deleted other elements
+ * in a way that a walk does not see. */
 struct element_walk {
     struct machine *machine;
     uint64_t end;
-    struct buf newer; /* Owned: struct engine_operation. */
+    struct buf newer; /* Owned: the batch's writes, as struct engine_operation. */
     size_t newer_at;
-    struct engine_iterator *stored; /* Owned; NULL = nothing is left there, or it was deleted. */
-    bool has_stored;                /* It stands on a row that was not visited. */
+    /* Owned; NULL = the engine has no more rows, or they were deleted. */
+    struct engine_iterator *stored;
+    bool has_stored; /* `stored` is at a row that was not visited yet. */
     int err;
 };
 
@@ -51,7 +53,7 @@ void element_walk_begin(struct element_walk *walk,
                         uint64_t end);
 /* False at the end, or on an error. The value is borrowed until the next call. */
 bool element_walk_next(struct element_walk *walk, uint64_t *out_number, struct bytes *out_value);
-/* Frees it. Q_OK or the engine's error. */
+/* Frees the walk. Returns Q_OK or the engine's error. */
 int element_walk_end(struct element_walk *walk);
 
 #endif

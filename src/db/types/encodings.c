@@ -1,3 +1,5 @@
+/* Shared parsers for the ENCODED rows of db/commands.def, and the adapters that convert an
+ * operation's reply to the type that its command returns. */
 #include "db/types/encodings.h"
 
 #include "db/types/type.h"
@@ -38,8 +40,8 @@ void adapt_to_element(struct reply_item *head, struct reader *rest)
     }
 }
 
-/* Reads are not recorded. The time since the last write would make a cleanup job delete keys that
- * are in use. */
+/* OBJECT IDLETIME is always 0, because reads are not recorded. Reporting the time since the last
+ * write would make a cleanup job delete keys that are in use. */
 void adapt_to_idle_time(struct reply_item *head, struct reader *rest)
 {
     adapt_zero_to_nil(head, rest);

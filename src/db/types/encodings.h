@@ -1,8 +1,10 @@
-/* What the ENCODED rows of db/commands.def point at. New commands need none of this.
+/* The parsers and reply adapters that the ENCODED rows of db/commands.def refer to. New commands
+ * need none of this.
  *
- * A parser completes parse->request, and stands beside the function that executes the operation.
- * An adapter gives an operation's reply the type that the command has in RESP. The operations
- * cannot do that themselves: nodes of 0.1.0 send and store the same replies.
+ * A parser completes parse->request, and is defined beside the function that executes the
+ * operation. An adapter gives an operation's reply the type that the command has in RESP. The
+ * operations cannot do that themselves, because nodes of release 0.1.0 send and store the same
+ * replies.
  */
 #ifndef Q_DB_TYPES_ENCODINGS_H
 #define Q_DB_TYPES_ENCODINGS_H
@@ -33,33 +35,34 @@ bool parse_slot(struct parse *parse);
 bool parse_expire(struct parse *parse);
 bool parse_setex(struct parse *parse);
 
-/* Of commands that travel as their arguments: what only the sender can check. */
+/* Checks for COMMAND rows, whose arguments are logged unchanged, that only the node that parses the
+ * command can make. */
 bool parse_copy(struct parse *parse);
 bool parse_sort(struct parse *parse);
 
 /* Refuses XADD and XTRIM with KEEPREF, DELREF or ACKED, and accepts any other command. */
 bool parse_trim_before_version_5(struct parse *parse);
-/* Appends the error and returns false. */
+/* Appends the error for a wrong number of arguments, and returns false. */
 bool parse_wrong_arity(struct parse *parse);
 
 struct expiry_option;
-/* What SET or GETEX says about expiry; all zero at first. */
+/* The expiry option of a SET or GETEX; all zero at first. */
 struct parsed_expiry {
     const struct expiry_option *option;
     struct bytes time;
 };
-/* Takes the option at args[*at] and moves *at behind it. False, without an error: it is no such
- * option, or not one that may stand here. */
+/* Takes the option at args[*at] and advances *at past it. Returns false, without an error, if the
+ * word is not an expiry option, or is not allowed here. */
 bool parse_expiry_option(struct parse *parse, size_t *at, struct parsed_expiry *expiry);
-/* Puts what was taken into the request. */
+/* Puts the parsed option into the request. */
 bool parse_expiry_finish(struct parse *parse, const struct parsed_expiry *expiry);
 
 void adapt_nil_to_nil_array(struct reply_item *head, struct reader *rest);
-void adapt_ok_to_one(struct reply_item *head, struct reader *rest);  /* And nil to 0. */
-void adapt_to_element(struct reply_item *head, struct reader *rest); /* Of an array of one. */
+void adapt_ok_to_one(struct reply_item *head, struct reader *rest);  /* Also turns nil into 0. */
+void adapt_to_element(struct reply_item *head, struct reader *rest); /* Unwraps an array of one. */
 void adapt_to_idle_time(struct reply_item *head, struct reader *rest);
 void adapt_to_map(struct reply_item *head, struct reader *rest);
-void adapt_to_untracked(struct reply_item *head, struct reader *rest); /* And 0 to nil. */
+void adapt_to_untracked(struct reply_item *head, struct reader *rest); /* Also turns 0 into nil. */
 void adapt_to_ok(struct reply_item *head, struct reader *rest);
 void adapt_to_set(struct reply_item *head, struct reader *rest);
 void adapt_type_to_encoding(struct reply_item *head, struct reader *rest);

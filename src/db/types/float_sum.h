@@ -7,9 +7,9 @@
 
 #define FLOAT_SUM_TEXT_MAX WIDE_DECIMAL_TEXT_MAX
 
-/* Prints the sum of two decimal numbers and returns NULL, or returns why there is none;
- * `not_a_number` is said of the first one. Until the shard's log is at cluster version 2, numbers
- * are below 10^20, as in release 0.1.0. */
+/* Prints the sum of two decimal numbers and returns NULL, or returns an error message.
+ * `not_a_number` is the message for a malformed `number`. Until the shard's log is at cluster
+ * version 2, numbers must be below 10^20, as in release 0.1.0. */
 const char *float_sum(const struct machine *machine,
                       struct bytes number,
                       struct bytes delta,

@@ -1,6 +1,9 @@
-/* In a tree, fields are drawn by rank, so every sample and every order of it is equally likely.
- * Rows have no ranks: there a pick takes the fields that follow a random hash, as in release 0.1.0,
- * whose log entries must replay as they did. */
+/* Picks random elements of a hash, set or sorted set.
+ *
+ * In a tree, elements are drawn by rank, so every sample and every order of it is equally likely.
+ * The row layout of release 0.1.0 has no ranks: there a pick takes the fields that follow a random
+ * hash, because that release's log entries must replay as they did.
+ */
 #include "db/types/pick.h"
 
 #include "base/err.h"
@@ -13,7 +16,7 @@
 
 /* Tag and size of a reply item. */
 #define ITEM_SIZE_MIN 5
-/* A sample of at least this share of the fields is drawn by going through all ranks. */
+/* A sample of at least 1/DENSE_ONE_IN of the fields is drawn by going through all ranks. */
 #define DENSE_ONE_IN 8
 
 struct pick {
@@ -112,7 +115,8 @@ static void pick_from_ranks(const struct pick_source *source, uint64_t seed, str
         slots[read++] = offset << 32 | (buf_size(&items) - offset);
         offset = buf_size(&items);
     }
-    /* After a missing page, the other ranks fail too, and name their own pages. */
+    /* After a missing page in a trial run, read the other ranks too: they fail, but report their
+     * pages for fetching. */
     for (size_t i = read + 1; i < count && trial_has_missed(source->machine->engine); i++) {
         if (source->append(source->context, slots[i], false, &items)) {
             break;
@@ -140,9 +144,10 @@ static bool append_field(void *fields, uint64_t rank, bool has_value, struct buf
     return true;
 }
 
-/* ---- both ---- */
+/* ---- both layouts ---- */
 
-/* Replies up to the picks, and sets how many they are: none after an error. */
+/* Writes the part of the reply before the picks, and sets pick->left to their number: 0 after an
+ * error. */
 static void begin_reply(const struct pick_source *source,
                         bool has_rows,
                         int64_t wanted,

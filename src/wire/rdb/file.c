@@ -20,7 +20,7 @@ enum module_opcode {
     MODULE_TEXT
 };
 
-/* ---- the caller's callbacks, with offset and checksum ---- */
+/* ---- wrappers of the caller's callbacks, which track the offset and checksum ---- */
 
 static int read_counted(void *context, uint8_t *out, size_t size)
 {
@@ -83,7 +83,7 @@ static void read_checksum(struct rdb_file *file)
 
 /* ---- modules ---- */
 
-/* Needs no room, so that a module's string may have any size. */
+/* Skips a string without borrowing a buffer for it, so that a module's string may have any size. */
 static void skip_string(struct rdb_reader *reader)
 {
     uint8_t scratch[SKIP_SIZE];
@@ -131,7 +131,8 @@ static void skip_module(struct rdb_reader *reader, struct rdb_record *record)
     skip_module_values(reader);
 }
 
-/* What modules have attached to the next key: a count, and a class of 4 bytes before each part. */
+/* Skips the metadata that modules attached to the next key: a count, and then for each part a
+ * 4-byte class and its values. */
 static void skip_key_metadata(struct rdb_reader *reader)
 {
     for (uint64_t left = rdb_read_length(reader); left > 0 && reader->err == Q_OK; left--) {
@@ -149,13 +150,15 @@ static void skip_lengths(struct rdb_reader *reader, size_t count)
     }
 }
 
-/* Times are signed, and one that is not positive has passed. */
+/* Converts a signed expiry time. A time that is not positive becomes 1, which is in the past,
+ * because 0 means "never". */
 static uint64_t expiry_of(int64_t ms)
 {
     return ms > 0 ? (uint64_t)ms : 1;
 }
 
-/* False: file->type begins a record, and is not just a property of later ones. */
+/* Reads an opcode that only sets a property of later records, such as the database or an expiry
+ * time. Returns false if file->type begins a record instead. */
 static bool read_property(struct rdb_file *file, struct rdb_record *record)
 {
     struct rdb_reader *reader = &file->reader;

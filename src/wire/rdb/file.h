@@ -1,9 +1,9 @@
 /* Reads whole RDB files of Redis 5 to 8 and Valkey 7 to 9 (docs/formats/rdb.md), a record at a
  * time.
  *
- * Like the reader of values (read.h), it pulls its input through a callback and borrows its memory
- * from the caller. It never asks for a byte beyond the end of the file, so the file may be part of
- * a longer stream, as in replication.
+ * Like the value reader (read.h), it pulls its input through a callback and uses only buffers that
+ * the caller lends ("rooms"). It never asks for a byte beyond the end of the file, so the file may
+ * be part of a longer stream, as in replication.
  */
 #ifndef Q_WIRE_RDB_FILE_H
 #define Q_WIRE_RDB_FILE_H
@@ -38,12 +38,12 @@ enum rdb_record_kind {
     RDB_RECORD_END         /* The checksum is right, and file->offset is the size of the file. */
 };
 
-/* Its bytes are borrowed from the rooms until the next call for the file. */
+/* A record's bytes are in the lent buffers, and valid until the next call for the file. */
 struct rdb_record {
     enum rdb_record_kind kind;
     struct bytes name; /* The key, or the name of an auxiliary field. */
     struct bytes value;
-    /* Of a key. */
+    /* Only for a key. */
     uint64_t database;
     uint64_t expires_ms; /* Since 1970; 0 = never. */
     enum rdb_kind value_kind;
@@ -60,26 +60,28 @@ enum rdb_fault {
 };
 
 struct rdb_file {
-    struct rdb_reader source; /* The caller's callbacks; all else begins as zero. */
-    /* Out. */
+    struct rdb_reader source; /* The caller's callbacks. Zero all other fields. */
+    /* Outputs. */
     uint32_t version;
     uint64_t offset;        /* Bytes read so far. */
     uint64_t record_offset; /* Where the last record began. */
-    uint8_t type;           /* Its type or opcode. */
+    uint8_t type;           /* The last record's type or opcode. */
     enum rdb_fault fault;
-    bool has_slots;    /* It has described a slot, as Redis 7.4 and later do in a cluster. */
-    bool has_checksum; /* At the end. False: the server had `rdbchecksum no`. */
+    bool has_slots;    /* The file has slot info, as Redis 7.4 and later write in a cluster. */
+    bool has_checksum; /* Set at the end; false if the server had `rdbchecksum no`. */
     /* Private. */
     struct rdb_reader reader;
     uint64_t checksum;
     uint64_t database;
 };
 
-/* Reads the next record, and at first the header. The file must not move in memory afterwards.
- * Q_OK; Q_EPROTO with file->fault; Q_ETOOBIG: a room was refused; or the error of a callback.
- * Errors are sticky. *record is also written on failure, as far as it was read. */
+/* Reads the next record; the first call also reads the header. `file` must not move in memory after
+ * the first call. Returns Q_OK, Q_EPROTO (see file->fault), Q_ETOOBIG if the caller refused to lend
+ * a buffer, or the error of a callback. Errors are sticky. On failure, *record holds as much as was
+ * read. */
 int rdb_file_next(struct rdb_file *file, struct rdb_record *record);
-/* Visits the items of the key that rdb_file_next has just returned. Results as above. */
+/* Visits the items of the key that rdb_file_next has just returned. Returns the same codes as
+ * rdb_file_next. */
 int rdb_file_read_value(struct rdb_file *file);
 
 #endif

@@ -64,7 +64,7 @@ static struct element read_listpack_element(struct reader *r)
 static struct element read_ziplist_element(struct reader *r)
 {
     if (read_u8(r) == ZIPLIST_LONG_PREVIOUS) {
-        (void)read_u32(r); /* The size of the previous element is for walking backwards. */
+        (void)read_u32(r); /* The previous element's size, only needed to walk backwards. */
     }
     const size_t first = read_u8(r);
     if (first < 0x40) {

@@ -18,11 +18,11 @@
 
 enum packed_kind { PACKED_LISTPACK, PACKED_ZIPLIST, PACKED_INTSET };
 
-/* An iterator; a copy goes on from the same place. */
+/* An iterator over a container. A copy continues independently from the same position. */
 struct packed {
     struct reader r; /* Fails when the container is malformed. */
     enum packed_kind kind;
-    size_t width; /* Of an intset's numbers. */
+    size_t width; /* Bytes in each number of an intset. */
 };
 
 struct packed packed_open(enum packed_kind kind, struct bytes container);
@@ -33,7 +33,7 @@ struct bytes packed_text(struct packed *packed, uint8_t room[20]);
 /* The next element, which must be an integer. */
 int64_t packed_integer(struct packed *packed);
 
-/* A value of 1 to 64 bits as a signed number. */
+/* Interprets the low `bits` bits (1 to 64) of `value` as a signed number. */
 static inline int64_t sign_extend(uint64_t value, size_t bits)
 {
     const uint64_t sign = UINT64_C(1) << (bits - 1) % 64;

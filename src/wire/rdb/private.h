@@ -1,4 +1,4 @@
-/* Constants of the encoding, and the primitives that the files of the reader share. */
+/* Constants of the RDB encoding, and the primitives that the files of the RDB reader share. */
 #ifndef Q_WIRE_RDB_PRIVATE_H
 #define Q_WIRE_RDB_PRIVATE_H
 
@@ -19,17 +19,19 @@
 #define ENTRY_IS_DELETED     1
 #define ENTRY_HAS_SAME_NAMES 2
 
-/* Does nothing if the reader has failed already. */
+/* Records `err` as the reader's error, unless the reader has already failed. */
 void rdb_fail(struct rdb_reader *reader, int err);
 /* The rest of a length whose first byte has been read. */
 uint64_t rdb_read_length_after(struct rdb_reader *reader, uint64_t first);
-/* NULL: the reader has failed. */
+/* Borrows `size` bytes of the buffer `room` from the reader's owner. Returns NULL if the reader has
+ * failed or fails now. */
 uint8_t *rdb_room(struct rdb_reader *reader, enum rdb_room room, uint64_t size);
 /* Hands the item to the visitor, unless the reader has failed. */
 void rdb_emit(struct rdb_reader *reader, const struct rdb_item *item);
-/* Visits a string of `size` bytes in pieces. `compressed_size` is 0 unless it is in LZF. */
+/* Visits a string of `size` bytes in pieces. `compressed_size` is 0 unless the string is
+ * LZF-compressed. */
 void rdb_read_pieces(struct rdb_reader *reader, uint64_t size, uint64_t compressed_size);
-/* `revision` is 1 to 5, as in RDB_TYPE_STREAM_*. */
+/* Reads a stream. `revision` is 1 to 5, as in RDB_TYPE_STREAM_*. */
 void rdb_read_stream(struct rdb_reader *reader, int revision);
 
 #endif

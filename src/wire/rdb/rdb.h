@@ -31,7 +31,8 @@ enum rdb_type {
     RDB_TYPE_STREAM_2 = 19,
     RDB_TYPE_SET_LISTPACK = 20,
     RDB_TYPE_STREAM_3 = 21,
-    RDB_TYPE_EXPIRING_HASH_1 = 22, /* Valkey 9 and the release candidates of Redis 7.4 differ. */
+    /* Encoded differently by Valkey 9 and Redis 7.4 release candidates. */
+    RDB_TYPE_EXPIRING_HASH_1 = 22,
     RDB_TYPE_EXPIRING_LISTPACK_1 = 23,
     RDB_TYPE_EXPIRING_HASH = 24,
     RDB_TYPE_EXPIRING_LISTPACK = 25,

@@ -6,7 +6,7 @@
 
 #include <lzf.h>
 
-/* Three bytes of LZF stand for at most 264. */
+/* Three bytes of LZF decompress to at most 264 bytes. */
 #define LZF_RATIO_MAX       88
 #define PAYLOAD_FOOTER_SIZE 10
 #define QUICKLIST_PLAIN     1
@@ -139,10 +139,10 @@ struct bytes rdb_read_string(struct rdb_reader *reader, enum rdb_room room)
 /* How the items of a value are laid out. */
 enum layout {
     LAYOUT_ONE,         /* A single item. */
-    LAYOUT_COUNTED,     /* A length and so many items. */
+    LAYOUT_COUNTED,     /* A count, then that many items. */
     LAYOUT_PACKED,      /* One container. */
-    LAYOUT_QUICKLIST,   /* A length and so many containers. */
-    LAYOUT_QUICKLIST_2, /* The same; each says whether it is a container or one element. */
+    LAYOUT_QUICKLIST,   /* A count, then that many containers. */
+    LAYOUT_QUICKLIST_2, /* A count, then parts tagged as a container or one element. */
     LAYOUT_STREAM
 };
 
@@ -150,9 +150,9 @@ static const struct encoding {
     enum rdb_kind kind;
     enum layout layout;
     enum packed_kind container;
-    int revision;      /* Of a stream. */
-    bool has_times;    /* Of a hash: each field has an expiry time. */
-    bool has_earliest; /* The value begins with the earliest of them. */
+    int revision;      /* Streams only. */
+    bool has_times;    /* Hashes only: each field has an expiry time. */
+    bool has_earliest; /* The value begins with the earliest expiry time. */
 } encodings[] = {
     [RDB_TYPE_STRING] = {.kind = RDB_STRING, .layout = LAYOUT_ONE},
     [RDB_TYPE_LIST] = {.kind = RDB_LIST, .layout = LAYOUT_COUNTED},
@@ -214,7 +214,8 @@ static void emit_field(struct rdb_reader *reader, const struct rdb_field *field)
     rdb_emit(reader, &(struct rdb_item){.kind = RDB_ITEM_FIELD, .field = *field});
 }
 
-/* Redis puts a time before the field, counted from `first_ms` as 1. Valkey puts it behind. */
+/* Reads a hash field. Redis puts the expiry time before the field, as an offset where 1 means
+ * `first_ms`. Valkey puts an absolute time after the field. */
 static void read_field(struct rdb_reader *reader, bool has_time, uint64_t first_ms)
 {
     const bool is_valkey = reader->version >= RDB_VERSION_VALKEY_9;
@@ -258,7 +259,7 @@ static void read_container(struct rdb_reader *reader, const struct encoding *enc
     rdb_fail(reader, packed.r.failed ? Q_EPROTO : Q_OK);
 }
 
-/* One of the parts that the value's length counts. */
+/* Reads one of the parts that the value's length counts: an item or a container. */
 static void read_part(struct rdb_reader *reader, uint8_t type, uint64_t first_ms)
 {
     const struct encoding *encoding = &encodings[type];

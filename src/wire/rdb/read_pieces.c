@@ -22,7 +22,7 @@ struct decoder {
     struct rdb_reader *reader;
     uint64_t unread;     /* Input that is not in `block` yet. */
     struct reader input; /* The rest of `block`. */
-    uint64_t size;       /* Of the whole output. */
+    uint64_t size;       /* Size of the whole output. */
     uint64_t written;
     uint8_t block[BITMAP_CHUNK_SIZE];
     uint8_t history[HISTORY_SIZE]; /* A ring of the latest output. */
@@ -52,7 +52,8 @@ static uint8_t take_byte(struct decoder *decoder)
     return read_u8(&decoder->input);
 }
 
-/* Appends `length` bytes from `distance` back, or from the input if that is 0. */
+/* Appends `length` bytes, copied from `distance` bytes back in the output, or from the input if
+ * `distance` is 0. */
 static void put_bytes(struct decoder *decoder, size_t length, size_t distance)
 {
     if (length > decoder->size - decoder->written || distance > decoder->written) {

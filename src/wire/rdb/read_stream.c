@@ -3,7 +3,8 @@
 #include "wire/rdb/packed.h"
 #include "wire/rdb/private.h"
 
-/* The entries of a node are relative to its id, and may share its field names. */
+/* A node of a stream. Its entries store their ids relative to the node's id, and may share the
+ * node's field names. */
 struct node {
     struct packed packed;
     struct packed names;
@@ -31,7 +32,8 @@ static bool has_more(const struct rdb_reader *reader, uint64_t *left)
 
 /* ---- entries ---- */
 
-/* Moves behind the fields of an entry and returns their size. Copies them unless `w` is NULL. */
+/* Advances past the fields of an entry and returns their size. Copies them to `w` unless it is
+ * NULL. */
 static uint64_t pass_fields(struct node *node, bool has_same_names, struct writer *w)
 {
     struct packed names = node->names;
@@ -61,7 +63,7 @@ static bool read_entry(struct rdb_reader *reader, struct node *node)
     entry.id.sequence += (uint64_t)packed_integer(&node->packed);
     struct node again = *node;
     const uint64_t size = pass_fields(node, has_same_names, NULL);
-    (void)packed_integer(&node->packed); /* The count of its elements is for walking backwards. */
+    (void)packed_integer(&node->packed); /* Element count, only needed to walk backwards. */
     if (node->packed.r.failed || (flags & ENTRY_IS_DELETED) != 0) {
         return false;
     }
@@ -74,7 +76,7 @@ static bool read_entry(struct rdb_reader *reader, struct node *node)
     return true;
 }
 
-/* Returns the number of its entries. */
+/* Reads a node, and returns the number of its entries that are not deleted. */
 static uint64_t read_node(struct rdb_reader *reader)
 {
     struct reader key = reader_of(rdb_read_string(reader, RDB_ROOM_FIRST));
@@ -142,7 +144,8 @@ static void read_group(struct rdb_reader *reader, int revision)
     }
 }
 
-/* What XADD IDMP remembers: two settings, the recent ids of each producer, and two counters. */
+/* Skips the deduplication state of XADD IDMP: two settings, the recent ids of each producer, and
+ * two counters. */
 static void skip_producers(struct rdb_reader *reader)
 {
     (void)rdb_read_length(reader);

@@ -89,7 +89,7 @@ void rdb_write_expiring_field(struct rdb_writer *writer,
 
 /* ---- the listpack of a stream's node ---- */
 
-/* Its size comes first, so it is measured in one pass and written in a second. */
+/* A listpack begins with its size, so it is measured in one pass and written in a second. */
 struct listpack {
     struct rdb_writer *writer; /* NULL while it is measured. */
     uint64_t size;
@@ -104,7 +104,8 @@ static void add_element(struct listpack *pack, struct bytes head, struct bytes t
     while (size >> (7 * groups) != 0) {
         groups++;
     }
-    /* Older servers take one more group for sizes whose groups are all full. */
+    /* The size follows the element in groups of 7 bits. Older servers use one more group when all
+     * bits of all groups are 1. */
     const bool is_full = groups > 1 && size + 1 == UINT64_C(1) << (7 * groups);
     groups += is_full && !pack->has_short_backlen;
     pack->size += size + groups;
@@ -206,7 +207,7 @@ static void add_fields(struct listpack *pack, struct bytes fields, bool has_name
 static void add_entries(struct listpack *pack, const struct rdb_entry *entries, size_t count)
 {
     add_integer(pack, count);
-    add_integer(pack, 0); /* None is deleted. */
+    add_integer(pack, 0); /* Number of deleted entries. */
     add_fields(pack, entries[0].fields, true, false);
     add_integer(pack, 0);
     for (size_t i = 0; i < count; i++) {

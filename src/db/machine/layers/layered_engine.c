@@ -1,5 +1,6 @@
-/* The rows are in a hash table. Most layers are never walked, so rows join the skip list only when
- * a walk begins. A deleted range marks the rows that it covers, and hides those below. */
+/* The rows are in a hash table. Most layers are never iterated, so rows join the skip list only
+ * when an iteration begins. Deleting a range marks the rows that it covers in this layer, and hides
+ * those of the engine below. */
 #include "db/machine/layers/layered_engine.h"
 
 #include "base/check.h"
@@ -12,7 +13,7 @@
 #define BUCKETS_FIRST 128
 
 struct row {
-    struct bytes key; /* Behind `next`. */
+    struct bytes key; /* Stored after the `next` array. */
     uint8_t *value;   /* Owned; NULL = deleted. */
     size_t value_size;
     uint64_t label;
@@ -23,7 +24,7 @@ struct row {
 
 struct range {
     struct range *next;
-    struct bytes from; /* Both in `bounds`. */
+    struct bytes from; /* `from` and `to` point into `bounds`. */
     struct bytes to;
     uint8_t bounds[];
 };
@@ -47,8 +48,8 @@ struct layered_iterator {
     const struct row *row;
     struct buf to;
     bool below_has_row;
-    bool below_is_due; /* It is to move on before the next comparison. */
-    bool is_at_row;    /* Of the list, else of the engine below. */
+    bool below_is_due; /* `below` must advance before the next comparison. */
+    bool is_at_row;    /* The current item is `row`, not that of `below`. */
 };
 
 /* The first row at or after `key`; `before`, unless NULL, gets its predecessor at each height. */
@@ -87,7 +88,7 @@ static struct row *begin_walk(struct layered *layered, struct bytes key)
     return seek_row(layered, key, NULL);
 }
 
-/* By the high bits of the hash: the low ones choose a row's height. */
+/* Uses the high bits of the hash, because the low ones choose a row's height. */
 static struct row **bucket_of(const struct layered *layered, uint64_t hash)
 {
     return &layered->buckets[hash >> 32 & (layered->bucket_count - 1)];
@@ -213,7 +214,7 @@ static int write_rows(struct engine *engine,
     return Q_OK;
 }
 
-/* A value from below is pinned there; the pin here says how to release it. */
+/* Wraps a value that is pinned in the engine below, with the engine that must release it. */
 struct pin {
     struct engine *below;
     struct engine_value value;
@@ -272,7 +273,7 @@ static bool is_before_end(const struct layered_iterator *iterator, struct bytes 
     return buf_size(&iterator->to) == 0 || bytes_compare(key, buf_bytes(&iterator->to)) < 0;
 }
 
-/* To the next row below that no deleted range hides. */
+/* Advances to the next row below that no deleted range hides. */
 static bool advance_below(struct layered_iterator *iterator)
 {
     const struct engine_ops *ops = ops_below(iterator);

@@ -1,6 +1,5 @@
-/* A storage engine that keeps its own writes in memory, and reads everything else from another one,
- * which it never changes. For state that is speculative. It has no snapshots and persists nothing.
- */
+/* A storage engine for speculative state: it keeps its own writes in memory, and reads everything
+ * else from another engine, which it never changes. It has no snapshots and persists nothing. */
 #ifndef Q_DB_MACHINE_LAYERS_LAYERED_ENGINE_H
 #define Q_DB_MACHINE_LAYERS_LAYERED_ENGINE_H
 

@@ -13,16 +13,16 @@
 #define LARGE_BLOCK_SIZE ((size_t)1023 * 1024)
 #define OPERATIONS_FIRST 256
 #define TABLE_FIRST      1024
-#define TABLE_SPARSE     128   /* Slots for each operation. */
-#define TABLE_FEW        64    /* With more slots for each operation, they are freed one by one. */
-#define TABLE_CACHED     16384 /* So many slots stay in the processor's cache. */
+#define TABLE_SPARSE     128 /* Above this many slots per operation, the table shrinks. */
+#define TABLE_FEW        64 /* Above this many slots per operation, slots are cleared one by one. */
+#define TABLE_CACHED     16384 /* Up to this many slots stay in the CPU cache. */
 
-#define NO_FAMILY UINT32_MAX /* In `older`. */
+#define NO_FAMILY UINT32_MAX /* A value of overlay_note.older. */
 
-/* Places of operations, + 1; 0 = none. */
+/* Both fields are an operation's index + 1; 0 = none. */
 struct overlay_family {
-    uint32_t newest;  /* Of all in it; 0: this place of the table is free. */
-    uint32_t deleted; /* When it was deleted as a whole for the last time. */
+    uint32_t newest;  /* The family's newest operation; 0 = this slot of the table is free. */
+    uint32_t deleted; /* The last operation that deleted the whole family. */
 };
 
 struct overlay_block {
@@ -37,7 +37,7 @@ struct __attribute__((packed)) overlay_undo {
     struct overlay_undo *older;
     uint8_t *at;
     uint32_t size;
-    uint32_t operation; /* The index of the one that was edited. */
+    uint32_t operation; /* Index of the operation that was edited. */
     uint8_t data[];
 };
 
@@ -65,7 +65,7 @@ static uint8_t *allocate_bytes(struct overlay *overlay, size_t wanted)
     return block->data + block->used - wanted;
 }
 
-/* 0: memory of that size is not recycled. */
+/* Returns 0 if memory of this size is not recycled. */
 static size_t units_of(size_t size)
 {
     const size_t units = (size + OVERLAY_UNIT - 1) / OVERLAY_UNIT;
@@ -89,7 +89,7 @@ static uint32_t mask_of(const struct overlay *overlay)
     return (uint32_t)overlay->table_size - 1;
 }
 
-/* The key's slot, or the free one where it would be. */
+/* Returns the key's slot, or the free slot where it would be. */
 static uint32_t *slot_of(const struct overlay *overlay, uint32_t hash, struct bytes key)
 {
     const uint32_t mask = mask_of(overlay);
@@ -119,7 +119,7 @@ static struct bytes family_of(struct bytes key)
     return bytes_of(key.data, key.size - OVERLAY_MEMBER_SIZE);
 }
 
-/* Its place, or the free one where it would be. */
+/* Returns the slot of the key's family, or the free slot where it would be. */
 static struct overlay_family *find_family(const struct overlay *overlay, struct bytes key)
 {
     const struct bytes family = family_of(key);
@@ -134,7 +134,7 @@ static struct overlay_family *find_family(const struct overlay *overlay, struct 
     }
 }
 
-/* Operation `i` is the newest one of its family. */
+/* Makes operation `i` the newest one of its family. */
 static void link_member(struct overlay *overlay, size_t i)
 {
     if (overlay->families == NULL) {
@@ -150,7 +150,7 @@ static void link_member(struct overlay *overlay, size_t i)
     }
 }
 
-/* The newest operation of each key and family; the tables are all zero before. */
+/* Enters the newest operation of each key and family into the tables, which must be all zero. */
 static void fill_tables(struct overlay *overlay)
 {
     for (size_t i = 0; i < overlay->operation_count; i++) {
@@ -167,7 +167,7 @@ static void fill_tables(struct overlay *overlay)
     }
 }
 
-/* Frees every slot. Each key's slot is in the run of used ones that begins at its hash. */
+/* Frees every slot. Each key's slot is in the run of used slots that begins at its hash. */
 static void clear_table(struct overlay *overlay)
 {
     if (overlay->operation_count > overlay->table_size / TABLE_FEW) {
@@ -216,7 +216,7 @@ Q_NOINLINE static void grow(struct overlay *overlay)
     }
 }
 
-/* For one more operation, whose index it returns. */
+/* Makes room for one more operation, and returns its index. */
 static inline size_t make_room(struct overlay *overlay)
 {
     const size_t i = overlay->operation_count;
@@ -356,7 +356,8 @@ void overlay_recycle(struct overlay *overlay, size_t first)
 
 void overlay_compact(struct overlay *overlay)
 {
-    /* A batch may clear the whole table, so it must not keep the size that a large one gave it. */
+    /* Each batch may clear the whole table, so the table must not keep the size that one large
+     * batch gave it. */
     if (overlay->table_size > TABLE_FIRST &&
         overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
         resize_table(overlay, overlay->table_size / 2);
@@ -431,7 +432,7 @@ void overlay_delete_family(struct overlay *overlay, struct bytes from, struct by
     link_member(overlay, overlay->operation_count - 1);
 }
 
-/* What an operation, by its place + 1, says of its key. */
+/* Interprets the operation with index `found` - 1; 0 = there is none. */
 static enum overlay_found read_operation(const struct overlay *overlay,
                                          uint32_t found,
                                          struct bytes *out_value)
@@ -447,7 +448,7 @@ static enum overlay_found read_operation(const struct overlay *overlay,
     return OVERLAY_VALUE;
 }
 
-/* Whether a range that is newer than the operation `found` covers the key. */
+/* Whether a hidden range that is newer than the operation `found` covers the key. */
 Q_NOINLINE static bool is_hidden(const struct overlay *overlay, struct bytes key, uint32_t found)
 {
     for (size_t i = 0; i < OVERLAY_HIDDEN_MAX; i++) {

@@ -1,3 +1,4 @@
+/* A read-only view of another storage engine, through a snapshot of it. */
 #include "db/machine/layers/pinned_engine.h"
 
 #include "base/check.h"

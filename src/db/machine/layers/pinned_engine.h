@@ -1,4 +1,4 @@
-/* A read-only storage engine that shows another one as it was at one moment. */
+/* A read-only storage engine that shows another engine as it was at one moment. */
 #ifndef Q_DB_MACHINE_LAYERS_PINNED_ENGINE_H
 #define Q_DB_MACHINE_LAYERS_PINNED_ENGINE_H
 
@@ -6,8 +6,8 @@
 
 /* Takes a snapshot of `below`, which is borrowed. The caller closes the result. */
 struct engine *pinned_new(struct engine *below);
-/* Says that rows which will be read may have changed. Until then point reads bypass the snapshot,
- * which is several times faster. */
+/* Tells the engine that rows which will be read may have changed below. Until this call, point
+ * reads bypass the snapshot, which is several times faster. */
 void pinned_note_change(struct engine *engine);
 
 #endif

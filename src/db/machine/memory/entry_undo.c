@@ -4,7 +4,8 @@
 #include "base/mark.h"
 #include "db/machine/notify.h"
 
-/* The meter has undone the command. Before it, an entry only advances the shard and purges keys. */
+/* On METER_WAITS the memory meter has already undone the command. Before its command, an entry only
+ * advances the shard's position and purges expired keys, which this function undoes. */
 Q_NOINLINE static int apply_with_claim(struct machine *machine,
                                        raft_index index,
                                        const struct raft_entry *entry,
@@ -35,7 +36,7 @@ int machine_try_apply(struct machine *machine,
                       const struct raft_entry *entry,
                       struct buf *reply)
 {
-    /* The entry that gives a shard its layout is not undone. */
+    /* The entry that switches a shard to the tree layout cannot be undone. */
     return machine->meter.node != NULL && machine_has_trees(machine)
                ? apply_with_claim(machine, index, entry, reply)
                : machine_apply(machine, index, entry, reply);

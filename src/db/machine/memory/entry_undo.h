@@ -4,8 +4,9 @@
 
 #include "db/machine/machine.h"
 
-/* As machine_apply, with the shard's claim in the memory ledger. METER_WAITS: the machine is as it
- * was before the entry, and its batch must be committed before the next attempt. */
+/* As machine_apply, but reserves memory under the shard's claim in the node's memory ledger.
+ * Returns METER_WAITS if the entry must wait: the machine is then as it was before the entry, and
+ * its batch must be committed before the next attempt. */
 int machine_try_apply(struct machine *machine,
                       raft_index index,
                       const struct raft_entry *entry,

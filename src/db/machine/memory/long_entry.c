@@ -10,10 +10,11 @@
 #include "db/machine/memory/entry_undo.h"
 #include "db/machine/notify.h"
 
-/* A slice spills this much, or this part of the limit. */
+/* Between two suspensions an entry spills at most SLICE_BYTES, or 1/SLICE_PART of the memory
+ * limit. */
 #define SLICE_BYTES ((uint64_t)4 * 1024 * 1024)
 #define SLICE_PART  8
-/* An entry yields its grant only while it holds at most this part of the limit. */
+/* An entry yields its memory grant only while it uses at most 1/YIELDING_PART of the limit. */
 #define YIELDING_PART 4
 
 #define ARGS_SIZE (REQUEST_ARGS_MAX * sizeof(struct bytes))
@@ -27,7 +28,7 @@ struct long_entry {
     struct machine *machine; /* NULL = no entry is under way. */
     struct machine aside;    /* Only the fields that `swap_machine_state` names. */
     struct raft_entry entry;
-    struct buf payload; /* Of `entry`: the log may drop its own copy. */
+    struct buf payload; /* A copy of the entry's payload: the log may drop its own. */
     struct buf reply;
     uint64_t slice_bytes;
     int result;
@@ -41,7 +42,8 @@ struct long_entry {
         run->aside.field = held;                                                                   \
     } while (0)
 
-/* Exchanges all that an entry changes before its command has ended, or that a read overwrites. */
+/* Swaps with `aside` all fields that an entry changes before its command has ended, or that a read
+ * overwrites. */
 static void swap_machine_state(struct long_entry *run)
 {
     EXCHANGE(struct shard_meta, meta);
@@ -88,7 +90,7 @@ void long_entry_free(struct long_entry *run)
 {
     if (run != NULL) {
         Q_CHECK(run->machine == NULL);
-        (void)fiber_resume(run->fiber); /* Without an entry it returns. */
+        (void)fiber_resume(run->fiber); /* Without an entry the fiber ends. */
         fiber_free(run->fiber);
         notifications_free(run->notifications);
         pages_free(run->args, ARGS_SIZE);
@@ -135,7 +137,7 @@ int long_entry_apply(struct long_entry *run,
     }
     Q_CHECK(run->machine == machine && run->entry.hlc == entry->hlc);
     run->slice_bytes = 0;
-    (void)fiber_resume(run->fiber); /* It only returns in long_entry_free. */
+    (void)fiber_resume(run->fiber); /* The fiber ends only in long_entry_free. */
     if (run->machine != NULL) {
         return Q_EAGAIN;
     }
@@ -189,8 +191,9 @@ int long_entry_pause(struct long_entry *run, size_t size)
     return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
 }
 
-/* Each spill adds files to level 0, and the compaction needs memory for every one of them. An entry
- * that still holds its sorted input keeps its grant; that input bounds what it writes. */
+/* Each spill adds files to RocksDB's level 0, and their compaction needs memory for every one of
+ * them. An entry that still holds its sorted input keeps its grant; that input bounds what it
+ * writes. */
 int long_entry_yield_grant(struct long_entry *run)
 {
     const struct meter *meter = &run->machine->meter;
@@ -211,9 +214,9 @@ void long_entry_cancel(struct long_entry *run)
 {
     struct machine *machine = run->machine;
     run->is_cancelled = true;
-    (void)fiber_resume(run->fiber); /* It only returns in long_entry_free. */
+    (void)fiber_resume(run->fiber); /* The fiber ends only in long_entry_free. */
     Q_CHECK(run->machine == NULL);
-    (void)notifications_take(machine); /* They are discarded. */
+    (void)notifications_take(machine); /* Discards the entry's notifications. */
     end_entry(run, machine);
 }
 

@@ -14,18 +14,19 @@
 #define KIB ((uint64_t)1024)
 #define MIB (1024 * KIB)
 
-/* Of a budget, this much and a quarter of the rest stay with the program, the log and RocksDB. */
+/* The program, the log and RocksDB keep this much of a memory budget, and a quarter of the rest. */
 #define BUDGET_RESERVE (16 * MIB)
-/* They keep at least this much. */
+/* The program, the log and RocksDB keep at least this much. */
 #define BUDGET_KEPT_MIN (38 * MIB)
 /* The ceiling is an eighth above the limit, and at least this much. */
 #define CEILING_MARGIN_MIN (12 * MIB)
 /* An entry needs no interpreter or workspace beside it, so it may exceed a small limit by a
  * quarter, up to this size. */
 #define ENTRY_RAISED_MAX (50 * MIB)
-/* A row in the overlay or the write-back cache, besides its key and value. */
+/* The cost of a row in the overlay or the write-back cache, besides its key and value. */
 #define ROW_COST 96
-/* A read whose reply is past the limit may hold this part of the limit besides. */
+/* A read whose reply exceeds the limit may hold 1/BESIDE_REPLY_PART of the limit in other
+ * memory. */
 #define BESIDE_REPLY_PART 8
 
 uint64_t meter_limit_of_budget(uint64_t budget)
@@ -63,7 +64,8 @@ uint64_t meter_written(const struct overlay *overlay)
     return overlay->bytes + ROW_COST * overlay->operation_count;
 }
 
-/* The larger of two phases: while the command runs, and when its rows and its reply are copied. */
+/* Returns the larger use of two phases: while the command runs, and when its rows and its reply are
+ * copied. */
 uint64_t meter_used(const struct machine *machine)
 {
     const struct meter *meter = &machine->meter;
@@ -108,7 +110,7 @@ bool meter_affords(const struct command_memory *node, uint64_t bytes, uint64_t a
            meter_reserve(node, 0, bytes, allocated);
 }
 
-/* False after stopping the running command, which has to wait. */
+/* Returns false, and stops the running command, if it has to wait for the memory. */
 static bool reserve_memory(struct machine *machine, uint64_t bytes)
 {
     struct meter *meter = &machine->meter;
@@ -119,8 +121,8 @@ static bool reserve_memory(struct machine *machine, uint64_t bytes)
     return !meter->must_wait;
 }
 
-/* Whether a read that is past the limit holds little but its reply, and that fits into unused
- * memory. The count of other memory is too rough for this. */
+/* Whether a read that exceeds the limit may continue: it holds little but its reply, and the reply
+ * fits into unused memory. The count of other memory is too rough to allow the same for it. */
 static bool reply_fits_unused(struct machine *machine, uint64_t used)
 {
     struct meter *meter = &machine->meter;
@@ -206,7 +208,7 @@ static bool is_older_bitop(const struct request *request)
 
 /* ---- running ---- */
 
-/* Estimates the need of the command at which an entry has passed the node's ceiling. */
+/* Estimates how much memory the command needs at which an entry has exceeded the node's ceiling. */
 static void note_need(struct machine *machine, const struct request *command, uint64_t others)
 {
     struct meter *meter = &machine->meter;
@@ -219,7 +221,7 @@ static void note_need(struct machine *machine, const struct request *command, ui
     }
 }
 
-/* A command inside a transaction or the effects of a script. */
+/* Runs a command inside a transaction or inside the effects of a script. */
 static int operate_inside(struct machine *machine,
                           operation_fn operation,
                           const struct request *request,
@@ -255,9 +257,11 @@ static uint64_t begin_metering(struct machine *machine,
         /* A command that spills also fills the write-back cache, so its limit is not raised. */
         const uint64_t allowed =
             meter->may_spill && !is_older_bitop(request) ? logged : meter_entry_limit(logged);
-        /* The leader has judged a script's effects, and may apply them without the commands. */
+        /* The leader has already checked a script's effects, and may apply them without the
+         * commands. */
         refusing = request->op == OP_EFFECTS ? 0 : allowed;
-        /* An entry with neither limit nor ceiling is still metered, which 0 would turn off. */
+        /* An entry with neither limit nor ceiling is still metered, so avoid 0, which turns the
+         * meter off. */
         meter->limit = min_nonzero(min_nonzero(refusing, node->ceiling), UINT64_MAX);
     }
     meter->check_above =
@@ -265,7 +269,7 @@ static uint64_t begin_metering(struct machine *machine,
     meter->written_before = meter_written(&machine->overlay);
     meter->reply = reply;
     meter->reply_start = buf_size(reply);
-    /* The reply to a request with an id is also a row. */
+    /* The reply to a request with an id is also stored as a row. */
     meter->reply_copies = METER_REPLY_COPIES + (request->request_id.size > 0 ? 2 : 0);
     meter->reply_limit = 0;
     meter->pages = 0;
@@ -294,7 +298,8 @@ static int operate_outermost(struct machine *machine,
     if (meter_fits(machine, 0)) {
         return err;
     }
-    /* The command's own result may be any consequence of its failed reads. */
+    /* The limit was exceeded. Ignore the command's own result, which may be any consequence of its
+     * failed reads. */
     machine->failure = failure;
     if (meter->engine_err != Q_OK) {
         return meter->engine_err;
@@ -325,7 +330,7 @@ Q_NOINLINE int meter_operate(struct machine *machine,
         return operate_inside(machine, operation, request, reply);
     }
     if (!meter_may_refuse(request) && request->op != OP_EFFECTS) {
-        meter->claim = 0; /* It could not be undone if a command inside it had to wait. */
+        meter->claim = 0; /* No waiting: this operation could not be undone. */
         return operation(machine, request, reply);
     }
     int err = operate_outermost(machine, operation, request, reply);

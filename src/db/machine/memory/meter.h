@@ -1,18 +1,19 @@
-/* The memory meter: counts what a command holds, and stops the command at a limit.
- *
- * DESIGN (docs/decisions/0118-command-memory.md)
+/* The memory meter: counts what a command holds, and stops the command at a limit
+ * (docs/decisions/0118-command-memory.md).
  *
  * The count is a model of the command's pages, scratch memory, writes and reply. It depends only on
- * the request and the stored state, so its weights are part of the meaning of a log entry. Past the
- * limit every read of the command fails with Q_ENOMEM, and the command is undone.
+ * the request and the stored state, so all replicas agree on it, and its weights must not change.
+ * Past the limit every read of the command fails with Q_ENOMEM, and the command is undone.
  *
+ *   what runs                 its limit                          when that is exceeded
  *   a log entry               the limit in the shard's state     TOOBIG, on every replica
  *   a read                    the node's limit                   TOOBIG
  *   a script, on the leader   the limit in the shard's state     TOOBIG, before it is proposed
  *   any log entry             the node's ceiling                 the node stops
  *
- * Within its limit, a large command reserves from the node's ledger (base/resources/ledger.h). If
- * that takes time, the command is undone in the same way, and its caller runs it again later.
+ * Within its limit, a large command reserves memory from the node's ledger
+ * (base/resources/ledger.h). If it has to wait for that, the command is undone in the same way, and
+ * its caller runs it again later.
  */
 #ifndef Q_DB_MACHINE_MEMORY_METER_H
 #define Q_DB_MACHINE_MEMORY_METER_H
@@ -29,16 +30,16 @@ struct request;
 /* Copies of a log entry at its leader: the client's input, the entry, the log's buffer, and a
  * message to each of two followers. */
 #define METER_ENTRY_COPIES 5
-/* Without followers there are no messages, but its rows are in memory twice. */
+/* Copies without followers: there are no messages, but the entry's rows are in memory twice. */
 #define METER_ENTRY_COPIES_MIN 4
-/* While it is applied: the entry, and its rows twice. */
+/* Copies while an entry is applied: the entry, and its rows twice. */
 #define METER_APPLY_COPIES 3
-/* A reply is printed for its client, or copied into a message. */
+/* Copies of a reply: it is printed for its client, or copied into a message. */
 #define METER_REPLY_COPIES 2
-/* A batch of entries, or an answer between shards, takes about this part of a limit. */
+/* A batch of entries, or an answer between shards, takes about 1/METER_BATCH_PART of a limit. */
 #define METER_BATCH_PART 16
 
-/* The result of a command that was undone, and waits for its claim. */
+/* The result of a command that was undone, and waits for memory from the ledger. */
 #define METER_WAITS Q_EPENDING
 
 /* What a node gives to commands, in bytes. Zeroed = it has no memory budget. */
@@ -66,23 +67,23 @@ static inline uint64_t meter_held_claim(const struct command_memory *node, uint6
 struct meter {
     /* Set by the machine's owner. */
     struct command_memory *node;   /* Borrowed; may be NULL. */
-    struct long_entry *long_entry; /* Borrowed while that applies an entry; else NULL. */
-    uint64_t held;                 /* By the caller of machine_operate, for the same request. */
-    uint64_t caller_limit;         /* A further limit outside entries; 0 = none. */
-    ledger_claim_id claim; /* Under which the command may wait for memory; 0 = it cannot wait. */
+    struct long_entry *long_entry; /* Borrowed while it applies an entry; else NULL. */
+    uint64_t held;         /* Bytes that machine_operate's caller holds for the same request. */
+    uint64_t caller_limit; /* A further limit outside entries; 0 = none. */
+    ledger_claim_id claim; /* The ledger claim under which the command may wait; 0 = it cannot. */
     bool is_in_entry;
-    bool may_spill; /* That entry may (collection_spill), so it is metered even without a limit. */
+    /* The entry may call collection_spill, so it is metered even without a limit. */
+    bool may_spill;
 
     /* Results of the last command. */
     bool is_exceeded;
     bool must_wait;  /* Implies is_exceeded. */
     uint64_t needed; /* After Q_ENOMEM from machine_apply: an estimate of a sufficient limit. */
 
-    /* Of the running command. */
-    uint64_t limit; /* 0 = no command is being metered. */
-    uint64_t
-        shared_limit; /* The limit that may shape results: the same on all replicas. 0 = none. */
-    uint64_t reply_limit; /* Replaces `limit` for a read's large reply; 0 = not measured. */
+    /* State of the running command. */
+    uint64_t limit;        /* 0 = no command is being metered. */
+    uint64_t shared_limit; /* The limit that may affect results: equal on all replicas. 0 = none. */
+    uint64_t reply_limit;  /* Replaces `limit` for a read's large reply; 0 = not measured. */
     uint64_t check_above;
     uint64_t pages;
     uint64_t scratch;
@@ -91,15 +92,15 @@ struct meter {
     size_t reply_start;
     uint64_t reply_copies;
     int engine_err;
-    uint64_t spilled_id; /* Of the collection whose pages went to the engine; 0 = none. */
+    uint64_t spilled_id; /* Id of the collection whose pages were spilled; 0 = none. */
     bool has_saved_spill;
 };
 
-/* The limit and the ceiling under a memory budget, and the budget that gives a limit. */
+/* Conversions between a node's memory budget, its limit for a command, and its ceiling. */
 uint64_t meter_limit_of_budget(uint64_t budget);
 uint64_t meter_ceiling_of_limit(uint64_t limit);
 uint64_t meter_budget_of_limit(uint64_t limit);
-/* What a log entry may take in a shard with that limit. */
+/* Returns what a log entry may take in a shard with this limit. */
 uint64_t meter_entry_limit(uint64_t limit);
 
 /* The memory of an overlay's rows. */
@@ -110,38 +111,41 @@ uint64_t meter_used(const struct machine *machine);
 bool meter_check(struct machine *machine, uint64_t extra);
 /* The node's ledger; NULL if `node` is NULL or has none. */
 struct memory_ledger *meter_ledger(const struct command_memory *node);
-/* ledger_reserve, or without a claim, ledger_take. `node` may be NULL. */
+/* Calls ledger_reserve, or ledger_take if `claim` is 0. `node` may be NULL. */
 bool meter_reserve(const struct command_memory *node,
                    ledger_claim_id claim,
                    uint64_t bytes,
                    uint64_t allocated);
-/* ledger_take for a request that the node may still refuse, and of which `allocated` bytes exist.
- * Above the limit it is true only if the rest fits into memory that is unused now. */
+/* Takes `bytes` from the ledger for a request that the node may still refuse, and of which
+ * `allocated` bytes exist already. Above the limit it succeeds only if the rest fits into memory
+ * that is unused now. */
 bool meter_affords(const struct command_memory *node, uint64_t bytes, uint64_t allocated);
 
-/* The refusal: its text, and the TOOBIG reply with it. */
+/* meter_describe writes the text of a refusal, and meter_refuse the TOOBIG reply with that text. */
 #define METER_REFUSAL_SIZE 192
 void meter_describe(uint64_t limit, char out_text[METER_REFUSAL_SIZE]);
 void meter_refuse(struct buf *reply, uint64_t limit);
 
-/* Whether it is a client's command or transaction. Other operations bound their own memory. */
+/* Whether the request is a client's command or transaction. Other operations bound their own
+ * memory. */
 bool meter_may_refuse(const struct request *request);
 /* For meter_may_spill. */
 bool meter_command_may_spill(enum op op, uint64_t shard_limit);
-/* Whether it builds a collection from others, and may write that early in a shard with that limit.
- * The engine must then hold all earlier entries. Without a limit, only large bitmaps spill. */
+/* Whether the operation builds a collection from others, and may *spill* it (write it to the engine
+ * early) in a shard with this limit. The engine must then hold all earlier entries. Without a
+ * limit, only large bitmaps spill. */
 static inline bool meter_may_spill(enum op op, uint64_t shard_limit)
 {
     return op >= OP_FIRST_COMMAND && meter_command_may_spill(op, shard_limit);
 }
-/* Runs an operation under the meter. Q_OK, the engine's error, METER_WAITS, or Q_ENOMEM: the
- * ceiling is passed, or the enclosing command is to be undone. */
+/* Runs an operation under the meter. Returns Q_OK, the engine's error, METER_WAITS, or Q_ENOMEM if
+ * the ceiling is exceeded or the enclosing command is to be undone. */
 int meter_operate(struct machine *machine,
                   int (*operation)(struct machine *, const struct request *, struct buf *),
                   const struct request *request,
                   struct buf *reply);
 
-/* meter_estimate.c: a limit within which a command would run. The meter is off. */
+/* Estimates a limit within which a command would run (meter_estimate.c). The meter must be off. */
 uint64_t meter_estimate(struct machine *machine, const struct request *command);
 
 #endif

@@ -1,15 +1,17 @@
-/* Estimates the memory of a command from the sizes of its keys, for the message of a node that
- * cannot apply it. No replicated state depends on the result. */
+/* Estimates the memory that a command needs from the sizes of its keys, for the error message of a
+ * node that cannot apply it. No replicated state depends on the result. */
 #include "base/err.h"
 #include "db/collection/collection.h"
 #include "db/command.h"
 #include "db/transaction.h"
 #include "db/types/work.h"
 
-/* SORT STORE holds the most: the elements, the result, its pages and their rows. */
+/* Copies of the data that SORT STORE, the worst case, holds: the elements, the result, its pages
+ * and their rows. */
 #define DATA_COPIES  4
 #define ELEMENT_COST 128
-/* The work limit lets a command write a byte for a quarter of a step. */
+/* The work limit charges a quarter of a step for each byte written, which bounds a command's
+ * output. */
 #define ESTIMATE_MAX (WORK_STEPS_MAX * 4 * DATA_COPIES)
 #define SAMPLE_COUNT 1000
 
@@ -69,7 +71,7 @@ uint64_t meter_estimate(struct machine *machine, const struct request *command)
     struct estimate estimate = {machine, DATA_COPIES * request_encoded_size(command) +
                                              ELEMENT_COST * command->arg_count};
     if (command->op != OP_EXEC) {
-        (void)request_all_keys(command, NULL, 0, add_key, &estimate); /* It stops at the most. */
+        (void)request_all_keys(command, NULL, 0, add_key, &estimate); /* Stops at ESTIMATE_MAX. */
     }
     return has_patterns(command) || estimate.bytes > ESTIMATE_MAX ? ESTIMATE_MAX : estimate.bytes;
 }

@@ -3,7 +3,7 @@
 #include "core/cluster/slot.h"
 #include "db/machine/keys.h"
 
-/* A bit of the field `frozen`. */
+/* Stored in the top bit of the field `frozen`. */
 #define DEFERS_EXPIRY 0x8000U
 
 void copy_head_write(struct writer *w, const struct copy_head *head)

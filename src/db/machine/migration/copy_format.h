@@ -1,9 +1,11 @@
-/* What a STAGE entry carries of a slot copy (slot_copy.h). docs/formats/storage.md has the bytes.
+/* The format of a STAGE log entry, which carries one part of a slot copy (slot_copy.h) to the
+ * target shard. docs/formats/storage.md has the bytes.
  *
  * The entry's arguments are the reshard's plan, a struct migration_head, a struct copy_head and
- * records; the last part adds the giver's position (db/pubsub/logged_messages.h). `a` and `b` are
- * those of OP_TAKE. The reply is an integer: how many parts of this copy the target has applied, or
- * minus the end of the slots that it owns already, if that is above `from`.
+ * records; the last part adds the source shard's log position (db/pubsub/logged_messages.h). `a`
+ * and `b` are those of OP_TAKE. The reply is an integer: how many parts of this copy the target has
+ * applied. If the target already owns slots from `from` on, it is instead the end of the owned
+ * slots, negated.
  */
 #ifndef Q_DB_MACHINE_MIGRATION_COPY_FORMAT_H
 #define Q_DB_MACHINE_MIGRATION_COPY_FORMAT_H
@@ -18,7 +20,7 @@ struct copy_head {
     uint16_t frozen;  /* Below this slot, TAKE entries may have left rows at the target. */
     /* Cluster version 5, equal in all parts: staged keys do not expire (staging.h). */
     bool defers_expiry;
-    uint64_t expiry_held_ms; /* Cluster version 5: the source's hold; 0 = none. */
+    uint64_t expiry_held_ms; /* Cluster version 5: the source's Q.HOLDEXPIRY time; 0 = none. */
 };
 #define COPY_HEAD_SIZE     16
 #define COPY_HEAD_SIZE_MAX (COPY_HEAD_SIZE + 8)
@@ -30,7 +32,7 @@ enum copy_record_kind {
     COPY_KEY = 1, /* A key and its row; an empty row deletes it. No page is freed. */
     COPY_PAGE,    /* A page number u64 and the page; an empty page deletes it. */
     COPY_DROP,    /* Deletes all pages of the collection. */
-    COPY_GARBAGE, /* The value holds page references for the target's garbage stack. */
+    COPY_GARBAGE, /* The value holds references to pages that the target is to delete. */
     COPY_ROW      /* A row of ELEMENT or ID, named as in a TAKE entry. */
 };
 
@@ -42,7 +44,8 @@ struct copy_record {
 };
 
 void copy_record_append(struct buf *out, const struct copy_record *record);
-/* False at the end, or with `r` failed. The record borrows from `r`. */
+/* Returns false at the end, or with `r` failed if the record is malformed. The record borrows from
+ * `r`. */
 bool copy_record_read(struct reader *r, struct copy_record *out_record);
 
 /* Cluster version 5: two bits of `b` in OP_CLEAN and OP_HAND_OVER say how often the limits on

@@ -1,4 +1,9 @@
-/* What a shard's log does to which keys it has: slot_ownership.h has the design. */
+/* Applies the log entries of slot migration, which change the keys that a shard owns, and reads the
+ * rows to migrate. slot_ownership.h has the design.
+ *
+ * The *giver* is the source shard and the *taker* the target. The giver's slots below `passed` have
+ * migrated, and those from there up to `frozen` are being copied and cannot be changed.
+ */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -11,12 +16,13 @@
 #include "db/machine/migration/staging.h"
 #include "db/transaction.h"
 
-/* What one entry deletes, and looks at for it, of keys that have gone. */
+/* Limits for one entry that deletes migrated keys: keys deleted, keys visited, and bytes
+ * visited. */
 #define CLEAN_MAX        1024
 #define CLEAN_VISITS_MAX ((size_t)8192)
 #define CLEAN_SIZE_MAX   ((size_t)1024 * 1024)
 
-/* ---- stored ---- */
+/* ---- the stored row ---- */
 
 int slot_ownership_load(struct machine *machine)
 {
@@ -82,9 +88,9 @@ static void store_ownership(struct machine *machine)
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
 }
 
-/* ---- who may be asked ---- */
+/* ---- which requests the shard may serve ---- */
 
-/* It is this shard's, and not on its way to another one. */
+/* Whether this shard owns the key, and is not migrating it to another shard. */
 static bool key_is_usable(void *context, struct bytes key)
 {
     const struct slot_ownership *ownership = context;
@@ -101,7 +107,7 @@ bool slot_ownership_may_change(const struct machine *machine, struct bytes key)
     return ownership.tables == NULL || key_is_usable(&ownership, key);
 }
 
-/* Only where slots are what places keys a shard has all of a slot, or nothing. */
+/* A request for a whole slot is checked only if the placement keeps each slot in one shard. */
 static bool slot_is_usable(const struct slot_ownership *ownership, uint64_t slot)
 {
     return !ownership->tables->has_whole_slots || slot >= SLOT_COUNT ||
@@ -136,8 +142,8 @@ bool machine_has_keys(const struct machine *machine,
 
 /* ---- entries ---- */
 
-/* The shard takes part in the reshard of that plan from now on. False, and replied, when it cannot:
- * the one before is not over here, or the plan is older than what is known. */
+/* Joins the reshard with this plan, unless the shard has already. Returns false, after replying, if
+ * it cannot: the previous reshard is not over here, or the plan is older than the known one. */
 static bool take_part(struct machine *machine, struct bytes plan, uint16_t index, struct buf *reply)
 {
     struct slot_ownership *ownership = &machine->ownership;
@@ -186,8 +192,9 @@ static int read_walked(struct machine *machine,
     return Q_OK;
 }
 
-/* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
- * (machine_apply). Entries before cluster version 4 are not bounded, and must stay so. */
+/* Deletes keys that have migrated away, from `cleaned` on. The engine holds the rows of all earlier
+ * entries (machine_apply). Entries from before cluster version 4 have no limit on bytes, and must
+ * keep behaving so. */
 static int delete_moved_keys(struct machine *machine, int64_t flags)
 {
     const bool is_bounded = (flags & MIGRATION_BOUNDED) != 0;
@@ -226,7 +233,8 @@ static int delete_moved_keys(struct machine *machine, int64_t flags)
         if (!is_key || place >= end) {
             break;
         }
-        /* Keys of one place go together, or the next entry could begin with them for ever. */
+        /* Stop only between places (positions in scan order): if keys of one place were split, the
+         * next entry could restart at them forever. */
         if ((removed >= most || visited >= CLEAN_VISITS_MAX >> halvings ||
              size >= CLEAN_SIZE_MAX >> halvings) &&
             place != last_place) {
@@ -291,7 +299,7 @@ int migration_advance(struct machine *machine, const struct request *request, st
         reply_status(reply, "OK"); /* The leader asks again. */
         return Q_OK;
     }
-    /* Who led before may have gone further already. */
+    /* An earlier leader may have gone further already. */
     ownership->passed = passed > ownership->passed ? (uint16_t)passed : ownership->passed;
     ownership->frozen = frozen > ownership->frozen ? (uint16_t)frozen : ownership->frozen;
     if ((request->b & MIGRATION_KEEPS_FROZEN) != 0 && ownership->frozen > ownership->passed) {
@@ -306,7 +314,8 @@ int migration_advance(struct machine *machine, const struct request *request, st
     return err;
 }
 
-/* Ids are local to a shard, so a collection gets a new one, or that of an earlier try. */
+/* Stores a migrated key that is a collection. Collection ids are local to a shard, so it gets a new
+ * id, or the one from an earlier try. */
 static void take_tree(struct machine *machine,
                       struct bytes key,
                       const struct value_header *header,
@@ -324,7 +333,8 @@ static void take_tree(struct machine *machine,
     (void)key_row_put(machine, key, header, buf_bytes(row));
 }
 
-/* A row of a key: counted as if it had been written here. */
+/* Stores the migrated row of a key, and updates the counters as if the key had been written
+ * here. */
 static int take_key(struct machine *machine, struct bytes storage_key, struct bytes value)
 {
     uint64_t place = 0;
@@ -344,12 +354,13 @@ static int take_key(struct machine *machine, struct bytes storage_key, struct by
         err = key_remove(machine, key, &old);
         value_release(machine, &old);
     }
-    /* Once purged it must not return, or pages could arrive without their parents. */
+    /* An expired collection must not return once purged, or pages could arrive without their
+     * parents. */
     if (err != Q_OK || (is_tree && expiry_is_over(machine, header.expires_ms))) {
         value_release(machine, &old);
         return err;
     }
-    /* An earlier try of this part may have brought it. */
+    /* An earlier try of this part may have brought the key already. */
     machine->meta.list_count += value_has_elements(header.type) && !old.exists;
     expiry_move(machine, key, old.expires_ms, header.expires_ms);
     field_expiry_move(machine, key, old.field_times.due_ms, header.field_times.due_ms);
@@ -362,7 +373,8 @@ static int take_key(struct machine *machine, struct bytes storage_key, struct by
     return Q_OK;
 }
 
-/* `name`: the page's number u64, and the key. The key's row came before, and may have expired. */
+/* Stores a migrated page. `name` is the page's number u64, and the key. The key's row came before,
+ * and may have expired. */
 static int take_page(struct machine *machine, struct bytes name, struct bytes page)
 {
     struct reader r = reader_of(name);
@@ -395,7 +407,7 @@ int migration_take_row(struct machine *machine, struct bytes rest, struct bytes 
 {
     struct storage_key key;
     storage_key_space(&key, machine->group, SPACE_META);
-    key.size--; /* The space comes with the rest. */
+    key.size--; /* `rest` begins with the space. */
     if (rest.size < 2 || rest.size > sizeof key.data - key.size) {
         return Q_EPROTO;
     }
@@ -457,7 +469,7 @@ bool migration_admits_part(struct machine *machine,
         return false;
     }
     if (machine->time.offset_ms > 0 && machine_ms(machine) < migration_giver_ms(request)) {
-        /* Keys that have expired there would come back here. */
+        /* Keys that have expired in the source shard would reappear here. */
         reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
         return false;
     }
@@ -498,7 +510,7 @@ int migration_take(struct machine *machine, const struct request *request, struc
         machine->meta.layout.taken_job = migration_job(ownership);
     }
     if (err == Q_EPROTO) {
-        return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
+        return Q_ECORRUPT; /* The log entry and its message had valid checksums. */
     }
     if (head.is_last) {
         migration_take_slots(machine, &head);
@@ -514,7 +526,7 @@ static bool goes_to(const struct slot_ownership *ownership, struct bytes key, ui
            placement_index_of_key(&ownership->tables->after, key) == taker;
 }
 
-/* The key that a row of KEY or ELEMENT is of. */
+/* Extracts the key that a row of KEY or ELEMENT belongs to. */
 static bool key_of_row(struct bytes storage_key, struct bytes *out_key)
 {
     uint64_t place = 0;
@@ -568,7 +580,7 @@ static int copy_pages(struct machine *machine,
     return collection_close(&collection);
 }
 
-/* Appends a row if the taker is to have it, and behind a key's row its pages. */
+/* Appends a row if the taker is to have it, and after a key's row its pages. */
 static int copy_row(struct machine *machine,
                     struct engine_iterator *iterator,
                     uint16_t taker,
@@ -579,7 +591,7 @@ static int copy_row(struct machine *machine,
     const struct bytes row = machine->engine->ops->iterator_key(iterator);
     const struct bytes value = machine->engine->ops->iterator_value(iterator);
     struct page_copy copy = {.out = out};
-    /* The key that it was in may have expired. */
+    /* The key whose pages the cursor was in may have expired. */
     cursor->is_in_key = cursor->is_in_key && bytes_equal(row, storage_key_bytes(&cursor->next));
     if (cursor->space != SPACE_ID &&
         (!key_of_row(row, &copy.key) || !goes_to(&machine->ownership, copy.key, taker))) {
@@ -635,7 +647,7 @@ int migration_copy_rows(struct machine *machine,
     return err;
 }
 
-/* About what a key that goes will take: elements are not looked at. */
+/* Estimates the bytes that migrating a key takes, without reading its elements. */
 static size_t weight_of(struct machine *machine, struct bytes key, struct bytes value)
 {
     struct reader r = reader_of(value);
@@ -650,7 +662,7 @@ static size_t weight_of(struct machine *machine, struct bytes key, struct bytes 
         for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
             elements += tree_count(&collection.trees[i]);
         }
-        (void)collection_close(&collection); /* Copying it reports the error. */
+        (void)collection_close(&collection); /* The copy will report any error. */
     }
     return key.size + value.size + (size_t)elements * 64;
 }
@@ -677,7 +689,7 @@ int migration_next_batch_end(struct machine *machine,
         const bool is_key = storage_key_split(ops->iterator_key(iterator), &place, &key);
         const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
         if ((size >= size_max || visited >= visits_max) && is_key) {
-            /* Slots are wholes: the first one goes whatever it holds. */
+            /* A slot is never split, so the first slot is included whatever it holds. */
             *out_end = slot > ownership->frozen ? slot : (uint16_t)(slot + 1);
             break;
         }

@@ -1,3 +1,9 @@
+/* Copies a range of slots to other shards while clients use its keys; slot_copy.h has the design.
+ *
+ * The range is scanned once. A row written after the scan has passed it is *dirty* and is sent
+ * again. A *deferred* row is sent only once the range is frozen against writes. An *orphan* is a
+ * collection whose key has gone.
+ */
 #include "db/machine/migration/slot_copy.h"
 
 #include "base/check.h"
@@ -11,16 +17,16 @@
 #include "db/machine/migration/copy_format.h"
 #include "db/machine/migration/slot_copy_state.h"
 
-/* What reading a row costs, in bytes, if it is not sent. */
+/* The work, in bytes, of reading a row that is not sent. */
 #define VISIT_SIZE 32
 /* Up to this page number, a collection is read and deleted page by page and not as a range. */
 #define FEW_PAGES 127
-/* The range also ends with the slot in which so many bytes are deferred. */
+/* The range also ends with the slot in which the deferred rows reach this size. */
 #define DEFERRED_SIZE_MAX ((size_t)256 * 1024)
 /* SLOT_COPY_DIRTY_ROWS_MAX with the tiny pages of tests (machine.purge_max). */
 #define TINY_DIRTY_ROWS_MAX 16
 
-/* ---- tables ---- */
+/* ---- hash tables ---- */
 
 static struct tracked_row *row_at(struct list *link)
 {
@@ -136,7 +142,8 @@ static void drop_orphan(struct slot_copy *copy, struct tracked_tree *tree)
     heap_free(tree);
 }
 
-/* Gives the key the collection with these contents, which a RENAME may have taken from another. */
+/* Associates the key with the collection in `contents`, which a RENAME may have taken from another
+ * key. */
 static void adopt_tree(struct slot_copy *copy,
                        struct tracked_row *row,
                        uint16_t target,
@@ -281,7 +288,7 @@ static void set_end(struct slot_copy *copy, uint16_t end)
     migration_takers(&copy->ownership, copy->status.from, end, copy->is_target);
 }
 
-/* False: the range ends before that slot. */
+/* Extends the range to include `slot`. Returns false if the range ends before that slot. */
 static bool extend_to(struct slot_copy *copy, uint16_t slot)
 {
     struct slot_copy_status *status = &copy->status;
@@ -314,7 +321,7 @@ static void visit(struct slot_copy *copy, enum space space, struct bytes name, s
         }
         release_row(copy, row);
     } else {
-        copy->work += value.size / VISIT_SIZE; /* Reading it takes time, too. */
+        copy->work += value.size / VISIT_SIZE; /* Reading a key that stays takes time, too. */
     }
 }
 
@@ -329,7 +336,7 @@ static void skip_staying_slots(struct slot_copy *copy)
     }
 }
 
-/* Goes on from the cursor. True at the end of the range. */
+/* Continues the scan from the cursor. Returns true at the end of the range. */
 static bool scan_space(struct slot_copy *copy, enum space space)
 {
     struct storage_key to;
@@ -363,7 +370,8 @@ static struct tracked_tree *tree_of_garbage(const struct slot_copy *copy, struct
     return find_tree(copy, read_u64(row));
 }
 
-/* The targets have these pages too, and no longer hear of their deletion here. */
+/* Collects the references to pages that await deletion. The targets have these pages too, and from
+ * now on will not hear of their deletion here. */
 static void collect_garbage(struct slot_copy *copy)
 {
     struct machine *machine = copy->machine;
@@ -405,7 +413,8 @@ static void enter_phase(struct slot_copy *copy, enum phase phase, enum space spa
     storage_key_slot(&copy->cursor, copy->group, space, copy->status.from);
 }
 
-/* Keys come before orphans, which a renamed key may adopt. False: nothing is dirty. */
+/* Sends one change. Keys come before orphans, which a renamed key may adopt. Returns false if
+ * nothing is dirty. */
 static bool send_change(struct slot_copy *copy)
 {
     if (!list_is_empty(&copy->dirty_keys)) {
@@ -420,7 +429,7 @@ static bool send_change(struct slot_copy *copy)
     return true;
 }
 
-/* False: there is nothing to do now. */
+/* Does one step. Returns false if there is nothing to do now. */
 static bool advance_copy(struct slot_copy *copy, bool is_frozen)
 {
     if (copy->status.dirty_count >
@@ -542,7 +551,8 @@ int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen)
     return end_work(copy);
 }
 
-/* A small collection that turns up after the scan of the keys has just been written. */
+/* A small collection that appears after the scan of the keys has just been written, so it is in
+ * memory and needs no scan. */
 bool slot_copy_needs_scan(const struct slot_copy *copy)
 {
     return copy->phase < PHASE_CHANGES || (!list_is_empty(&copy->unscanned) &&

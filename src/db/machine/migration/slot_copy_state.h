@@ -12,41 +12,42 @@
 
 enum phase { PHASE_KEYS, PHASE_IDS, PHASE_CHANGES, PHASE_DEFERRED, PHASE_ELEMENTS, PHASE_GARBAGE };
 
-/* A row that is dirty or deferred, or that of a key with pages. */
+/* A row that is dirty or deferred, or the row of a key with pages. */
 struct tracked_row {
     struct hash_entry entry;
     struct list link;          /* In `dirty_keys`, `dirty_rows` or `deferred`, or in none. */
-    struct tracked_tree *tree; /* That the key had when it was read last. */
-    uint32_t dirty_size;       /* 0 = it is not dirty. */
+    struct tracked_tree *tree; /* The collection that the key had when it was last read. */
+    uint32_t dirty_size;       /* 0 = the row is not dirty. */
     uint32_t name_size;
-    uint8_t name[]; /* Its storage key. */
+    uint8_t name[]; /* The row's storage key. */
 };
 
 /* A collection whose pages are copied. */
 struct tracked_tree {
     struct hash_entry entry;
-    struct list link;          /* In `unscanned` or `orphans`, or in none. */
-    struct tracked_row *owner; /* NULL = its key is gone, and a RENAME may have kept it. */
+    struct list link; /* In `unscanned` or `orphans`, or in none. */
+    /* NULL = the key is gone, but a RENAME may have kept the collection. */
+    struct tracked_row *owner;
     uint64_t id;
     uint64_t scan_from; /* The pages [scan_from, scan_end) have yet to be scanned. */
     uint64_t scan_end;
     uint64_t scanned_size;
-    uint64_t last_sent; /* The highest page number. */
-    uint32_t number;    /* In records. */
+    uint64_t last_sent; /* The highest page number sent. */
+    uint32_t number;    /* Identifies the collection in records. */
     uint16_t target;
 };
 
 struct slot_copy {
-    struct machine *machine; /* Borrowed. A scan uses the next three instead. */
+    struct machine *machine; /* Borrowed. A scan uses the next three fields instead. */
     struct engine *engine;
     struct slot_ownership ownership; /* Owned; only its tables and index are up to date. */
     group_id group;
     bool is_scanning;
-    struct slot_copy_status status_before; /* As of the start of that scan. */
-    struct buf writes;                     /* During it: kind u8, sized key, value size u32. */
+    struct slot_copy_status status_before; /* `status` at the start of the running scan. */
+    struct buf writes; /* Writes during the scan: kind u8, sized key, value size u32. */
     struct slot_copy_status status;
     enum phase phase;
-    struct storage_key cursor; /* The scan has passed the rows below it. */
+    struct storage_key cursor; /* The scan has passed the rows below this key. */
     struct hash_table rows;
     struct hash_table trees;
     struct list dirty_keys;
@@ -54,11 +55,11 @@ struct slot_copy {
     struct list deferred;
     struct list unscanned;
     struct list orphans;
-    struct buf garbage; /* The rows of the garbage stack when tracking ended, each with its size. */
+    struct buf garbage;  /* The rows that list pages to delete, when tracking ended; each sized. */
     struct buf *records; /* Owned: by target. */
     bool *is_target;     /* Owned. */
-    uint64_t work;       /* In bytes, of all that was read. */
-    uint64_t work_end;   /* Where the running slot_copy_produce stops. */
+    uint64_t work;       /* Bytes of work done so far. */
+    uint64_t work_end;   /* The value of `work` at which the running call stops. */
     uint64_t throttled_until_ms;
     size_t key_work; /* What a key that the running scan sends adds to `work`. */
     size_t size_max;
@@ -105,7 +106,7 @@ static inline struct tracked_tree *find_tree(const struct slot_copy *copy, uint6
     return at != NULL ? LIST_ITEM(at, struct tracked_tree, entry) : NULL;
 }
 
-/* Of a row of KEY, ELEMENT or ID. */
+/* `name` is the storage key of a row of KEY, ELEMENT or ID. */
 static inline uint16_t slot_of_row(struct bytes name)
 {
     return (uint16_t)(name.data[sizeof(group_id) + 1] << 8 | name.data[sizeof(group_id) + 2]);

@@ -5,7 +5,7 @@
 #include "db/machine/migration/slot_copy_state.h"
 #include "db/transaction.h"
 
-/* The copy is given up if a scan hangs while the keys of so many bytes are written. */
+/* The copy is abandoned if the storage keys written during one scan reach this size. */
 #define WRITES_SIZE_MAX ((size_t)32 * 1024 * 1024)
 
 static bool is_in_range(const struct slot_copy *copy, uint16_t slot)
@@ -13,7 +13,8 @@ static bool is_in_range(const struct slot_copy *copy, uint16_t slot)
     return slot >= slot_copy_status(copy)->from && slot < slot_copy_status(copy)->end;
 }
 
-/* Whether the row moves, and no scan will meet it. A target evicts request ids by itself. */
+/* Whether the written row moves, and no scan will meet it. Deletions of request ids do not count: a
+ * target evicts ids by itself. */
 static bool makes_dirty(const struct slot_copy *copy, uint8_t kind, struct bytes name)
 {
     uint64_t id = 0;

@@ -1,11 +1,12 @@
-/* The value: which keys are this shard's. What entries do to it is in migration_apply.c. */
+/* Computes which keys a shard owns during and after a reshard. migration_apply.c has the log
+ * entries that change that. */
 #include "db/machine/migration/slot_ownership.h"
 
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 
-/* ---- tables ---- */
+/* ---- placement tables ---- */
 
 void migration_plan(struct buf *out,
                     const struct cluster_map *map,
@@ -133,7 +134,7 @@ bool migration_tables_lead_to(const struct migration_tables *tables,
                           : keyspace->prefixes.size == 0);
 }
 
-/* ---- the value ---- */
+/* ---- ownership ---- */
 
 uint64_t migration_job(const struct slot_ownership *ownership)
 {
@@ -186,7 +187,8 @@ void slot_ownership_deinit(struct slot_ownership *ownership)
     *ownership = (struct slot_ownership){0};
 }
 
-/* Of a slot, whose keys went from shard `before` to `after`, or are to. */
+/* Whether the shard owns the keys of `slot` that the reshard moves from shard `before` to shard
+ * `after`. */
 static bool owns_slot(const struct slot_ownership *ownership,
                       uint32_t before,
                       uint32_t after,
@@ -269,7 +271,7 @@ void migration_takers(const struct slot_ownership *ownership,
     }
 }
 
-/* ---- what goes with a part ---- */
+/* ---- the head of a migrated part ---- */
 
 void migration_head_write(struct writer *w, const struct migration_head *head)
 {

@@ -1,31 +1,29 @@
-/* Which keys a shard has: all of its group's, until its keyspace is resharded for the first time.
+/* Tracks which keys a shard owns, so that every key has exactly one owner while a reshard migrates
+ * slots. Until its keyspace is first resharded, a shard owns every key that it is asked for.
  *
- * DESIGN
- *
- * A reshard changes the table that says which shard a key belongs to (core/cluster/placement). Each
- * shard that there was hands over what is not its own any more, in the order of hash slots:
- *
+ * A reshard changes the placement table, which says which shard a key belongs to
+ * (core/cluster/placement). Each old shard, as *giver*, migrates the keys that it loses to their
+ * *takers*, in the order of hash slots:
  *      0 ............ passed ............ frozen ............ 16384
- *        has gone            on its way            still here
+ *         migrated             in transit            still here
  *
- * A write or read of a key that is on its way is refused with "not here now" (ELSEWHERE), in the
- * order of the log, so nobody can change it while it is copied. The copy goes into the log of the
- * shard that is to have it (OP_TAKE); the last part of it is the decision: from there on that shard
- * has the slots, and answers. Then `passed` follows (OP_HAND_OVER), and what has gone is deleted, a
- * few keys by each such entry. So every key has one owner at any time, whatever crashes: two logs
- * say it, in this order. Nothing ever goes back, therefore a part that is sent twice, or late, or
- * by a leader that was replaced, does no harm: what is on its way does not change, and what has
- * come already is not taken again.
+ * A write or read of a key in transit is refused with a redirect (ELSEWHERE), in the order of the
+ * log, so nobody can change the key while it is copied. The copy goes into the taker's log
+ * (OP_TAKE). Its last part is the commit point: from there on the taker owns the slots, and serves
+ * them. Then the giver advances `passed` (OP_HAND_OVER), and each such entry deletes a few migrated
+ * keys. So every key has one owner at any time, whatever crashes, because the two logs record the
+ * steps in this order. No step is ever undone, so a part that is sent twice, or late, or by a
+ * deposed leader does no harm: keys in transit do not change, and slots that have arrived are not
+ * taken again.
  *
  * From cluster version 4 on, slots are copied before they are frozen (slot_copy.h), and OP_STAGE
  * takes the place of OP_TAKE.
  *
- * Slots move as wholes, so that keys with the same {tag} are never apart. All placements move in
- * the order of slots, also those that do not place by them: it is the order in which keys are
- * stored.
+ * Slots move whole, so that keys with the same {tag} are never apart. All placements migrate in the
+ * order of slots, even those that do not place by slot, because keys are stored in that order.
  *
- * What a shard knows of this is a part of its replicated state and stays when the reshard is over:
- * a request by somebody who has not heard of it is refused.
+ * The ownership is part of the shard's replicated state, and stays when the reshard is over, so
+ * that a request routed by an outdated map is refused.
  */
 #ifndef Q_DB_MACHINE_MIGRATION_SLOT_OWNERSHIP_H
 #define Q_DB_MACHINE_MIGRATION_SLOT_OWNERSHIP_H
@@ -37,69 +35,72 @@
 #include "db/machine/keys.h"
 #include "db/machine/request_ids/id_ranges.h"
 
-/* Both tables of a reshard, made from its plan: the same bytes for all shards of the keyspace, so
- * that those of one node can share them. */
+/* The placement tables before and after a reshard, built from its encoded plan. The plan is the
+ * same for all shards of the keyspace, so the shards of one node can share the tables. */
 struct migration_tables {
-    struct list link; /* In the list of those that are shared. */
+    struct list link; /* In the list of shared tables. */
     size_t uses;
-    uint64_t job; /* The map's version in which the reshard began. */
+    uint64_t job; /* Identifies the reshard: the map version in which it began. */
     struct placement before;
     struct placement after;
-    bool has_whole_slots; /* In both, all keys of a hash slot are in one shard. */
+    bool has_whole_slots; /* In both tables, all keys of a hash slot are in one shard. */
     struct buf plan;      /* Owned. */
-    void *memory;         /* Owned: the placements'. */
+    void *memory;         /* Owned: the memory of both placements. */
 };
 
 /* Appends the plan of a keyspace that is being resharded. */
 void migration_plan(struct buf *out,
                     const struct cluster_map *map,
                     const struct cluster_keyspace *keyspace);
-/* `known`: where tables are shared; NULL = nowhere. NULL when the plan is malformed. The caller
- * releases them. */
+/* Returns the tables for a plan, or NULL if it is malformed. `known` is the list of shared tables;
+ * NULL = do not share. The caller releases the result. */
 struct migration_tables *migration_tables_take(struct list *known, struct bytes plan);
 void migration_tables_release(struct migration_tables *tables);
 
-/* Whether the keyspace is placed as the reshard was to leave it. */
+/* Whether the keyspace's placement equals the reshard's `after` table. */
 bool migration_tables_lead_to(const struct migration_tables *tables,
                               const struct cluster_keyspace *keyspace);
 
-/* A zeroed one: the shard has whatever it is asked for. */
+/* When zeroed, the shard owns every key that it is asked for. */
 struct slot_ownership {
     struct migration_tables *tables; /* Owned reference; NULL = no reshard yet. */
-    uint16_t index;                  /* This shard's, in its keyspace. */
+    uint16_t index;                  /* This shard's index in its keyspace. */
     uint16_t passed;                 /* Invariant: passed <= frozen <= SLOT_COUNT. */
     uint16_t frozen;
-    /* No key that has gone is stored below this place (db/machine/keys). */
+    /* No migrated key is still stored below this position in scan order (db/machine/keys.h). */
     uint64_t cleaned;
-    /* Owned: what came from each shard that there was, by its index: slots below it. */
+    /* Owned, indexed by old shard: the slots below this number have arrived from that shard. */
     uint16_t *received;
 };
 
-/* The map's version in which the newest reshard that it knows of began; 0 = none. */
+/* Returns the map version in which the newest reshard known to the shard began; 0 = none. */
 uint64_t migration_job(const struct slot_ownership *ownership);
-/* Nothing is left to be done here: all has gone that is to go, and is deleted. */
+/* Whether the shard has finished as a giver: all keys that leave it have migrated and are
+ * deleted. */
 bool migration_is_done(const struct slot_ownership *ownership);
-/* The shard knows that the reshard is over everywhere: it has all that the new table gives it. */
+/* Whether the shard knows that the reshard is over everywhere, and so has all that the new table
+ * gives it. */
 bool migration_is_settled(const struct slot_ownership *ownership);
-/* Nothing has gone or come yet: the reshard may have been cancelled. */
+/* Whether no key has left or arrived yet, so that the reshard may have been cancelled. */
 bool migration_is_untouched(const struct slot_ownership *ownership);
 void slot_ownership_copy(struct slot_ownership *to, const struct slot_ownership *from);
 void slot_ownership_deinit(struct slot_ownership *ownership);
 
-/* The key is this shard's now. One on its way counts: it is not anywhere else yet. */
+/* Whether the shard owns the key now. A key in transit counts, because no other shard owns it
+ * yet. */
 bool slot_ownership_has(const struct slot_ownership *ownership, struct bytes key);
 /* The first slot from `slot` on that may have keys which leave this shard; SLOT_COUNT if none. */
 uint16_t slot_ownership_next_leaving(const struct slot_ownership *ownership, uint16_t slot);
-/* It was this shard's until it was handed over in this reshard. */
+/* Whether the key has migrated away from this shard in this reshard. */
 bool slot_ownership_has_gone(const struct slot_ownership *ownership, struct bytes key);
-/* With whole slots: the first slot from `slot` on that is not this shard's; `slot` itself, if it
- * is not. */
+/* For tables with whole slots: returns the first slot from `slot` on that this shard does not own,
+ * which may be `slot` itself. */
 uint16_t slot_ownership_run_end(const struct slot_ownership *ownership, uint16_t slot);
 
-/* ---- for the leader that hands over ---- */
+/* ---- for the giver's leader ---- */
 
-/* Which shards take keys with slots in [from, to) from this one, by index: `out_takes` has as many
- * as the keyspace will have. */
+/* Sets `out_takes[i]` for each shard i that takes keys with slots in [from, to) from this one.
+ * `out_takes` has an element for each shard after the reshard. */
 void migration_takers(const struct slot_ownership *ownership,
                       uint16_t from,
                       uint16_t to,
@@ -107,7 +108,7 @@ void migration_takers(const struct slot_ownership *ownership,
 
 struct machine;
 
-/* Where to go on copying; zeroed = at the beginning. */
+/* Where to continue copying; zeroed = at the beginning. */
 struct migration_cursor {
     enum space space;
     struct storage_key next;
@@ -117,36 +118,37 @@ struct migration_cursor {
     bool is_in_key;
     bool is_at_end;
 };
-/* Appends rows of the slots on their way that shard `taker` is to have, until about `size_max`
- * bytes are there or `visits_max` rows were looked at. Q_OK or the engine's error. */
+/* Appends the rows of the slots in transit that go to shard `taker`, until `out` has about
+ * `size_max` bytes or `visits_max` rows were looked at. Returns Q_OK or the engine's error. */
 int migration_copy_rows(struct machine *machine,
                         uint16_t taker,
                         size_t size_max,
                         size_t visits_max,
                         struct migration_cursor *cursor,
                         struct buf *out);
-/* How far to go next: the end of slots from `passed` on that hold about `size_max` bytes of keys
- * that are to go, at least one slot. Q_OK or the engine's error. */
+/* Chooses the next batch to freeze: outputs the end of the slots from `frozen` on that hold about
+ * `size_max` bytes of keys to migrate, at least one slot. Returns Q_OK or the engine's error. */
 int migration_next_batch_end(struct machine *machine,
                              size_t size_max,
                              size_t visits_max,
                              uint16_t *out_end);
 
-/* OP_HAND_OVER: arguments plan; a = the shard's index, b = passed | frozen << 16; with
- * MIGRATION_SETTLE the reshard is over, and what has not come by now never will: all that is left
- * of its shard after a disaster is older than what others remember. */
+/* OP_HAND_OVER: its argument is the plan; a = the shard's index, b = passed | frozen << 16. With
+ * MIGRATION_SETTLE in `b` the reshard is over, and slots that have not arrived by now never will:
+ * after a disaster, the surviving copy of their giver may be older than what other shards
+ * remember. */
 #define MIGRATION_SETTLE (INT64_C(1) << 32)
 /* Cluster version 4: the entry deletes moved keys as OP_CLEAN does, with a limit on bytes. */
 #define MIGRATION_BOUNDED (INT64_C(1) << 33)
-/* OP_TAKE: arguments plan, head, rows; a = the giver's stamp, b = its offset
- * (shard_time.h). */
+/* OP_TAKE: its arguments are the plan, this head, and rows; a = the giver's timestamp, b = the
+ * giver's clock offset (shard_time.h). */
 struct migration_head {
-    uint16_t index;           /* Of the taker. */
-    uint16_t giver;           /* Of the one that hands over. */
-    uint16_t end;             /* Slots below it have come ... */
-    bool is_last;             /* ... with this part. */
-    uint64_t id_evicted_ms;   /* The giver may have forgotten request ids up to this time, ... */
-    struct id_ranges evicted; /* ... or only these, if it has any. Cluster version 2. */
+    uint16_t index;           /* The taker's shard index. */
+    uint16_t giver;           /* The giver's shard index. */
+    uint16_t end;             /* The batch has the slots below this one. */
+    bool is_last;             /* This part completes the batch. */
+    uint64_t id_evicted_ms;   /* The giver may have forgotten request ids up to this time. */
+    struct id_ranges evicted; /* If not empty, it forgot only these. Cluster version 2. */
 };
 #define MIGRATION_HEAD_SIZE     15
 #define MIGRATION_HEAD_SIZE_MAX (MIGRATION_HEAD_SIZE + ID_RANGES_SIZE_MAX)

@@ -10,20 +10,21 @@
 /* An entry discards this many times the rows of a MAINTAIN entry. */
 #define DISCARD_FACTOR 8
 #define STAGE_SIZE_MAX 62
-/* In place of a source's index: the empty row of staging_note_resumed. */
+/* Used instead of a source's index for the empty row of staging_note_resumed. */
 #define RESUMED_ROW UINT16_MAX
 
 /* The stored state of an unfinished copy. */
 struct stage {
-    uint64_t job;     /* The reshard; 0 = there is no copy. */
+    uint64_t job;     /* The reshard's number; 0 = there is no copy. */
     uint64_t copy_id; /* 0 = the copy is being discarded. */
-    uint64_t base_id; /* Its collections have the ids above; 0 = none are reserved. */
-    /* No staged key is below this place, and no staged page below this one. */
+    uint64_t base_id; /* The copy's collection ids are above this; 0 = none are reserved. */
+    /* Where discarding continues: no staged key is below the scan position `place`, and no staged
+     * page below (page_id, page_number). */
     uint64_t place;
     uint64_t page_id;
     uint64_t page_number;
     uint32_t part_count;
-    uint16_t end; /* All staged keys are in slots below it. */
+    uint16_t end; /* All staged keys are in slots below this one. */
     /* With copy_head.defers_expiry, the earliest expiry of a staged key or field; 0 = none. */
     uint64_t expiring_from_ms;
 };
@@ -105,7 +106,7 @@ static void put_key(struct machine *machine,
         contents = buf_bytes(&machine->value);
     }
     if (record->value.size > 0) {
-        (void)key_row_put(machine, record->name, &header, contents); /* It raises no event. */
+        (void)key_row_put(machine, record->name, &header, contents); /* Raises no event. */
     } else if (old.exists) {
         key_row_delete(machine, record->name);
     }
@@ -187,7 +188,8 @@ static bool discard_keys(struct machine *machine, uint16_t source, struct stage 
     return stage->place >= end;
 }
 
-/* The garbage stack may refer to these pages, and its reads would not see a deleted range. */
+/* Deletes the staged pages one by one: the stack of pages to delete may refer to them, and its
+ * reads would not see a range deletion. */
 static bool discard_pages(struct machine *machine, struct stage *stage)
 {
     if (stage->base_id == 0) {
@@ -203,7 +205,8 @@ static bool discard_pages(struct machine *machine, struct stage *stage)
     size_t size = 0;
     for (; left > 0 && size < SCAN_MET_BYTES && ops->iterator_next(iterator); left--) {
         const struct bytes key = ops->iterator_key(iterator);
-        (void)storage_key_page_split(key, &stage->page_id, &stage->page_number); /* It is one. */
+        /* Always a page. */
+        (void)storage_key_page_split(key, &stage->page_id, &stage->page_number);
         overlay_delete(&machine->overlay, key);
         size += ops->iterator_value(iterator).size;
     }
@@ -212,7 +215,7 @@ static bool discard_pages(struct machine *machine, struct stage *stage)
     return left > 0 && size < SCAN_MET_BYTES;
 }
 
-/* True when nothing of the copy is left. */
+/* Discards some of a staged copy. Returns true when nothing of it is left. */
 static bool discard_stage(struct machine *machine, uint16_t source, struct stage *stage)
 {
     Q_MARK_IF(STAGED_COPY_DISCARDED, stage->copy_id != 0);
@@ -306,8 +309,9 @@ void staging_note_resumed(struct machine *machine)
     }
 }
 
-/* A shard with a later hold would purge the source's held keys, so it takes the source's time.
- * False: it has to finish a purge first, or its expired keys would come back. */
+/* A *hold* (Q.HOLDEXPIRY) stops expiry at some time. A shard with a later hold than the source
+ * would purge the source's held keys, so it adopts the source's time. Returns false if it has to
+ * finish a purge first, or its own expired keys would reappear. */
 static bool lower_hold(struct machine *machine, uint64_t source_held_ms)
 {
     uint64_t *held_ms = &machine->meta.layout.expiry_held_ms;

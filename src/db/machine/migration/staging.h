@@ -1,13 +1,15 @@
-/* The target's side of a slot copy (slot_copy.h).
+/* The target shard's side of a slot copy (slot_copy.h): it *stages* the rows that arrive until it
+ * owns them.
  *
- * Staged rows are stored in their final places, where clients cannot see them until the last part
- * makes the shard their owner. Parts are applied once each and in order. A shard stages one copy
- * for each source: the first part of another one deletes what was staged, in bounded steps.
+ * Staged rows are stored under their final storage keys, but clients cannot see them until the last
+ * part makes the shard their owner. Parts are applied once each and in order. A shard stages one
+ * copy for each source: the first part of another copy deletes what was staged, in bounded steps.
  *
- * Only a key's owner can report its expiry: the source may still extend the time of a staged key.
- * So from cluster version 5 on, purges pass over staged keys, and the last part sends the purge
- * back to the earliest of them. Likewise the source does not purge frozen keys, which the target
- * may own already. An empty stage under the source's own index records that.
+ * Only a key's owner can report its expiry, because the source may still extend the time of a
+ * staged key. So from cluster version 5 on, the purge of expired keys skips staged keys, and the
+ * last part sends the purge back to the earliest of them. For the same reason the source does not
+ * purge frozen keys, which the target may own already. An empty stage under the source's own index
+ * records that.
  */
 #ifndef Q_DB_MACHINE_MIGRATION_STAGING_H
 #define Q_DB_MACHINE_MIGRATION_STAGING_H
@@ -16,9 +18,10 @@
 
 /* Whether a copy from that source is unfinished. An error fails the entry. */
 bool staging_is_open(struct machine *machine, uint16_t source);
-/* A new shard must not inherit a Q.HOLDEXPIRY from a part that was sent before the hold ended. */
+/* Records a Q.RESUMEEXPIRY, so that a new shard does not inherit a Q.HOLDEXPIRY from a part that
+ * was sent before the hold ended. */
 void staging_note_resumed(struct machine *machine);
-/* The shard purges no frozen key for the rest of this reshard. */
+/* Makes the shard purge no frozen key for the rest of this reshard. */
 void staging_keep_frozen(struct machine *machine);
 
 /* Why a key must not be purged yet. */
@@ -30,7 +33,7 @@ struct deferral_cache {
     uint64_t defers[CLUSTER_SHARDS_MAX / 64];
 };
 
-/* An error fails the entry. */
+/* Tells whether the purge must skip the key. An error fails the entry. */
 enum deferral staging_deferral(struct machine *machine,
                                struct deferral_cache *cache,
                                struct bytes key);
@@ -41,14 +44,16 @@ bool staging_discard_all(struct machine *machine);
 
 /* ---- what STAGE shares with TAKE (migration_apply.c) ---- */
 
-/* False after replying why the shard cannot take the part now. */
+/* Returns false after replying why the shard cannot take the part now. */
 bool migration_admits_part(struct machine *machine,
                            const struct request *request,
                            struct migration_head *out_head,
                            struct buf *reply);
-/* `rest` is a storage key without its group. Q_EPROTO when it is malformed. */
+/* Stores one migrated row. `rest` is a storage key without its group. Returns Q_EPROTO if it is
+ * malformed. */
 int migration_take_row(struct machine *machine, struct bytes rest, struct bytes value);
-/* Records the ids that the source has evicted, so that they are not executed here. */
+/* Records the request ids that the source has evicted, so that retries with them are not executed
+ * here. */
 void migration_take_evicted(struct machine *machine, const struct migration_head *head);
 /* Makes the shard the owner of the source's slots below `head->end`. */
 void migration_take_slots(struct machine *machine, const struct migration_head *head);

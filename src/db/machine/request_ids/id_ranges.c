@@ -2,7 +2,8 @@
 
 #include "base/check.h"
 
-/* A range grows upward over a gap of this size: ids in use leave one at nearly every eviction. */
+/* A range is extended upward across a gap of up to this size, because ids in normal use leave a
+ * small gap at nearly every eviction. */
 #define GAP_MIN_MS 1000
 /* Ids have at most 15 digits; the bound keeps the arithmetic below from overflowing. */
 #define ID_MS_MAX (UINT64_C(1) << 60)
@@ -31,8 +32,9 @@ static void join_with_next(struct id_ranges *ranges, size_t at)
     memmove(&of[at + 1], &of[at + 2], (ranges->count - at - 1) * sizeof *of);
 }
 
-/* A clock that jumps ahead leaves a gap as wide as the jump, and real time stays inside that gap
- * until as much time has passed. So a gap is worth its width less its age. */
+/* Rates the gap after range `at`; the gap with the least worth is closed first. A clock that jumps
+ * ahead leaves a gap as wide as the jump, and real time stays inside that gap until as much time
+ * has passed. So a gap is worth its width minus its age. */
 static int64_t gap_worth(const struct id_ranges *ranges, size_t at, uint64_t now_ms)
 {
     const uint64_t from_ms = ranges->of[at].to_ms;

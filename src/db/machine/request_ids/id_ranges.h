@@ -1,8 +1,8 @@
 /* The times of request ids that a shard may have evicted, as a few ranges.
  *
- * One watermark is enough while time only goes forward. After a rewind the evicted ids of a clock
- * that was ahead lie in the future, and the times between them and the older ones must be usable
- * again. Ranges only ever grow: when there are too many, two are joined.
+ * One watermark is enough while time only goes forward. After shard time is set back, the ids
+ * evicted under a clock that was ahead lie in the future, and the times between them and the older
+ * ones must be usable again. Ranges only ever grow: when there are too many, two are joined.
  */
 #ifndef Q_DB_MACHINE_REQUEST_IDS_ID_RANGES_H
 #define Q_DB_MACHINE_REQUEST_IDS_ID_RANGES_H

@@ -9,13 +9,15 @@
 #include "db/machine/request_ids/id_page.h"
 
 #define ID_DIGITS_MAX 15
-/* The key of a page: group, space and time. */
+/* The size of a page's storage key: group, space and time. */
 #define PAGE_KEY_SIZE (4 + 1 + 8)
 /* A page is copied by each batch that touches it, so larger contents get a row. */
 #define PACKED_CONTENTS_MAX 256
-/* The ids of one batch span about as many milliseconds as it took to collect. */
+/* Pages kept open. The ids of one batch span about as many milliseconds as the batch took to
+ * collect. */
 #define OPEN_PAGES 32
-/* Ids that one entry unpacks or passes over, but for the rest of a page. */
+/* The most ids that one entry unpacks or skips, except that it finishes the page that it has
+ * begun. */
 #define UNPACK_MAX 1024
 
 /* The page of time t is at t % OPEN_PAGES. */
@@ -40,7 +42,7 @@ struct id_key id_key_of(uint16_t slot, struct bytes id)
     return key;
 }
 
-/* A page keeps the time as a number, so it cannot tell spellings apart. */
+/* A page stores the time as a number, so it cannot hold an id whose time has leading zeros. */
 static bool fits_a_page(const struct id_key *key)
 {
     return key->id.data[0] != '0';
@@ -82,7 +84,7 @@ static void set_state(struct machine *machine, bool may_have_pages, uint64_t unp
     overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(row, sizeof row));
 }
 
-/* A time after all stored ids. Iterators only go forward, so it searches in growing steps. */
+/* Finds a time after all stored ids. Iterators only go forward, so it searches in growing steps. */
 static int find_end(struct machine *machine, uint64_t *out_ms)
 {
     const struct engine_ops *ops = machine->engine->ops;
@@ -101,7 +103,8 @@ static int find_end(struct machine *machine, uint64_t *out_ms)
     return err;
 }
 
-/* Every change of ids comes after this, so the engine holds them all. */
+/* Loads the store's state on first use. Every change of ids comes after this call, so the engine
+ * holds all ids. */
 static int load_id_store(struct machine *machine)
 {
     struct id_store *store = &machine->ids;
@@ -140,7 +143,7 @@ static void close_page(struct machine *machine, struct open_id_page *open)
     open->has_changed = false;
 }
 
-/* NULL when it is not open. */
+/* Returns NULL if the page of `ms` is not open. */
 static struct open_id_page *find_open(const struct id_store *store, uint64_t ms)
 {
     struct open_id_page *open = store->open != NULL ? &store->open[ms % OPEN_PAGES] : NULL;
@@ -314,7 +317,7 @@ void id_store_forget(struct machine *machine, struct bytes order, uint64_t count
         storage_key_id_of_order(&row, machine->group, order);
         overlay_delete(&machine->overlay, storage_key_bytes(&row));
     } else if (open != NULL) {
-        /* This entry may have added to it. */
+        /* The running entry may have added to the page. */
         count = id_page_count(&open->page);
         size = stored_size(&open->page);
         open->is_open = false;

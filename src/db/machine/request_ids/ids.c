@@ -1,10 +1,12 @@
-/* Idempotency ids: the first reply to each, kept in the replicated state (Ongaro section 6.3).
+/* Request ids make writes idempotent: the first reply to each id is kept in the replicated state
+ * (Ongaro's Raft dissertation, section 6.3).
  *
  * An id is `<unix ms>-<name>`. Its time bounds how long it must be remembered: an id older than
  * what is kept is refused, never executed a second time.
  *
- * An id whose first request had a fingerprint (db/fingerprint.h) is refused to a request with
- * another one. Where either has none, the first reply is returned, as in release 0.1.0.
+ * If an id's first request had a fingerprint (db/fingerprint.h), a request with the same id and
+ * another fingerprint is refused. If either has none, the first reply is returned, as in release
+ * 0.1.0.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -94,8 +96,9 @@ void ids_reply_reused(struct buf *reply)
                 "this request id was used for another operation or key; nothing was done");
 }
 
-/* The first reply, with or without the key's version, as this try asks for it: the two may have
- * come through different interfaces. Only a reply with a version is an array. */
+/* Appends the first reply, with or without the key's version, as this try asks for it: the two
+ * tries may have come through different interfaces. For these operations only a reply with a
+ * version is an array. */
 static void reply_again(const struct id_row *row, const struct request *request, struct buf *reply)
 {
     struct reader r = reader_of(row->reply);
@@ -115,7 +118,8 @@ static void reply_again(const struct id_row *row, const struct request *request,
     }
 }
 
-/* `out_answered`: a reply was appended, from the row or as a refusal; nothing is to be done. */
+/* Sets `out_answered` if a reply was appended, from the row or as a refusal; the request must then
+ * not run. */
 static int look_up_id(struct machine *machine,
                       const struct request *request,
                       const struct id_key *key,
@@ -155,7 +159,8 @@ void ids_remember(struct machine *machine,
     buf_clear(contents);
 }
 
-/* Takes the place of a request that has not come, so that its outcome stays what was told. */
+/* Stores a WITHDRAWN reply for a request that has not arrived, so that it cannot run after
+ * Q.OUTCOME has answered `never`. */
 static void withdraw_id(struct machine *machine, const struct id_key *key)
 {
     struct buf row = {0};
@@ -181,7 +186,8 @@ static struct id_key key_of_request(const struct request *request)
     return id_key_of(slot_of_key(request_first_key(request)), request->request_id);
 }
 
-/* What became of the write with that id. One that has not come by now never happens. */
+/* Replies to Q.OUTCOME with the outcome of the write with this id. A write that has not arrived by
+ * now will never run. */
 int ids_reply_outcome(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct id_key key = key_of_request(request);
@@ -240,7 +246,7 @@ int ids_remember_reply(struct machine *machine, const struct request *request, s
 int ids_apply(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct id_key key = key_of_request(request);
-    const uint64_t id_ms = key.name.size > 0 ? key.ms : UINT64_MAX; /* Else it gets no row. */
+    const uint64_t id_ms = key.name.size > 0 ? key.ms : UINT64_MAX; /* A malformed id has no row. */
     const bool passes_id = (op_infos[request->op].flags & COMMAND_PASSES_ID) != 0;
     if (passes_id || ids_are_many(request) || request->op == OP_OUTCOME) {
         const operation_fn apply = passes_id                   ? machine_operate

@@ -1,13 +1,14 @@
-/* Forgetting request ids, oldest first.
+/* Evicts a shard's remembered request ids, oldest first.
  *
- * Every entry with an id looks at the oldest rows of ID_ORDER, as earlier entries have left them.
- * An iterator for each would cost several times what the write does, so they are read ahead. When
- * that happens differs between replicas, and must not show in the state.
+ * Every log entry with an id looks at the oldest rows of ID_ORDER, the index of ids by time, as
+ * earlier entries have left them. An iterator for each entry would cost several times what the
+ * write does, so those rows are read ahead. The moment of reading ahead differs between replicas,
+ * and must not show in the state.
  */
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
 
-/* How many rows or pages one apply may forget, so that no entry pays for a whole backlog. */
+/* The most rows or pages that one entry evicts, so that no entry pays for a whole backlog. */
 #define EVICTIONS_PER_ENTRY 8
 #define READ_AHEAD_ROWS     64
 
@@ -68,7 +69,7 @@ void ids_evict(struct machine *machine, uint64_t id_ms)
         if (machine->time.is_stored) {
             /* The entry's own row is not among those that were read ahead. */
             machine->time.id_scan_ms = ms < id_ms ? ms : id_ms;
-            oldest->is_stale |= id_ms < ms; /* A new read would begin earlier than this one did. */
+            oldest->is_stale |= id_ms < ms; /* A new read-ahead would begin earlier. */
         }
         buf_trim(&oldest->rows, 12 + order.size);
         oldest->count--;

@@ -1,11 +1,9 @@
-/* Writes of several keys that are safe to repeat.
+/* Makes a DEL or MSET of several keys safe to retry with its request id.
  *
- * DESIGN
- *
- * Between two tries of a DEL or MSET its keys may be parted, or brought together: a reshard moves
- * hash slots. So each hash slot has a row of the request id, which says what was done to the keys
- * of that slot alone: how many DEL has removed, or what MSET has replied. A repeat adds up what is
- * remembered and does the rest, if there is one.
+ * Between two tries, a reshard may separate the keys or bring them together, because it moves hash
+ * slots. So each hash slot has its own row for the request id, which says what was done to the keys
+ * of that slot alone: how many DEL has removed, or what MSET has replied. A retry adds up what is
+ * remembered, and handles the remaining keys, if any.
  */
 #include "base/err.h"
 #include "base/mark.h"
@@ -15,13 +13,13 @@
 #include "db/reply.h"
 
 struct tries {
-    uint8_t seen[SLOT_COUNT / 8]; /* Hash slots that were looked at ... */
-    uint8_t done[SLOT_COUNT / 8]; /* ... and those with a row. */
-    bool is_withdrawn;            /* Somebody was told that it never happens. */
-    bool is_reused;               /* A row is of another request. */
-    int64_t removed;              /* DEL: by all tries. */
-    struct buf reply;             /* MSET: of the first row found. */
-    struct bytes *left;           /* Arguments of which nothing is remembered. */
+    uint8_t seen[SLOT_COUNT / 8]; /* Bitmap of the hash slots that were looked up. */
+    uint8_t done[SLOT_COUNT / 8]; /* Bitmap of the hash slots that have a row. */
+    bool is_withdrawn;            /* Q.OUTCOME has answered that the request never runs. */
+    bool is_reused;               /* A row belongs to a different request. */
+    int64_t removed;              /* DEL: keys removed by all tries. */
+    struct buf reply;             /* MSET: the reply in the first row found. */
+    struct bytes *left;           /* The arguments for slots that have no row. */
     size_t left_count;
 };
 
@@ -96,7 +94,8 @@ static int find_earlier_tries(struct machine *machine,
     return Q_OK;
 }
 
-/* The row of the key's slot counts one more, or one key that was not there. */
+/* Adds `removed` (0 or 1) to the count in the row of the key's slot, creating the row if
+ * necessary. */
 static int count_key(struct machine *machine,
                      const struct request *request,
                      struct bytes key,
@@ -175,7 +174,7 @@ static int do_left(struct machine *machine,
 {
     const bool is_delete = request->op == OP_DEL;
     const bool is_repeat = buf_size(&tries->reply) > 0;
-    /* MSETNX sets all keys or none, and was asked that once. */
+    /* MSETNX sets all keys or none, and its first try has decided that. */
     if (tries->left_count == 0 || (is_repeat && (request->flags & REQUEST_NX) != 0)) {
         if (is_delete) {
             reply_integer(reply, tries->removed);

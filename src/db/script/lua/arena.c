@@ -1,3 +1,6 @@
+/* The allocator of a Lua state, which can be saved as an *image* and restored by copying; arena.h
+ * has the design. The *origin* is the first image, and *constants* are allocations that a run
+ * usually does not write, so that restoring can skip them. */
 #include "db/script/lua/arena.h"
 
 #include "base/check.h"
@@ -9,50 +12,50 @@
 
 #define BASE_SIZE    ((size_t)512 * 1024)
 #define RESTORE_STEP ((size_t)1024)
-/* Comparing so few constant bytes is faster than skipping them. */
+/* Comparing fewer constant bytes than this is faster than skipping them. */
 #define SKIP_SIZE_MIN ((size_t)192)
-/* A new block adds this part to the arena, up to the size of the base. */
+/* A new block grows the arena by 1/GROWTH_PART, but at most by the size of the base. */
 #define GROWTH_PART 8
 /* Larger allocations get a block of their own. */
 #define CHUNK_SIZE_MAX ((size_t)64 * 1024)
 /* Size classes: steps of 16 bytes up to 256, then four for each doubling. */
 #define FINE_CLASSES 16
 #define CLASS_COUNT  (FINE_CLASSES + 4 * 8)
-/* Free lists are in the collector's hash order, so up to this many bytes of the next free chunk are
- * prefetched. */
+/* Free lists are in the order of the collector's sweep, which is random in memory, so up to this
+ * many bytes of the next free chunk are prefetched. */
 #define PREFETCH_SIZE_MAX ((size_t)256)
 
 struct allocator {
     uint8_t *next; /* The unused part of the base, or of `newest`. */
     uint8_t *end;
-    struct block *newest;    /* NULL = the base. */
-    size_t size;             /* Of the arena, with that unused part. */
+    struct block *newest;    /* The newest block; NULL = the base. */
+    size_t size;             /* The arena's size, including the unused part. */
     void *free[CLASS_COUNT]; /* Each free chunk begins with the address of the next one. */
 };
 
 struct block {
     struct list link;
-    size_t size;   /* Without its unused end, once no more chunks are cut from it. */
-    bool is_saved; /* It belongs to an image. */
+    size_t size;   /* Excludes the unused end, once no more chunks are cut from the block. */
+    bool is_saved; /* The block belongs to an image. */
     _Alignas(16) uint8_t data[];
 };
 
 /* At most RESTORE_STEP bytes that a run may change. */
 struct range {
     uint8_t *at;
-    size_t offset; /* In the contents of an image. */
+    size_t offset; /* Offset in the contents of an image. */
     size_t size;
 };
 
 struct arena_image {
     struct list blocks; /* Owned. They keep their addresses, which the state refers to. */
-    struct buf ranges;  /* Owned: those of the blocks; in the origin, those of the base. */
+    struct buf ranges;  /* Owned: the ranges of the blocks; in the origin, of the base. */
     size_t block_bytes;
     size_t base_size;
     size_t size;
-    bool has_origin_constants; /* Loading it has left them as they were. */
-    bool has_own_constants;    /* They are intact in its blocks. */
-    uint8_t contents[];        /* Of the base, then of each block. */
+    bool has_origin_constants; /* Building this image left the origin's constants unchanged. */
+    bool has_own_constants;    /* The image's own constants are intact in its blocks. */
+    uint8_t contents[];        /* The bytes of the base, then of each block. */
 };
 
 _Static_assert(sizeof(struct allocator) % 16 == 0, "chunks are aligned to 16 bytes");
@@ -86,7 +89,7 @@ static struct block *add_block(struct arena *arena, size_t size)
     return block;
 }
 
-/* Returns the size of the end that stays unused. */
+/* Stops cutting chunks from the newest block. Returns the size of the end that stays unused. */
 static size_t stop_cutting(struct allocator *allocator)
 {
     const size_t unused = (size_t)(allocator->end - allocator->next);
@@ -100,7 +103,7 @@ static size_t stop_cutting(struct allocator *allocator)
 Q_NOINLINE static void grow(struct arena *arena, size_t chunk_size)
 {
     struct allocator *allocator = allocator_of(arena);
-    (void)stop_cutting(allocator); /* It still counts. */
+    (void)stop_cutting(allocator); /* The unused end still counts in the size. */
     const size_t part = allocator->size / GROWTH_PART & ~(size_t)15;
     const size_t size = part < chunk_size ? chunk_size : part < BASE_SIZE ? part : BASE_SIZE;
     allocator->newest = add_block(arena, size);
@@ -239,7 +242,7 @@ static void add_ranges(struct arena_image *image, struct range block, const stru
         for (; i < count && end < block.size && constants[i].data == block.at + end; i++) {
             size_t size = constants[i].size;
             if (size <= CHUNK_SIZE_MAX) {
-                (void)class_of(size, &size); /* Only the size of its chunk matters. */
+                (void)class_of(size, &size); /* Rounds up to the chunk's size. */
             }
             end += size;
         }

@@ -1,12 +1,14 @@
-/* The objects of a Lua state that a script does not write: strings, compiled code and closures. The
- * upvalues of Lua closures are separate objects. An image need not restore these (arena.h).
+/* Lists the objects of a Lua state that a script does not write, so that restoring a saved state
+ * can skip them (arena.h): strings, compiled code and closures. The upvalues of Lua closures are
+ * separate objects.
  *
- * Only three things in Lua write to these once they are built: the collector, resizing the string
- * table, and setfenv. Write barriers act only during a cycle of the collector.
+ * Only three things in Lua write to these objects once they are built: the collector, resizing the
+ * string table, and setfenv. Write barriers act only during a cycle of the collector.
  *
- * A saved state carries a seal that each of the three breaks. Its list of weak tables, which is
- * unused between cycles, points to the string table. The first step of a cycle empties that list,
- * a resized string table has another address, and setfenv has a guard.
+ * A saved state carries a *seal* that each of the three breaks: its list of weak tables, which is
+ * unused between cycles, is made to point to the string table. The first step of a cycle empties
+ * that list, a resized string table has another address, and setfenv has a guard that breaks the
+ * seal.
  */
 #include "base/check.h"
 #include "db/script/lua/layouts.h"
@@ -37,7 +39,8 @@ static void add_prototype(struct buf *out, const struct lua_prototype *function)
 
 static void add_closure(struct buf *out, struct lua_closure *closure, bool has_run_code)
 {
-    /* A link of the last cycle, which would make this state differ from its origin. */
+    /* Clears a link left by the last collection, which would make this state differ from the first
+     * image. */
     closure->next_gray = NULL;
     /* The iterator of gmatch writes its upvalues. The functions of the libraries do not. */
     if (closure->is_c == 0 || !has_run_code) {
@@ -122,6 +125,6 @@ bool constants_fit(lua_State *lua)
     const bool fits = function_fits(lua) && table_fits(lua);
     lua_settop(lua, 0);
     globals_of(lua)->weak = (void *)globals_of(lua)->chains;
-    (void)lua_gc(lua, LUA_GCCOLLECT, 0); /* It returns nothing of use. */
+    (void)lua_gc(lua, LUA_GCCOLLECT, 0); /* The result is meaningless. */
     return fits && globals_of(lua)->weak == NULL;
 }

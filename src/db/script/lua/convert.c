@@ -1,4 +1,4 @@
-/* Replies as Lua values and Lua values as replies, by the rules of Redis 7.0. */
+/* Converts replies to Lua values and Lua values to replies, by the rules of Redis 7.0. */
 #include "base/limits.h"
 #include "db/machine/memory/meter.h"
 #include "db/script/lua/sandbox_private.h"
@@ -9,13 +9,13 @@
 enum shape {
     SHAPE_ARRAY,
     SHAPE_SET,
-    SHAPE_MAP,  /* Two items for each entry, ... */
-    SHAPE_PAIRS /* ... as here, where they become an array of two. */
+    SHAPE_MAP,  /* Two items for each entry. */
+    SHAPE_PAIRS /* Two items for each entry, which become an array of two. */
 };
 
 /* An aggregate that is being converted. */
 struct level {
-    size_t count; /* From a reply: of its items. To a reply: the offset of its count. */
+    size_t count; /* From a reply: the number of items. To a reply: the count's offset. */
     size_t done;
     enum shape shape;
 };
@@ -80,7 +80,7 @@ static void push_scalar(lua_State *lua, const struct reply_item *item, bool is_r
     }
 }
 
-/* False for a scalar. */
+/* Describes an aggregate item in *out_level. Returns false for a scalar. */
 static bool level_of(const struct reply_item *item, bool is_resp3, struct level *out_level)
 {
     const enum reply_kind kind = item->kind;
@@ -180,7 +180,7 @@ void convert_from_reply(lua_State *lua,
 
 /* ---- to a reply ---- */
 
-/* The string on top, as an item that is printed on one line. */
+/* Writes the string on top as an item that must fit on one line: line breaks become spaces. */
 static void write_line(lua_State *lua, enum reply_kind kind, struct buf *out)
 {
     const struct bytes text = check_bytes(lua, -1);

@@ -1,13 +1,13 @@
-/* The top level of a function library: its few globals and redis.register_function, with the
- * error texts of Redis 7.0. It can reach no data, clock or random number, so it registers the same
- * functions on every node. */
+/* Runs the top level of a function library: provides its few globals and redis.register_function,
+ * with the error texts of Redis 7.0. The top level can reach no data, clock or random number, so it
+ * registers the same functions on every node. */
 #include "db/script/catalog.h"
 #include "db/script/lua/sandbox_private.h"
 
 /* In the Lua registry: the callbacks, by their names in lower case. */
 #define REGISTRY_FUNCTIONS "functions"
 
-/* Places on the stack of register_function. */
+/* Stack indexes in register_function. */
 enum { NAME = 1, CALLBACK, DESCRIPTION, FLAGS, NAMED_ARGUMENTS };
 
 static void push_lower_case(lua_State *lua, struct bytes name)
@@ -25,7 +25,7 @@ static bool is_named(lua_State *lua, int index, const char *name)
     return script_names_compare(check_bytes(lua, index), bytes_of_text(name)) == 0;
 }
 
-/* Moves the value on top to the place of the argument whose name is below it. */
+/* Moves the value on top to the stack index of the argument whose name is below it. */
 static void take_named_argument(lua_State *lua)
 {
     static const struct {
@@ -153,7 +153,7 @@ static int register_function(lua_State *lua)
     return 0;
 }
 
-/* Pushes the table behind the globals of the top level. */
+/* Pushes the table of the globals that a library's top level sees. */
 static void push_globals(lua_State *lua)
 {
     static const char *const SHARED[] = {
@@ -179,7 +179,7 @@ static void push_globals(lua_State *lua)
 /* Pops a table, and makes the read-only globals read from it. */
 static void switch_globals(lua_State *lua)
 {
-    (void)lua_getmetatable(lua, LUA_GLOBALSINDEX); /* They have one. */
+    (void)lua_getmetatable(lua, LUA_GLOBALSINDEX); /* The globals always have one. */
     lua_insert(lua, -2);
     lua_setfield(lua, -2, "__index");
     lua_pop(lua, 1);

@@ -32,12 +32,12 @@ bool interning_fits(lua_State *lua)
 
 #else
 
-/* Lua skips no byte of a shorter string. */
+/* Lua's own hash covers every byte of a string shorter than this. */
 #define SAMPLED_SIZE_MIN    32
 /* The collector's phase in which it sweeps the string table, and the chains of one default step. */
 #define PHASE_SWEEP_STRINGS 2
 #define STEP_CHAINS         200
-/* The new strings of a typical run. */
+/* The number of new strings in a typical run. */
 #define RUN_STRINGS         128
 
 struct lua_string *intern_by_sample(lua_State *lua,
@@ -91,7 +91,7 @@ __attribute__((used)) struct lua_string *intern_string(lua_State *lua,
     const unsigned hash = (unsigned)hash_bytes(bytes_of(text, size));
     for (struct lua_string *known = *chain_of(globals, hash); known != NULL; known = known->next) {
         if (known->hash == hash && known->size == size && memcmp(known->text, text, size) == 0) {
-            /* The collector may have found it dead, and not yet swept it. */
+            /* Revives the string if the collector has found it dead, and not yet swept it. */
             if ((known->marked & (globals->current_white ^ WHITE_BITS) & WHITE_BITS) != 0) {
                 known->marked ^= WHITE_BITS;
             }
@@ -101,7 +101,7 @@ __attribute__((used)) struct lua_string *intern_string(lua_State *lua,
     return add_string(lua, bytes_of(text, size), hash);
 }
 
-/* The first two strings of each chain; few chains are longer. */
+/* Prefetches the first two strings of each chain; few chains are longer. */
 static void prefetch_chains(struct lua_string *const *chains, int count)
 {
     for (int i = 0; i < count; i++) {

@@ -1,4 +1,4 @@
-/* The distribution's cjson, with guards.
+/* Gives scripts the system's cjson library, with guards.
  *
  * It keeps its buffers outside Lua's memory and sizes them with an int (CVE-2022-24834). So a value
  * is measured before it is encoded, its settings are bounded, and a script is not abandoned while
@@ -20,7 +20,7 @@ struct level {
     size_t count;
 };
 
-/* With quotes and a separator. */
+/* Returns a bound on a scalar's encoded size, with quotes and a separator. */
 static size_t measure_scalar(lua_State *lua, int index)
 {
     struct sandbox *sandbox = sandbox_of(lua);
@@ -85,7 +85,8 @@ static void check_encoding_cost(lua_State *lua)
     } while (depth > 0);
 }
 
-/* Calls the original with the one argument. */
+/* Calls cjson's own function with the one argument. A stop of the script is deferred until that
+ * function returns. */
 static int call_to_its_end(lua_State *lua, struct bytes input)
 {
     struct sandbox *sandbox = sandbox_of(lua);

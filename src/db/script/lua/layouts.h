@@ -1,6 +1,6 @@
-/* Structures inside Lua. It installs no headers for them, so these declarations state those of
- * 5.1.5, the last release of 5.1. Some have only their first fields. interning_fits and
- * constants_fit check them against the linked library. */
+/* Declares structures that are internal to Lua. Lua installs no headers for them, so these
+ * declarations mirror those of 5.1.5, the last release of 5.1. Some have only their first fields.
+ * interning_fits and constants_fit check them against the linked library. */
 #ifndef Q_DB_SCRIPT_LUA_LAYOUTS_H
 #define Q_DB_SCRIPT_LUA_LAYOUTS_H
 
@@ -67,7 +67,7 @@ struct lua_prototype {
     uint8_t stack_size;
 };
 
-/* Behind it are the upvalues: the values of a C function, or pointers to those of a Lua one. */
+/* The upvalues follow this struct: values for a C function, or pointers for a Lua function. */
 struct lua_closure {
     struct lua_object *next;
     uint8_t type;
@@ -106,7 +106,7 @@ struct lua_globals {
     uint8_t current_white;
     uint8_t collector_phase;
     int swept_chain_count;
-    struct lua_object *objects; /* All but the strings. */
+    struct lua_object *objects; /* All objects but the strings. */
     struct lua_object **swept;
     struct lua_object *gray;
     struct lua_object *gray_again;

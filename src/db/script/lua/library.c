@@ -14,7 +14,8 @@ int luaopen_bit(lua_State *lua);
 
 /* ---- guards ---- */
 
-/* The original runs in the guard's frame, so the guard takes over its upvalue. */
+/* The original function runs in the guard's stack frame, so the guard takes over the original's
+ * upvalue. */
 void library_guard(lua_State *lua, const char *name, lua_CFunction guard)
 {
     lua_getfield(lua, -1, name);
@@ -31,7 +32,8 @@ int library_original(lua_State *lua)
     return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
 }
 
-/* An optional argument that the original would truncate to an int. */
+/* Reads an optional number argument, and refuses one that the guarded function would truncate to an
+ * int. */
 static int check_int(lua_State *lua, int index, int otherwise)
 {
     const lua_Number number = luaL_optnumber(lua, index, otherwise);
@@ -77,8 +79,8 @@ static int guard_remove(lua_State *lua)
     return guard_shift(lua, true);
 }
 
-/* Stands for the function in its upvalue, or for `<` if that is nil. The instruction hook does not
- * see a C function that is called from C. */
+/* Charges steps, and calls the function in its upvalue, or `<` if that is nil. This is needed
+ * because the instruction hook does not see a C function that is called from C. */
 static int metered_callback(lua_State *lua)
 {
     const size_t size = lua_type(lua, 1) == LUA_TSTRING ? lua_objlen(lua, 1) : 0;
@@ -194,7 +196,8 @@ static int protected_call(lua_State *lua)
     return lua_gettop(lua);
 }
 
-/* Lua's own uses the C library's generator, which the whole process shares. */
+/* Replaces math.random: Lua's own uses the C library's generator, which the whole process
+ * shares. */
 static int draw_random(lua_State *lua)
 {
     const int count = lua_gettop(lua);
@@ -221,7 +224,9 @@ static int seed_random(lua_State *lua)
 
 /* ---- read-only tables ----
  *
- * Isolation does not rest on these: each run has a state of its own. They give Redis's errors. */
+ * Isolation does not depend on these, because each run has a state of its own. They only produce
+ * the errors that Redis gives.
+ */
 
 static int refuse_change(lua_State *lua)
 {
@@ -234,7 +239,7 @@ static int refuse_global(lua_State *lua)
                       lua_isstring(lua, 2) ? lua_tostring(lua, 2) : "?");
 }
 
-/* Of the first argument. */
+/* Whether the first argument is a read-only table. */
 static bool is_read_only(lua_State *lua)
 {
     if (!luaL_getmetafield(lua, 1, "__newindex")) {
@@ -278,7 +283,7 @@ static int guard_pairs(lua_State *lua)
 }
 
 /* Replaces the table on top by an empty one that reads from it, and refuses writes. `shown` is the
- * index of what getmetatable returns for it. */
+ * stack index of what getmetatable returns for it. */
 static void make_read_only(lua_State *lua, int shown)
 {
     lua_newtable(lua);
@@ -304,7 +309,8 @@ static void refuse_missing_names(lua_State *lua)
 void library_seal(lua_State *lua)
 {
     refuse_missing_names(lua);
-    (void)luaL_getmetafield(lua, LUA_GLOBALSINDEX, "__metatable"); /* They have one. */
+    /* The globals always have one. */
+    (void)luaL_getmetafield(lua, LUA_GLOBALSINDEX, "__metatable");
     lua_insert(lua, -2);
     make_read_only(lua, lua_gettop(lua) - 1);
     lua_remove(lua, -2);
@@ -312,7 +318,7 @@ void library_seal(lua_State *lua)
 
 /* ---- building the globals ---- */
 
-enum { GLOBALS = 1, SHOWN_METATABLE = 2 }; /* Places on the stack. */
+enum { GLOBALS = 1, SHOWN_METATABLE = 2 }; /* Stack indexes. */
 
 static void open_standard(lua_State *lua, lua_CFunction open)
 {

@@ -51,7 +51,8 @@ static void put_tagged(struct sandbox *sandbox, uint64_t tag, uint64_t value, si
     sandbox_append(sandbox, bytes_of(encoded, 1 + width));
 }
 
-/* Tags for widths of 1, 2, 4 and 8 bytes follow each other; this is the place among them. */
+/* The tags for widths of 1, 2, 4 and 8 bytes are consecutive. Returns the index of the width that
+ * `value` needs. */
 static unsigned width_class(uint64_t value)
 {
     return value <= UINT8_MAX ? 0 : value <= UINT16_MAX ? 1 : value <= UINT32_MAX ? 2 : 3;
@@ -149,7 +150,7 @@ static void push_next_item(lua_State *lua, struct level *level)
     level->done++;
 }
 
-/* Pops the value. */
+/* Packs the value on top, and pops it. */
 static void pack_value(lua_State *lua)
 {
     struct level levels[PACK_DEPTH_MAX];
@@ -258,7 +259,7 @@ static struct level unpack_head(lua_State *lua, struct reader *r)
     return level;
 }
 
-/* Puts the value on top into its table. True when that is complete. */
+/* Puts the value on top into its table. Returns true when the table is complete. */
 static bool attach_to_table(lua_State *lua, struct level *level)
 {
     level->done++;
@@ -290,7 +291,7 @@ static void unpack_value(lua_State *lua, struct reader *r)
     } while (depth > 0);
 }
 
-/* Returns the offset of the rest, -1 at the end, and the values. */
+/* Returns to Lua the offset of the remaining input (-1 at the end), followed by the values. */
 static int unpack_part(lua_State *lua, lua_Integer limit, lua_Integer offset)
 {
     const struct bytes input = check_bytes(lua, 1);

@@ -1,7 +1,7 @@
 /* string.find, match, gmatch and gsub, with the results of Lua 5.1.
  *
  * Lua's own matcher cannot be interrupted, takes exponential time on some patterns, and recurses
- * without a limit. This one counts its steps. A pattern has no alternatives, so it is a row of
+ * without a limit. This one counts its steps. A pattern has no alternatives, so it is a sequence of
  * items, and each item holds its own state for backtracking.
  */
 #include "db/script/lua/sandbox_private.h"
@@ -25,10 +25,10 @@ enum item_kind {
 };
 
 struct item {
-    const uint8_t *text; /* The class, the two characters of %b, or the error. */
+    const uint8_t *text; /* The class, the two characters of %b, or the error message. */
     size_t size;
-    size_t start; /* Where it matches now, ... */
-    size_t count; /* ... and how many characters. */
+    size_t start; /* Where the item matches now. */
+    size_t count; /* How many characters it matches. */
     enum item_kind kind;
     uint8_t repeat; /* One of ?*+- or 0. */
     uint8_t capture;
@@ -70,7 +70,7 @@ static const uint8_t *read_class(const uint8_t *at, struct item *item)
         }
         size = 2;
     } else if (at[0] == '[') {
-        const size_t first = at[1] == '^' ? 2 : 1; /* It may be a ']'. */
+        const size_t first = at[1] == '^' ? 2 : 1; /* The first member may be a ']'. */
         for (size = first; size == first || at[size] != ']';) {
             if (at[size] == '\0') {
                 return mark_malformed(item, "malformed pattern (missing ']')");
@@ -220,7 +220,7 @@ static bool class_matches(const struct matcher *m, const struct item *item, size
     }
 }
 
-/* The first choice of a class: the longest run, or none for '-'. */
+/* Returns the length that a class tries first: the longest run, or none for '-'. */
 static size_t first_run(const struct matcher *m, const struct item *item, size_t at)
 {
     const size_t least = item->repeat == 0 || item->repeat == '+' ? 1 : 0;
@@ -409,7 +409,7 @@ static int string_match(lua_State *lua)
                            : push_span(lua, start, end);
 }
 
-/* Its upvalues are the subject, the pattern and the offset. */
+/* The iterator of gmatch. Its upvalues are the subject, the pattern and the offset. */
 static int next_match(lua_State *lua)
 {
     size_t start = (size_t)lua_tointeger(lua, lua_upvalueindex(3));

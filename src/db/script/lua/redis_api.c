@@ -4,11 +4,11 @@
 #include "db/text/double.h"
 
 #define CALL_STEPS 64
-#define LOG_STEPS  20000 /* A line is a system call. */
+#define LOG_STEPS  20000 /* Each log line costs a system call. */
 
 enum { REPL_ALL = 3 };
 
-/* Pushes {field = the value on top}, in its place. */
+/* Replaces the value on top by the table {field = value}. */
 static int return_table(lua_State *lua, const char *field)
 {
     lua_createtable(lua, 0, 1);
@@ -32,7 +32,7 @@ _Noreturn void redis_api_raise(lua_State *lua, const char *text)
 
 /* ---- commands ---- */
 
-/* Lua's own conversion keeps only 14 digits. */
+/* Pushes a number as text. Lua's own conversion would keep only 14 digits. */
 static void push_number_text(lua_State *lua, double number)
 {
     uint8_t room[DOUBLE_TEXT_MAX];
@@ -42,7 +42,8 @@ static void push_number_text(lua_State *lua, double number)
                         : double_print_shortest(number != 0 ? number : 0, room));
 }
 
-/* The commands of sorted sets are those that begin with Z or BZ. */
+/* Tells where a command's reply has scores. The commands of sorted sets are those that begin with Z
+ * or BZ. */
 static enum legacy_scores legacy_scores_of(struct bytes name)
 {
     if (bytes_equal_word(name, "ZSCAN")) {
@@ -106,7 +107,7 @@ static int call(lua_State *lua)
 
 static int protected_call(lua_State *lua)
 {
-    (void)ask_host(lua, false); /* An error is the result. */
+    (void)ask_host(lua, false); /* An error is returned as the result. */
     return 1;
 }
 
@@ -220,7 +221,7 @@ static int set_replication(lua_State *lua)
     return 0;
 }
 
-/* For Redis's debugger, outside of which they do nothing. */
+/* redis.breakpoint and redis.debug, which do nothing outside Redis's debugger. */
 static int debug_nothing(lua_State *lua)
 {
     lua_pushboolean(lua, false);

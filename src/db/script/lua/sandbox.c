@@ -6,20 +6,22 @@
 #define REGISTRY_SCRIPT      "script"
 #define REGISTRY_ENTRY_POINT 1
 
-/* Between two looks at the clock. */
+/* Steps between two looks at the clock. */
 #define CHECK_STEPS 256
-/* One instruction may read a whole string or table, so the hook runs more often once a script has a
- * large one: about once for so many bytes. */
+/* One instruction may read a whole string or table, so the instruction hook runs more often once a
+ * script has a large one: about once per HOOK_BYTES that could have been read. */
 #define HOOK_BYTES            ((size_t)2 * 1024 * 1024)
 #define HOOK_INSTRUCTIONS_MIN 8
 #define ALLOCATION_STEPS      8
 #define PIECE_SIZE            ((size_t)256)
-/* For the top level of a library in FUNCTION LOAD, as in Redis. */
+/* Time limit for the top level of a library in FUNCTION LOAD, as in Redis. */
 #define REGISTER_MS  500
 #define SCRATCH_KEEP ((size_t)64 * 1024)
-/* Images may take this part of a script's memory limit, if that is more than a cache's default. */
+/* Cached images of compiled scripts may take 1/CACHE_PART of a script's memory limit, if that is
+ * more than the cache's default. */
 #define CACHE_PART 4
-/* A state may take this part of the cache. Its image takes twice as much. */
+/* A state is cached only if it takes at most 1/STATE_PART of the cache. Its image takes twice as
+ * much. */
 #define STATE_PART 8
 
 /* ---- limits ---- */
@@ -50,7 +52,7 @@ Q_NOINLINE static void pass_limit(struct sandbox *sandbox, enum stop why)
         sandbox_stop(sandbox, why);
     }
     if (sandbox->stop == STOP_NONE && sandbox->deferred_input.size > 0) {
-        /* The parser then meets the end of its input. Nothing reads this Lua state again. */
+        /* Erasing cjson's input makes its parser stop. Nothing reads this Lua state again. */
         constants_unseal(sandbox->lua);
         memset((void *)(uintptr_t)sandbox->deferred_input.data, 0, sandbox->deferred_input.size);
     }
@@ -113,7 +115,8 @@ bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, s
            extend_slice(sandbox, usage, memory);
 }
 
-/* Does nothing while a deferred stop is under way. */
+/* Asks the node to extend the script's slice of time and memory. Does nothing while a deferred stop
+ * is under way. */
 Q_NOINLINE static void end_slice(struct sandbox *sandbox, size_t memory)
 {
     if (sandbox->stop == STOP_NONE && !extend_slice(sandbox, sandbox->run->usage, memory)) {
@@ -175,7 +178,7 @@ static void set_hook(const struct sandbox *sandbox, lua_State *lua)
     size_t count = HOOK_BYTES / (sandbox->largest + 1);
     count = count < HOOK_INSTRUCTIONS_MIN ? HOOK_INSTRUCTIONS_MIN : count;
     count = count > CHECK_STEPS ? CHECK_STEPS : count;
-    (void)lua_sethook(lua, on_instructions, LUA_MASKCOUNT, (int)count); /* It cannot fail. */
+    (void)lua_sethook(lua, on_instructions, LUA_MASKCOUNT, (int)count); /* Cannot fail. */
 }
 
 static void on_instructions(lua_State *lua, lua_Debug *event)
@@ -221,7 +224,7 @@ int sandbox_load(lua_State *lua, struct bytes code, const char *name)
     }
     sandbox_charge(sandbox_of(lua), code.size);
     /* Lua 5.1's parser does not protect the name from the collector (CVE-2025-49844). Strings are
-     * interned, so this copy does. */
+     * interned, so this copy on the stack protects it. */
     lua_pushstring(lua, name);
     struct reader pieces = reader_of(code);
     const int status = lua_load(lua, read_piece, &pieces, name);
@@ -267,7 +270,8 @@ static int dump_script(lua_State *lua)
     return 0;
 }
 
-/* Lua's loader has stricter limits than its compiler, so the text is the fallback. */
+/* Loads the dumped bytecode. Lua's loader has stricter limits than its compiler, so the source text
+ * is the fallback. */
 static int load_dump(lua_State *lua)
 {
     const struct bytes bytecode = buf_bytes(&sandbox_of(lua)->scratch);
@@ -326,7 +330,8 @@ static void push_array(lua_State *lua, const struct bytes *items, size_t count)
     }
 }
 
-/* The upvalues of `execute`. They are part of the image, so a run looks nothing up by name. */
+/* The upvalues of execute_script. They are part of the saved image, so a run looks nothing up by
+ * name. */
 enum {
     UP_GLOBALS = 1,
     UP_HANDLER,
@@ -372,7 +377,7 @@ static int make_entry_point(lua_State *lua)
 {
     lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
     if (sandbox_of(lua)->run->kind == SCRIPT_RUNS_CODE) {
-        lua_pushboolean(lua, false); /* Reserves their places in the table. */
+        lua_pushboolean(lua, false); /* Reserves slots for ARGV and KEYS. */
         lua_setfield(lua, -2, "ARGV");
         lua_pushboolean(lua, false);
         lua_setfield(lua, -2, "KEYS");
@@ -402,7 +407,7 @@ static bool state_fits_cache(const struct sandbox *sandbox)
     return arena_size(&sandbox->arena) <= sandbox->compiled.bytes_max / STATE_PART;
 }
 
-/* These two follow a full collection. */
+/* save_pristine and save_loaded must be called right after a full collection. */
 static struct arena_image *save_pristine(struct sandbox *sandbox)
 {
     struct buf constants = {0};
@@ -423,8 +428,8 @@ static struct arena_image *save_loaded(struct sandbox *sandbox, bool is_library)
     return arena_save(&sandbox->arena, &constants);
 }
 
-/* Every run compares the image, so the script moves to a new state without the compiler's garbage.
- */
+/* Caches an image of the compiled script. Every run compares the whole image to restore it, so the
+ * script is first moved to a new state without the compiler's garbage. */
 static void save_image(struct sandbox *sandbox)
 {
     call_protected(sandbox->lua, dump_script);
@@ -436,10 +441,11 @@ static void save_image(struct sandbox *sandbox)
         call_protected(sandbox->lua, register_functions);
     }
     call_protected(sandbox->lua, make_entry_point);
-    /* Otherwise each run would go on with a cycle that loading has begun. */
+    /* Otherwise each run would continue a collection cycle that loading has begun. */
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
     if (constants_color(sandbox->lua) != sandbox->pristine_color) {
-        /* So that all images agree on the constants of the pristine state. */
+        /* A second cycle toggles the color back, so that all images agree on the constant objects
+         * of the pristine state. */
         (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
     }
     interning_make_room(sandbox->lua);
@@ -506,7 +512,7 @@ const char *sandbox_lua_mismatch(void)
     } else if (!constants_fit(lua)) {
         mismatch = "functions and tables";
     } else {
-        lua_close(lua); /* A failed check may have damaged the state. */
+        lua_close(lua); /* Only here: a failed check may have damaged the state. */
     }
     return mismatch;
 }
@@ -526,7 +532,7 @@ struct sandbox *sandbox_new(const struct script_limits *limits)
     Q_CHECK(interning_fits(sandbox->lua) && constants_fit(sandbox->lua));
     const int status = lua_cpcall(sandbox->lua, library_open, NULL);
     Q_CHECK(status == 0);
-    (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0); /* It returns nothing of use. */
+    (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0); /* The result is meaningless. */
     interning_make_room(sandbox->lua);
     sandbox->pristine_color = constants_color(sandbox->lua);
     sandbox->pristine = save_pristine(sandbox);

@@ -1,9 +1,8 @@
-/* Runs Lua scripts within limits. It knows no data: commands go to its host.
+/* Runs Lua scripts within limits of time and memory. The sandbox knows no data: commands go to its
+ * host.
  *
- * DESIGN
- *
- * Every run starts from an image of a new Lua state (arena.h), so scripts share nothing. A script
- * that passes a limit is abandoned by a long jump that no pcall can catch.
+ * Every run starts from a saved image of a new Lua state (arena.h), so scripts share nothing. A
+ * script that exceeds a limit is abandoned by a long jump that no pcall can catch.
  *
  * Work is counted in steps: VM instructions, and charges for allocation, library functions and
  * commands. Steps are deterministic. CPU time is a second limit, for work that steps undercount.
@@ -28,15 +27,15 @@ struct script_limits {
     bool has_version_4;                  /* Scripts see Redis 7.4 (db/redis_version.h). */
     size_t memory;                       /* Below 2 GiB: Lua and cjson count bytes in an int. */
     uint64_t (*clock_ms)(void *context); /* Monotonic. May be NULL. */
-    uint64_t (*cpu_ms)(void *context);   /* Of this thread. NULL = only steps count. */
+    uint64_t (*cpu_ms)(void *context);   /* This thread's CPU time. NULL = only steps count. */
     void *clock_context;
 };
 
 #define SCRIPT_KILLED_TEXT                                                                         \
     "Script killed by user with SCRIPT KILL or FUNCTION KILL; it wrote nothing"
 
-/* How far a request's scripts may get before the node must be asked. They are never stopped inside
- * a command. */
+/* A slice says how much time and memory a request's scripts may use before the node must be asked
+ * for more. They are never stopped inside a command. */
 struct script_slice {
     uint64_t until_ms; /* Compared with the fields of struct script_usage. */
     uint64_t until_steps;
@@ -52,9 +51,9 @@ struct script_usage {
     uint64_t steps;
     uint64_t steps_max;    /* A lower limit that the host may set at any time; 0 = none. */
     uint64_t ms;           /* By the monotonic clock, without suspensions. */
-    uint64_t cpu_start_ms; /* The thread's CPU time when `ms` first became positive, ... */
-    uint64_t cpu_ms;       /* ... and what it has used since. */
-    const struct script_slice *slice; /* In, borrowed; NULL = only the limits apply. */
+    uint64_t cpu_start_ms; /* The thread's CPU time when `ms` first became positive. */
+    uint64_t cpu_ms;       /* CPU time used since then. */
+    const struct script_slice *slice; /* Input, borrowed; NULL = only the limits apply. */
     bool is_interrupted;              /* The slice was not extended. */
 };
 
@@ -63,13 +62,13 @@ struct script_reply {
     struct bytes reply; /* Borrowed until the next command. */
     reply_adapter_fn adapt;
     uint64_t steps;
-    bool ends_script; /* With this reply, and nothing written. */
+    bool ends_script; /* The script ends with this reply, and nothing is written. */
 };
 
 /* The functions may reorder `args`, which begin with the command's name. */
 struct script_host {
     struct script_reply (*call)(void *context, struct bytes *args, size_t arg_count);
-    /* 1 if the caller's ACL allows it, or 0, or an error. */
+    /* Replies 1 if the caller's ACL allows the command, or 0, or an error. */
     struct script_reply (*check)(void *context, struct bytes *args, size_t arg_count);
     void (*log)(void *context, int level, struct bytes text); /* SCRIPT_LOG_*. */
     void *context;
@@ -78,8 +77,9 @@ struct script_host {
 enum script_kind {
     SCRIPT_RUNS_CODE,
     SCRIPT_CALLS_FUNCTION, /* The code is a library, which registers `function`. */
-    SCRIPT_LISTS_FUNCTIONS /* Appends the library's functions (catalog.h) in place of a reply. Of
-                            * the host it uses only `log`. */
+    /* Appends the library's functions (catalog.h) instead of a reply. Uses only the host's
+     * `log`. */
+    SCRIPT_LISTS_FUNCTIONS
 };
 
 struct script_run {
@@ -92,28 +92,28 @@ struct script_run {
     size_t key_count;
     uint64_t seed;
     bool has_legacy_numbers;        /* Numeric arguments and scores have 17 significant digits. */
-    uint64_t memory_max;            /* Of its request (db/machine/memory/meter.h); 0 = any. */
-    const struct script_host *host; /* NULL = compile it only, and reply nothing on success. */
+    uint64_t memory_max;            /* The request's limit (db/machine/memory/meter.h); 0 = none. */
+    const struct script_host *host; /* NULL = only compile, and reply nothing on success. */
     struct script_usage *usage;
 };
 
-/* Names the structures of the linked Lua that differ from layouts.h; NULL if all match. A
- * mismatch would abort the first script, so a server asks before it starts. */
+/* Names the structures of the linked Lua that differ from layouts.h; NULL if all match. A mismatch
+ * would abort the first script, so a server checks before it starts. */
 const char *sandbox_lua_mismatch(void);
 /* The caller owns the result. */
 struct sandbox *sandbox_new(const struct script_limits *limits);
-/* NULL is fine. */
+/* Accepts NULL. */
 void sandbox_free(struct sandbox *sandbox);
 bool sandbox_has_version_4(const struct sandbox *sandbox);
 /* Bytes that the running script has in Lua. */
 size_t sandbox_memory_used(const struct sandbox *sandbox);
 /* Suspends a request until its slice allows `memory` bytes. `sandbox` is the request's, and may be
- * NULL or idle. False: the request is interrupted, and the caller must end it. */
+ * NULL or idle. Returns false if the request is interrupted; the caller must then end it. */
 bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, size_t memory);
-/* The memory of its cached scripts. NULL is fine. */
+/* Returns the memory of the cached compiled scripts. Accepts NULL. */
 size_t sandbox_compiled_size(const struct sandbox *sandbox);
-/* Appends the script's reply, which may be an error that it raised. False: it did not compile or
- * was ended, the reply says why, and its writes are to be undone. */
+/* Runs a script and appends its reply, which may be an error that it raised. Returns false if it
+ * did not compile or was stopped: the reply says why, and its writes are to be undone. */
 bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply);
 
 #endif

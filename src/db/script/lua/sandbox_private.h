@@ -15,7 +15,7 @@
 #include <lua5.1/lua.h>
 #include <setjmp.h>
 
-/* Of tables within tables, wherever they are encoded or decoded. */
+/* The deepest nesting of tables, wherever they are encoded or decoded. */
 #define NESTING_MAX 1000
 /* In the Lua registry: the table behind the read-only globals. */
 #define REGISTRY_GLOBALS "globals"
@@ -28,10 +28,10 @@ struct sandbox {
     lua_State *lua;
     struct arena_image *pristine; /* Owned: the image of a state without a script. */
     uint8_t pristine_color;
-    struct script_cache compiled; /* Images of states with one. */
+    struct script_cache compiled; /* Images of states with a compiled script. */
     struct buf scratch;           /* Owned: what a library function is building. */
 
-    /* Of the script that is running. */
+    /* The remaining fields describe the running script. */
     const struct script_run *run; /* NULL = none, and no limit applies. */
     struct buf *reply;
     size_t reply_start;
@@ -40,22 +40,23 @@ struct sandbox {
     uint64_t check_at_steps;
     size_t check_at_memory;
     uint64_t checked_ms;
-    size_t largest; /* Allocation. */
+    size_t largest; /* Size of the largest allocation. */
     jmp_buf exit;
     enum stop stop;
-    int protocol;         /* redis.setresp. */
+    int protocol;         /* The RESP version chosen by redis.setresp. */
     bool is_registering;  /* The top level of a library is running. */
     bool fills_all_holes; /* cjson.encode_sparse_array was given a ratio of 0. */
-    /* cjson holds memory of its own, so it must return by itself. On a stop its input is erased. */
+    /* Set while cjson runs. It holds memory of its own, so it must return by itself; on a stop, its
+     * input is erased to make it return. */
     bool defers_stop;
     struct bytes deferred_input;
 };
 
 /* sandbox.c */
 struct sandbox *sandbox_of(lua_State *lua);
-/* Counts work, and ends the script if it is past its time. */
+/* Counts work, and ends the script if it has exceeded its time. */
 void sandbox_charge(struct sandbox *sandbox, uint64_t steps);
-/* Ends the script unless it has room for so many more bytes. */
+/* Ends the script unless it has room for `size` more bytes. */
 void sandbox_need(struct sandbox *sandbox, size_t size);
 /* Appends to `scratch`, within the limits. */
 void sandbox_append(struct sandbox *sandbox, struct bytes bytes);
@@ -70,7 +71,7 @@ static inline void push_bytes(lua_State *lua, struct bytes bytes)
     lua_pushlstring(lua, bytes.size > 0 ? (const char *)bytes.data : "", bytes.size);
 }
 
-/* A string, or a number that becomes one. */
+/* Returns the string at `index`, converting a number; raises an error for any other type. */
 static inline struct bytes check_bytes(lua_State *lua, int index)
 {
     size_t size = 0;
@@ -78,23 +79,25 @@ static inline struct bytes check_bytes(lua_State *lua, int index)
     return bytes_of(text, size);
 }
 
-/* interning.c: whether the linked Lua has the layout that its replacement of the hash relies on. */
+/* interning.c: whether the linked Lua has the layout that the replacement of its string hash relies
+ * on. */
 bool interning_fits(lua_State *lua);
 /* Grows a nearly full string table, which each run from an image would otherwise do again. */
 void interning_make_room(lua_State *lua);
 
-/* constants.c. Each `out` is a list for arena_save. */
-/* Whether the linked Lua has the layouts that these rely on. Empties the stack. */
+/* constants.c: finds the objects that scripts do not write. Each `out` is a list for arena_save. */
+/* Whether the linked Lua has the layouts that these functions rely on. Empties the stack. */
 bool constants_fit(lua_State *lua);
-/* Every object holds this value, and each cycle of the collector toggles it. */
+/* Returns the collector's current white. Every object holds this value, and each cycle of the
+ * collector toggles it. */
 uint8_t constants_color(lua_State *lua);
 /* Pops a table that no script can reach, and lists its entries. */
 void constants_add_table(lua_State *lua, struct buf *out);
 /* Right after a full collection: lists the strings and the code, and seals the state. */
 void constants_seal(lua_State *lua, bool has_run_code, struct buf *out);
-/* Whether Lua has written none of them since. */
+/* Whether Lua has written none of the listed objects since constants_seal. */
 bool constants_are_sealed(lua_State *lua);
-/* Before one is written in a way that Lua does not show. */
+/* Call this before a listed object is written in a way that the seal would not detect. */
 void constants_unseal(lua_State *lua);
 
 /* library.c: builds the globals. A lua_CFunction. */

@@ -19,14 +19,14 @@ enum field_kind {
     FIELD_UNSIGNED,
     FIELD_FLOAT,
     FIELD_ZERO,
-    FIELD_CHARS, /* Of size 0: as long as its string, or as the value before it says. */
+    FIELD_CHARS, /* With size 0: as long as its string, or as the previous value says. */
     FIELD_STRING
 };
 
 struct field {
     enum field_kind kind;
     size_t size;
-    size_t padding; /* Before it. */
+    size_t padding; /* Bytes of padding before the field. */
 };
 
 /* ---- formats ---- */
@@ -203,7 +203,7 @@ static struct bytes take_bytes(lua_State *lua, struct reader *r, size_t size)
     return read_bytes(r, size);
 }
 
-/* Pops the value before a `c0`. */
+/* Pops the previous value, which gives the size of a `c0` field. */
 static size_t take_previous_size(lua_State *lua, const struct reader *r)
 {
     if (lua_gettop(lua) == 2 || !lua_isnumber(lua, -1)) {

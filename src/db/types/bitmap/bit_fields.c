@@ -15,9 +15,9 @@ __extension__ typedef unsigned __int128 wide_uint;
 /* The bytes that a field touches, as one big-endian number. */
 struct span {
     wide_uint bits;
-    wide_uint mask; /* Of the field. */
+    wide_uint mask; /* The bits of the field. */
     size_t size;
-    unsigned shift; /* Of the field's lowest bit. */
+    unsigned shift; /* Position of the field's lowest bit. */
 };
 
 bool bits_parse_offset(struct bytes text, unsigned width, uint64_t *out_offset, struct buf *error)
@@ -118,7 +118,7 @@ static bool parse_type(struct bytes word, struct clause *clause, struct buf *err
     return true;
 }
 
-/* The clause at args[*at]; moves *at behind it. */
+/* Parses the clause at args[*at], and advances *at past it. */
 static bool parse_clause(const struct request *request,
                          size_t *at,
                          struct clause *clause,
@@ -146,7 +146,7 @@ static bool parse_clause(const struct request *request,
            (clause->action == ACTION_GET || parse_integer(words[3], &clause->operand, error));
 }
 
-/* The number that the low bits of `bits` stand for. */
+/* Interprets the low bits of `bits` as a number of the clause's type. */
 static int64_t number_of(const struct clause *clause, uint64_t bits)
 {
     const uint64_t mask = UINT64_MAX >> (64 - clause->width);
@@ -154,7 +154,8 @@ static int64_t number_of(const struct clause *clause, uint64_t bits)
     return (int64_t)(is_negative ? bits | ~mask : bits & mask);
 }
 
-/* Brings a result into the field's range. False: it overflows, and the clause is to fail. */
+/* Brings a result into the field's range. Returns false if it overflows and the clause is to
+ * fail. */
 static bool fit_into_field(const struct clause *clause, wide_int result, int64_t *out_value)
 {
     const wide_int max = ((wide_int)1 << (clause->width - (clause->is_signed ? 1 : 0))) - 1;
@@ -183,13 +184,13 @@ static int run_clause(struct string *string, const struct clause *clause, struct
         reply_integer(reply, clause->action == ACTION_SET ? old : value);
     } else {
         reply_nil(reply);
-        value = old; /* The string is extended all the same. */
+        value = old; /* Writing the old value still extends the string. */
     }
     return bits_write(string, clause->offset, clause->width, (uint64_t)value);
 }
 
 struct clauses {
-    const struct request *request; /* Checked already. */
+    const struct request *request; /* Already validated. */
     size_t reply_count;
 };
 
@@ -207,7 +208,8 @@ static int run_clauses(struct string *string, const void *parsed, struct buf *re
     return err;
 }
 
-/* The number of different chunks that the clauses write to. They and their offsets are valid. */
+/* Returns the number of different chunks that the clauses write to. The clauses and their offsets
+ * must be valid. */
 static size_t written_chunk_count(const struct request *request, struct buf *error)
 {
     bool *is_written = heap_alloc(BITMAP_SIZE_MAX / CHUNK_SIZE * sizeof *is_written);

@@ -7,22 +7,22 @@
 #include "db/types/string/string_value.h"
 #include "db/types/work.h"
 
-/* What one BITOP may read of its sources in sum. */
+/* The most bytes that one BITOP may read from all its sources. */
 #define BITOP_BYTES_MAX       ((size_t)2 * 1024 * 1024 * 1024)
 #define BITOP_BYTES_VERSION_2 ((size_t)64 * 1024 * 1024)
-/* A result in one row takes several times its size. Above this part of the shard's memory limit, it
- * is built in chunks. */
+/* A result in one row takes several times its size in memory. Above 1/FLAT_RESULT_PART of the
+ * shard's memory limit, it is built in chunks. */
 #define FLAT_RESULT_PART 8
 #define WINDOW_CHUNKS    ((size_t)256)
 #define WINDOW_SIZE      (WINDOW_CHUNKS * CHUNK_SIZE)
-#define FIRST_SOURCE     2 /* Among the arguments. */
+#define FIRST_SOURCE     2 /* Index of the first source key among the arguments. */
 
 enum bit_operator { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT };
 
 struct combination {
     const struct request *request;
     struct buf result;
-    size_t shortest; /* Of the sources so far; SIZE_MAX before the first. */
+    size_t shortest; /* The shortest source so far; SIZE_MAX before the first. */
     size_t bytes_read;
     enum bit_operator kind;
     bool is_refused;
@@ -137,7 +137,8 @@ static int store_result(struct machine *machine, struct bytes key, struct combin
         memset(all->result.data + all->shortest, 0, size - all->shortest);
     }
     int64_t removed = 0;
-    /* The result is one row, which flushes and compactions copy whole. The next read checks. */
+    /* The result is one row, which flushes and compactions copy whole. If that exceeds the memory
+     * limit, the next read fails. */
     (void)meter_take(machine, 4 * size);
     const int err = key_delete_one(machine, key, &removed);
     if (err == Q_OK && size > 0) {
@@ -153,12 +154,12 @@ struct merge {
     struct work work;
     const struct bytes *keys;
     size_t key_count;
-    uint32_t *resume_at; /* Owned. By source: it has no unread data below this offset. */
-    size_t size;         /* Of the result. */
+    uint32_t *resume_at; /* Owned. For each source, the offset of its next unread data. */
+    size_t size;         /* Size of the result. */
     enum bit_operator kind;
     size_t window_offset;
     uint8_t *window;                       /* Owned: WINDOW_SIZE bytes. */
-    uint32_t source_counts[WINDOW_CHUNKS]; /* By chunk of the window: the sources that store it. */
+    uint32_t source_counts[WINDOW_CHUNKS]; /* How many sources store each chunk. */
 };
 
 static size_t stored_size(const struct string *string)
@@ -183,7 +184,7 @@ static bool result_fits(struct machine *machine, size_t stored, struct buf *repl
                     TRANSACTION_WRITES_MAX >> 20);
         return false;
     }
-    (void)meter_fits(machine, stored); /* The next read checks. */
+    (void)meter_fits(machine, stored); /* If this exceeds the limit, the next read fails. */
     return true;
 }
 
@@ -208,7 +209,8 @@ static int measure_sources(struct merge *merge, const struct request *request, s
     return Q_OK;
 }
 
-/* The piece begins a chunk of the window. NOT is applied when the chunk is stored. */
+/* Merges a piece of a source, which begins a chunk of the window. NOT is applied later, when the
+ * chunk is stored. */
 static void merge_piece(struct merge *merge, struct string_piece piece)
 {
     const size_t at = piece.offset - merge->window_offset;
@@ -232,7 +234,7 @@ static int merge_source(struct merge *merge, size_t index)
     struct string source;
     struct string_piece piece = {0};
     int err = string_open(merge->work.machine, merge->keys[index], &source);
-    /* Each window reads the whole row again. The caller checks the work. */
+    /* Each window reads the whole row again. The caller checks the work limit. */
     (void)work_read(&merge->work, WORK_ROW, source.value.contents.size);
     err = err == Q_OK ? string_next_piece(&source, merge->resume_at[index], &piece) : err;
     while (err == Q_OK && piece.bytes.size > 0 && piece.offset < end) {
@@ -308,7 +310,7 @@ static int operate_in_chunks(struct machine *machine,
         return err;
     }
     (void)meter_take(machine,
-                     merge.key_count * sizeof *merge.resume_at); /* The next read checks. */
+                     merge.key_count * sizeof *merge.resume_at); /* Checked by the next read. */
     merge.resume_at = heap_alloc(merge.key_count * sizeof *merge.resume_at);
     merge.window = heap_alloc_raw(WINDOW_SIZE);
     struct chunks result = {0};

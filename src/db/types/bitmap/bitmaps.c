@@ -67,7 +67,7 @@ struct bit_query {
     int64_t end;
     bool has_end;
     bool is_in_bits;
-    bool wanted; /* BITPOS. */
+    bool wanted; /* BITPOS: the bit value to find. */
 };
 
 /* [start [end [BYTE | BIT]]] */
@@ -121,7 +121,8 @@ static uint64_t word_at(struct bytes window, size_t at)
     return __builtin_bswap64(word);
 }
 
-/* Which bits of the word that begins at bit `first` are in the range; they overlap. */
+/* Returns which bits of the word that begins at bit `first` are in the range. The word must overlap
+ * the range. */
 static uint64_t word_mask(struct bit_range range, size_t first)
 {
     const uint64_t head = range.from > first ? UINT64_MAX >> (range.from - first) : UINT64_MAX;
@@ -135,9 +136,9 @@ struct bit_search {
     int64_t first; /* -1 = none. */
 };
 
-/* The next bytes to search in [offset, end). The unstored parts of a large bitmap are skipped.
- * Those of other strings are not, because the work that they count decides the results of old
- * entries. */
+/* Finds the next bytes to search in [offset, end). The unstored parts of a large bitmap are
+ * skipped. Those of other strings are not, because the work counted for them decides the results of
+ * log entries that were already written. */
 static int next_window(struct string *string,
                        size_t offset,
                        size_t end,

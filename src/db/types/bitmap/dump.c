@@ -1,5 +1,6 @@
-/* A large bitmap in a backup (docs/formats/backup.md): pairs of a decimal offset and the bytes
- * there. The first pair is the bitmap's size with no bytes, and each other is one stored chunk. */
+/* Dumps a large bitmap into a backup, and restores it (docs/formats/backup.md). The format is pairs
+ * of a decimal offset and the bytes there. The first pair is the bitmap's size with no bytes, and
+ * each other pair is one stored chunk. */
 #include "base/err.h"
 #include "base/min_max.h"
 #include "db/machine/notify.h"

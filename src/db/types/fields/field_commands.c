@@ -6,7 +6,7 @@
 #include "db/types/fields/fields.h"
 #include "db/types/set/set_order.h"
 
-/* HSCAN and SSCAN end a page here, whatever COUNT says. */
+/* HSCAN and SSCAN end a page at this size, whatever COUNT says. */
 #define SCAN_PAGE_SIZE ((size_t)4 * 1024 * 1024)
 
 static bool open_fields(struct fields *fields,
@@ -53,7 +53,7 @@ int fields_delete(struct machine *machine, const struct request *request, struct
     return fields_close(&fields);
 }
 
-/* ---- going through them ---- */
+/* ---- listing and scanning ---- */
 
 /* Redis scans a collection with a longer name or value in pages, however few fields it has. */
 #define SMALL_FIELD_SIZE_MAX 64
@@ -63,13 +63,13 @@ struct listing {
     size_t start; /* Size of `out` at the beginning. */
     size_t size_max;
     uint64_t count;
-    uint64_t count_max; /* Of fields to look at. */
+    uint64_t count_max; /* The most fields to look at. */
     int64_t parts;      /* LIST_NAMES, LIST_VALUES. */
     const struct bytes *pattern;
     uint64_t looked_at;
     enum glob_case glob;
-    bool has_long_field; /* Among those. */
-    uint64_t last_hash;  /* Of the last field that was looked at, once there is no room for more. */
+    bool has_long_field; /* A field that was looked at has a long name or value. */
+    uint64_t last_hash;  /* Hash of the last field looked at, once there is no room for more. */
 };
 
 static bool list_field(void *context, struct bytes name, struct bytes value)
@@ -94,7 +94,7 @@ static bool list_field(void *context, struct bytes name, struct bytes value)
     return has_room;
 }
 
-/* In Redis's order, where it has one. */
+/* Lists all fields, in the order that Redis would use where it defines one. */
 static void list_all(struct fields *fields, struct listing *listing)
 {
     if (!set_walk_integers(fields, list_field, listing)) {
@@ -102,8 +102,8 @@ static void list_all(struct fields *fields, struct listing *listing)
     }
 }
 
-/* Lists a small collection in one page, as Redis does. False, and the page is empty: it is larger.
- */
+/* Lists a small collection in one page, as Redis does. Returns false, with the page empty, if the
+ * collection is not small. */
 static bool list_small(struct fields *fields, struct listing *page)
 {
     struct listing whole = *page;
@@ -111,7 +111,7 @@ static bool list_small(struct fields *fields, struct listing *page)
     if (fields_count(fields) <= ORDERED_FIELDS_MAX) {
         list_all(fields, &whole);
     } else {
-        (void)set_walk_integers(fields, list_field, &whole); /* Else nothing was looked at. */
+        (void)set_walk_integers(fields, list_field, &whole); /* Failure is detected below. */
     }
     if (whole.looked_at < fields_count(fields) ||
         (whole.has_long_field && whole.looked_at > page->count_max)) {
@@ -147,7 +147,7 @@ int fields_list(struct machine *machine, const struct request *request, struct b
     reply_array(reply, count);
     struct listing listing = {.out = reply,
                               .start = buf_size(reply),
-                              .size_max = REPLY_SIZE_MAX, /* Then it becomes an error. */
+                              .size_max = REPLY_SIZE_MAX, /* A larger reply becomes an error. */
                               .count_max = UINT64_MAX,
                               .parts = parts};
     list_all(&fields, &listing);

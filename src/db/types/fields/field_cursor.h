@@ -1,4 +1,5 @@
-/* The cursors of HSCAN, SSCAN and ZSCAN, which go through a collection in the order of hashes.
+/* The cursors of HSCAN, SSCAN and ZSCAN, which go through a collection in the order of the hashes
+ * of its names.
  *
  * Some clients keep a cursor in an int, so from cluster version 4 on it is the upper 31 bits of the
  * next hash. At version 3 it is bit 40 and the upper 40 bits, and before that the whole hash.
@@ -17,7 +18,7 @@
 #define FIELD_CURSOR_INT_BITS  31
 #define FIELD_CURSOR_INT_SHIFT (62 - FIELD_CURSOR_INT_BITS)
 
-/* The cursor that continues at `hash`; 0 at the end, which is hash 0. */
+/* Returns the cursor that continues at `hash`. The end of a scan is hash 0 and cursor 0. */
 static inline uint64_t field_cursor_of(const struct machine *machine, uint64_t hash)
 {
     if (machine->follows_version_4) {
@@ -47,7 +48,8 @@ static inline bool field_cursor_separates(const struct machine *machine,
     return (hash ^ next) >> (machine->follows_version_3 ? FIELD_CURSOR_SHIFT : 0) != 0;
 }
 
-/* How MATCH is read. A page can be part of the stored reply of a logged transaction. */
+/* How the MATCH pattern is interpreted. That depends on the cluster version, because a page can be
+ * part of the stored reply of a logged transaction. */
 static inline enum glob_case field_scan_glob(const struct machine *machine)
 {
     return machine->follows_version_4 ? GLOB_EXACT : GLOB_ESCAPED_RANGES;

@@ -1,17 +1,17 @@
-/* Fields in rows.
+/* Stores the fields of a hash or set in the row layout of release 0.1.0.
  *
- * The key has {count, bytes}. A field is in the row whose number is a hash of its name, so that one
- * read finds it, however many there are; a walk goes in the order of hashes, and a cursor of HSCAN
- * or SSCAN is one. Whoever has the same hash is in the same row, in order of names: the order
- * depends on nothing but what is there. That hardly ever happens unless somebody tries, who gets no
- * further than a row may be large.
+ * The key's row holds {count, bytes}. A field is in the element row whose number is the hash of its
+ * name, so that one read finds it, however many fields there are. A walk goes in the order of
+ * hashes, and a cursor of HSCAN or SSCAN is such a hash. Fields with the same hash share a row,
+ * sorted by name, so that their order depends only on the contents. Such collisions hardly ever
+ * happen unless they are provoked, and are then bounded by ROW_SIZE_MAX.
  */
 #include "db/types/fields/field_rows.h"
 
 #include "base/err.h"
 #include "db/types/elements.h"
 
-/* A field and its value alone always fit. */
+/* A single field and its value always fit. */
 #define ROW_SIZE_MAX (REQUEST_SIZE_MAX + 8)
 
 static void note_error(struct fields *fields, int err)
@@ -59,7 +59,7 @@ bool fields_size(struct bytes contents, struct extent *out_extent)
 {
     struct reader r = reader_of(contents);
     *out_extent = (struct extent){.count = read_u64(&r), .end = ELEMENT_END};
-    (void)read_u64(&r); /* Their bytes. */
+    (void)read_u64(&r); /* Skips the total of bytes. */
     return reader_is_done(&r);
 }
 
@@ -97,7 +97,8 @@ bool field_rows_get(struct fields *fields, struct bytes name, struct bytes *out_
     return exists;
 }
 
-/* Makes machine->value the row as it is with that value, or, when it is NULL, without the field. */
+/* Builds in machine->value a copy of `old_row` in which the field has `value`, or is removed if
+ * `value` is NULL. */
 static int rebuild_row(struct machine *machine,
                        struct bytes old_row,
                        struct bytes name,

@@ -1,5 +1,5 @@
-/* The fields of a hash or set in the layout of release 0.1.0, for fields.c. The functions are those
- * of fields.h. */
+/* The fields of a hash or set in the layout of release 0.1.0, for fields.c. The functions behave
+ * like their counterparts in fields.h. */
 #ifndef Q_DB_TYPES_FIELDS_FIELD_ROWS_H
 #define Q_DB_TYPES_FIELDS_FIELD_ROWS_H
 
@@ -9,7 +9,7 @@
 void field_rows_open(struct fields *fields, const struct value *value);
 bool field_rows_save(struct fields *fields, struct buf *reply);
 bool field_rows_get(struct fields *fields, struct bytes name, struct bytes *out_value);
-/* Puts a field, or removes it if `value` is NULL. Returns whether it was there. */
+/* Puts a field, or removes it if `value` is NULL. Returns whether the field existed. */
 bool field_rows_change(struct fields *fields, struct bytes name, const struct bytes *value);
 uint64_t field_rows_walk(struct fields *fields,
                          uint64_t from,

@@ -1,4 +1,6 @@
-/* Fields in a tree, and the choice between the two layouts. */
+/* Stores the fields of a hash or set in B+trees, and dispatches to the row layout of release 0.1.0
+ * (field_rows.c) for keys that are still in it. A field that has expired but is still stored is
+ * *hidden*. */
 #include "db/types/fields/fields.h"
 
 #include "base/err.h"
@@ -7,14 +9,15 @@
 #include "db/types/hash/field_expiry.h"
 #include "db/types/work.h"
 
-/* Key: the hash of the name, big endian, then the name. Value: that of the field. */
+/* The first tree. Key: the hash of the name, big endian, then the name. Value: the field's
+ * value. */
 #define BY_HASH 0
-/* Of a small hash or set: its names by position, in insertion order. Either all of them, or none.
- */
+/* The second tree, of a small hash or set: its names by position, in insertion order. It has either
+ * all names or none. */
 #define BY_AGE 1
 
 #define HASH_SIZE 8
-/* Of the names that one purge removes. */
+/* The most bytes of names that one purge removes. */
 #define PURGE_BYTES_MAX ((size_t)1024 * 1024)
 
 uint64_t field_hash(struct bytes name)
@@ -33,8 +36,8 @@ static struct bytes name_in(struct bytes key)
     return key.size >= HASH_SIZE ? bytes_of(key.data + HASH_SIZE, key.size - HASH_SIZE) : key;
 }
 
-/* Counts the fields whose time has come. A read also notes the last one that only the leader's
- * clock has passed. */
+/* Counts the expired fields. In a read, also reports the last expiry time that only the leader's
+ * clock has passed (machine_read_at). */
 static void find_expired(struct fields *fields)
 {
     struct collection *hash = &fields->collection;
@@ -102,7 +105,7 @@ bool fields_open_as_tree(struct fields *fields,
     if (!is_open || !fields->has_rows) {
         return is_open;
     }
-    (void)fields_close(fields); /* It has no error. */
+    (void)fields_close(fields); /* Opened without an error. */
     struct fields rows;
     struct conversion conversion = {.tree = fields, .work = {.machine = machine}};
     (void)fields_open(&rows, machine, key, &type_hash, reply); /* An error is sticky. */
@@ -169,7 +172,7 @@ bool fields_get(struct fields *fields, struct bytes name, struct bytes *out_valu
     return exists && !is_hidden(fields, key);
 }
 
-/* Hidden or not. True: it was stored. */
+/* Removes a field, hidden or not. Returns true if it was stored. */
 static bool remove_stored(struct fields *fields, struct bytes key)
 {
     if (!tree_remove(&fields->collection.trees[BY_HASH], key)) {
@@ -201,7 +204,7 @@ bool fields_put(struct fields *fields, struct bytes name, struct bytes value)
     field_expiry_set(&fields->collection, key, 0);
     const uint64_t count = tree_count(&fields->collection.trees[BY_HASH]);
     const bool is_new = tree_put(&fields->collection.trees[BY_HASH], key, value);
-    /* Only a set that was created at cluster version 3 has an insertion order. */
+    /* Only a set that was created at cluster version 3 or later has an insertion order. */
     const bool keeps_order =
         fields->type == &type_hash || count > 0 || fields->machine->follows_version_3;
     if (!is_new || !keeps_order || tree_count(by_age) != count) {
@@ -236,7 +239,8 @@ bool fields_remove(struct fields *fields, struct bytes name)
 
 uint64_t fields_expiry(struct fields *fields, struct bytes name)
 {
-    /* After an error the count is 0, but a trial run still looks for the page. */
+    /* After an error the count is 0, but a trial run (db/machine/trial.h) must still look for the
+     * page. */
     if (field_expiry_count(&fields->collection) == 0 && fields->collection.err == Q_OK) {
         return 0;
     }
@@ -275,7 +279,7 @@ int fields_purge(struct machine *machine, struct bytes key, uint64_t limit, uint
     return fields_close(&fields);
 }
 
-/* The first field from *rank on that is not hidden. Moves *rank behind it. */
+/* Finds the first field from *rank on that is not hidden, and advances *rank past it. */
 static bool next_field(struct fields *fields, uint64_t *rank, struct tree_entry *out_field)
 {
     do {

@@ -4,12 +4,12 @@
 
 #define EARTH_RADIUS_M     6372797.560856
 #define RADIANS_PER_DEGREE (M_PI / 180.0)
-/* What M_PI_2 lacks of half of pi. */
+/* The rounding error of M_PI_2: half of pi minus M_PI_2. */
 #define HALF_PI_REST 6.123233995736766e-17
 #define TAYLOR_TERMS 9
 
-/* The Taylor series of the sine (`first` 2) or the cosine (1) behind its first term, over that
- * term. Precise up to a quarter of pi. */
+/* The Taylor series of the sine (`first` = 2) or the cosine (`first` = 1) without its first term,
+ * divided by that term. Precise for x up to a quarter of pi. */
 static inline double taylor_tail(double x, int first)
 {
     double tail = 0;
@@ -53,7 +53,7 @@ static double small_arcsine(double x)
     return x + tail;
 }
 
-/* For x that is not negative; above 1 it is taken as 1. */
+/* For x >= 0; an x above 1 is taken as 1. */
 static double arcsine(double x)
 {
     if (x <= 0.5) {

@@ -15,12 +15,13 @@ struct geo_point {
 
 /* Along a great circle, in meters. */
 double geo_distance(struct geo_point from, struct geo_point to);
-/* Between two parallels. */
+/* The distance in meters between two latitudes. */
 double geo_latitude_distance(double from, double to);
-/* The degrees of latitude that span so many meters. */
+/* Returns the degrees of latitude that span `meters`. */
 double geo_latitude_span(double meters);
-/* The difference in longitude of two points on one parallel that are so many meters apart, and at
- * least that of a point so far from it in any direction. 180 if the distance reaches a pole. */
+/* Returns the difference in longitude of two points on one parallel that are `meters` apart. That
+ * also bounds the difference to a point at this distance in any direction. 180 if the distance
+ * reaches a pole. */
 double geo_longitude_span(double meters, double latitude);
 
 #endif

@@ -50,7 +50,7 @@ bool geo_locate(struct zset *zset, struct bytes member, struct geo_point *out_po
     return true;
 }
 
-/* With 17 decimals, less the trailing zeros. */
+/* Replies with 17 decimals, without trailing zeros. */
 static void reply_degrees(struct buf *reply, double degrees)
 {
     char text[DOUBLE_TEXT_MAX];
@@ -78,7 +78,7 @@ void reply_geo_distance(struct buf *reply, double distance)
 /* ---- commands ---- */
 
 /* Writes the arguments of the equivalent ZADD to `out_args`, and the text of its scores to
- * `scores`, which has room for each. Returns their number, or 0 after an error reply. */
+ * `scores`, which has room for each. Returns the number of arguments, or 0 after an error reply. */
 static size_t translate_add(const struct request *request,
                             struct bytes *out_args,
                             uint8_t (*scores)[20],

@@ -6,10 +6,10 @@
 #include "db/types/geo/geohash.h"
 #include "db/types/zset/zset.h"
 
-/* Two words: the longitude and the latitude. */
+/* Parses two words: the longitude and the latitude. */
 bool parse_geo_point(const struct bytes *words, struct geo_point *out_point, struct buf *error);
 bool parse_geo_unit(struct bytes word, double *out_meters, struct buf *error);
-/* False: it is no member. */
+/* Returns false if `member` is not in the set. */
 bool geo_locate(struct zset *zset, struct bytes member, struct geo_point *out_point);
 
 void reply_geo_point(struct buf *reply, struct geo_point point);

@@ -7,8 +7,8 @@
 /* Half of the equator on the Web Mercator map. */
 #define HALF_EQUATOR_M 20037726.37
 
-/* In a grid of 2^bits by 2^bits cells. A point on the eastern or northern bound has the index
- * 2^bits, as in Redis. */
+/* A cell in a grid of 2^bits by 2^bits cells. A point on the eastern or northern bound has the
+ * index 2^bits, as in Redis. */
 struct square {
     int64_t column;
     int64_t row;
@@ -119,7 +119,7 @@ static struct extent extent_of(const struct geo_shape *shape, int bits)
     const double height = geo_latitude_span(shape->half_height);
     const double width =
         geo_longitude_span(shape->half_width, fabs(center.latitude) + (shape->is_box ? height : 0));
-    /* One turn is added so that the index is rounded down. */
+    /* 360 degrees are added so that the index is rounded down, not toward zero. */
     const struct geo_point first = {center.longitude - width + 360,
                                     fmax(center.latitude - height, -GEO_LATITUDE_MAX)};
     const struct geo_point last = {center.longitude + width,
@@ -142,7 +142,8 @@ static bool is_within_neighbors(const struct extent *extent)
            extent->last.row - extent->center.row <= 1;
 }
 
-/* The grid that Redis tries first. Unsorted results are in the order of its cells. */
+/* Returns the bits of the grid that Redis tries first. Unsorted results are in the order of its
+ * cells. */
 static int first_bits(const struct geo_shape *shape)
 {
     const double width = shape->half_width;
@@ -175,7 +176,8 @@ static void add_range(struct cover *cover, struct square square)
     cover->ranges[cover->count++] = range;
 }
 
-/* A cell at the edge brings those beyond it, which hold the points that lie on the bound. */
+/* Adds a cell. A cell at the edge also adds the cells beyond it, which hold the points that lie
+ * exactly on the bound. */
 static void add_square(struct cover *cover, struct square square)
 {
     const int64_t size = INT64_C(1) << cover->bits;
@@ -197,7 +199,8 @@ size_t geo_shape_cover(const struct geo_shape *shape, struct geo_range out_range
     while (extent.bits > 1 && !is_within_neighbors(&extent)) {
         extent = extent_of(shape, extent.bits - 1);
     }
-    /* In the coarsest grid, the row beyond the northern bound is no neighbor of the first one. */
+    /* In the coarsest grid, the row beyond the northern bound is not a neighbor of row 0, so center
+     * on row 1. */
     if (extent.bits == 1 && extent.center.row == 2) {
         extent.center.row = 1;
     }

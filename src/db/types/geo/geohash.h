@@ -19,7 +19,7 @@
 /* A circle, or a box whose sides follow meridians and parallels. In meters. */
 struct geo_shape {
     struct geo_point center;
-    double half_width; /* Of a circle, both are its radius. */
+    double half_width; /* For a circle, both halves are its radius. */
     double half_height;
     bool is_box;
 };
@@ -30,14 +30,14 @@ struct geo_range {
     double end;
 };
 
-/* The point is within the bounds above. */
+/* The point must be within the bounds above. */
 double geohash_score(struct geo_point point);
 /* The center of the score's cell. Any score gives a point within the bounds. */
 struct geo_point geohash_point(double score);
-/* The standard form in base 32, whose latitudes reach the poles. */
+/* Prints the standard geohash in base 32, whose latitudes reach the poles. */
 void geohash_text(struct geo_point point, char out_text[GEOHASH_TEXT_SIZE]);
 
-/* *out_distance is that from the center. */
+/* *out_distance is the point's distance from the shape's center. */
 bool geo_shape_contains(const struct geo_shape *shape,
                         struct geo_point point,
                         double *out_distance);

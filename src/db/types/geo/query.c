@@ -14,7 +14,7 @@ struct parser {
     bool has_shape;
 };
 
-/* Moves behind the next word if it is `name` and has so many operands. */
+/* Consumes the next word if it is `name` and is followed by `operand_count` operands. */
 static bool take_word(struct parser *parser, const char *name, size_t operand_count)
 {
     const bool is_there = parser->at + operand_count < parser->request->arg_count &&

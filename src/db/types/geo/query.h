@@ -1,4 +1,4 @@
-/* The arguments of GEOSEARCH, GEORADIUS and their variants. */
+/* Parses the arguments of GEOSEARCH, GEORADIUS and their variants. */
 #ifndef Q_DB_TYPES_GEO_QUERY_H
 #define Q_DB_TYPES_GEO_QUERY_H
 
@@ -25,9 +25,9 @@ enum geo_option {
 struct geo_query {
     struct bytes source;
     const struct bytes *destination; /* NULL = the members are the reply. */
-    const struct bytes *member;      /* At the center; NULL = the shape has its center. */
+    const struct bytes *member;      /* The member at the center; NULL = `shape` has the center. */
     struct geo_shape shape;
-    double unit;    /* Of distances, in meters. */
+    double unit;    /* The unit of distances, in meters. */
     uint64_t count; /* UINT64_MAX = all. */
     unsigned options;
 };

@@ -42,7 +42,7 @@ static void search_range(struct search *search, struct geo_range range)
         if (geo_shape_contains(&search->query.shape, geohash_point(member.score), &hit.distance)) {
             buf_append(&search->hits, bytes_of(&hit, sizeof hit));
             search->count++;
-            (void)meter_take(search->work.machine, HIT_COST); /* The next read checks. */
+            (void)meter_take(search->work.machine, HIT_COST); /* Checked by the next read. */
         }
     }
 }

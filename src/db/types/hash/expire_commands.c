@@ -16,9 +16,9 @@
 struct edit {
     struct fields hash;
     const struct request *request;
-    struct request times; /* Its flags and `a`, as db/types/key/expire.h describes. */
+    struct request times; /* Only `flags` and `a` are used, as db/types/key/expire.h describes. */
     size_t first;         /* The index of the first field among the arguments. */
-    const char *event;    /* Of the changes so far; NULL = there are none. */
+    const char *event;    /* Notification event for the changes so far; NULL = no change. */
 };
 
 /* ---- arguments ---- */
@@ -28,7 +28,7 @@ static bool is_at_fields(const struct request *request, size_t at)
     return at + 1 >= request->arg_count || bytes_equal_word(request->args[at], "FIELDS");
 }
 
-/* FIELDS at `at`, a count, and `width` arguments for each field. */
+/* Parses FIELDS at `at`, a count, and `width` arguments for each field. */
 static bool parse_fields(struct edit *edit, size_t at, size_t width, struct buf *error)
 {
     const struct request *request = edit->request;
@@ -54,13 +54,15 @@ static struct time_rule rule_of(const struct request *request, int64_t unit_ms)
 
 /* ---- changes ---- */
 
-/* Only a hash in a tree can hold times. False: there is a reply, or an error. */
+/* Opens the hash as a tree, because only that layout can hold expiry times. Returns false after a
+ * reply or an error. */
 static bool open_for_times(struct edit *edit, struct machine *machine, struct buf *reply)
 {
     return fields_open_as_tree(&edit->hash, machine, edit->request->args[0], reply);
 }
 
-/* Gives a field that exists the time of the command, or removes it if that has passed. */
+/* Gives an existing field the command's expiry time, or removes the field if that time has
+ * passed. */
 static int64_t apply_time(struct edit *edit, struct bytes name)
 {
     struct machine *machine = edit->hash.machine;
@@ -89,7 +91,8 @@ static int save_and_close(struct edit *edit, struct buf *reply)
 {
     if (edit->event != NULL) {
         notify_event(edit->hash.machine, edit->event, edit->request->args[0]);
-        (void)fields_save(&edit->hash, reply); /* Only an addition to rows can be refused. */
+        /* Cannot be refused: that needs an addition to rows. */
+        (void)fields_save(&edit->hash, reply);
     }
     return fields_close(&edit->hash);
 }
@@ -215,7 +218,8 @@ int hash_hpexpiretime(struct machine *machine, const struct request *request, st
 
 /* ---- HGETDEL and HGETEX ---- */
 
-/* A hash in rows is changed at once, so the size of the reply is checked first. */
+/* Checks the size of the reply before any change, because changes to a hash in the row layout are
+ * written at once. */
 static bool values_fit(struct edit *edit, struct buf *reply)
 {
     size_t size = 0;
@@ -292,13 +296,13 @@ int hash_hgetex(struct machine *machine, const struct request *request, struct b
 
 /* ---- HSETEX ---- */
 
-/* REQUEST_NX, REQUEST_XX or 0: about the key, and about all fields. */
+/* The conditions on the key and on all fields: each REQUEST_NX, REQUEST_XX or 0. */
 struct set_conditions {
     uint32_t of_key;
     uint32_t of_fields;
 };
 
-/* False: the word is no condition, or contradicts an earlier one. */
+/* Returns false if the word is not a condition, or contradicts an earlier one. */
 static bool take_condition(struct bytes word, struct set_conditions *conditions)
 {
     const bool is_of_fields = bytes_equal_word(word, "FNX") || bytes_equal_word(word, "FXX");

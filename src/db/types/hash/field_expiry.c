@@ -1,7 +1,7 @@
 #include "db/types/hash/field_expiry.h"
 
 #define FIELDS 0
-/* Key: the time, big endian, then the key of the field. */
+/* The tree ordered by time. Key: the time, big endian, then the key of the field. */
 #define BY_TIME 3
 
 #define TIME_SIZE 8
@@ -60,14 +60,14 @@ void field_expiry_set(struct collection *hash, struct bytes field, uint64_t ms)
 uint64_t field_expiry_at(struct collection *hash, uint64_t rank, struct bytes *out_field)
 {
     struct tree_entry entry = {0};
-    (void)tree_at(&hash->trees[BY_TIME], rank, &entry); /* Else the time is read as 0. */
+    (void)tree_at(&hash->trees[BY_TIME], rank, &entry); /* On failure the time reads as 0. */
     struct reader r = reader_of(entry.key);
     const uint64_t ms = __builtin_bswap64(read_u64(&r));
     *out_field = read_bytes(&r, reader_left(&r));
     return ms;
 }
 
-/* The fields without a time among the first `rank` + 1. */
+/* Counts the fields without an expiry time among the first `rank` + 1. */
 static uint64_t count_persistent(struct collection *hash, uint64_t rank)
 {
     struct tree_entry entry = {0};
@@ -77,7 +77,7 @@ static uint64_t count_persistent(struct collection *hash, uint64_t rank)
     return rank + 1 - expiring - expires;
 }
 
-/* Those without a time come first, and then the others in the order of times. */
+/* The fields without an expiry time come first, and then the others in the order of times. */
 uint64_t field_expiry_live_rank(struct collection *hash, uint64_t ms, uint64_t index)
 {
     const uint64_t persistent = tree_count(&hash->trees[FIELDS]) - field_expiry_count(hash);

@@ -1,4 +1,4 @@
-/* Operations on hashes alone; what sets have as well is in field_commands.c. */
+/* Operations on hashes only; those that sets share are in field_commands.c. */
 #include "base/err.h"
 #include "db/parse.h"
 #include "db/types/fields/fields.h"
@@ -54,7 +54,7 @@ int hash_get_many(struct machine *machine, const struct request *request, struct
         return fields_close(&fields);
     }
     reply_array(reply, request->arg_count - 1);
-    const size_t limit = buf_size(reply) + REPLY_SIZE_MAX; /* Then it becomes an error. */
+    const size_t limit = buf_size(reply) + REPLY_SIZE_MAX; /* A larger reply becomes an error. */
     for (size_t i = 1; i < request->arg_count && buf_size(reply) <= limit; i++) {
         struct bytes value;
         if (fields_get(&fields, request->args[i], &value)) {
@@ -77,7 +77,7 @@ int hash_value_size(struct machine *machine, const struct request *request, stru
     return fields_close(&fields);
 }
 
-/* The sum as an integer, or why there is none. */
+/* Adds `delta` to the integer in `text`. Returns NULL, or an error message. */
 static const char *add_integer(struct bytes text, int64_t delta, int64_t *out_sum)
 {
     int64_t number = 0;

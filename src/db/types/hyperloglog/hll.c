@@ -65,7 +65,8 @@ static uint32_t dense_group(struct bytes stored, size_t group)
     return (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
 }
 
-/* Eight registers from a multiple of eight on. It reads two bytes before them, not behind. */
+/* Returns eight registers from an `index` that is a multiple of eight. To stay within the sketch,
+ * the 8-byte load starts two bytes before them. */
 static inline uint64_t dense_eight(struct bytes stored, size_t index)
 {
     uint64_t word = 0;
@@ -134,8 +135,8 @@ static inline size_t sum_of(sixteen_bytes bytes)
     return ((both & pairs * 0xff) + (both >> 8 & pairs * 0xff)) * pairs >> 48;
 }
 
-/* Passes over the runs that begin in the next 16 bytes, and returns their registers. The byte
- * behind them must be readable. */
+/* Skips the runs that begin in the next 16 bytes, and returns how many registers they cover. The
+ * byte after those 16 must be readable. */
 static inline size_t pass_sixteen(const uint8_t **at)
 {
     sixteen_bytes codes;
@@ -143,7 +144,8 @@ static inline size_t pass_sixteen(const uint8_t **at)
     memcpy(&codes, *at, sizeof codes);
     memcpy(&next, *at + 1, sizeof next);
     const sixteen_bytes look_long = (sixteen_bytes)((codes & 0xc0) == RUN_LONG_ZEROS);
-    /* The second byte of a long run may look like a first. Each round settles at least one more. */
+    /* The second byte of a long run may look like a first byte. Each iteration classifies at least
+     * one more byte. */
     sixteen_bytes are_long = look_long;
     sixteen_bytes are_second;
     two_words changed;
@@ -161,8 +163,8 @@ static inline size_t pass_sixteen(const uint8_t **at)
            256 * sum_of(codes & are_long & 0x3f);
 }
 
-/* Passes over the whole runs that end at `limit` or before. They begin at register `index`; returns
- * the register behind them. */
+/* Skips the whole runs that end at `limit` or before. They begin at register `index`; returns the
+ * register after them. */
 static size_t skip_runs(struct reader *r, size_t index, size_t limit)
 {
     for (const uint8_t *at = r->at; (size_t)(r->end - at) > sizeof(sixteen_bytes); r->at = at) {
@@ -232,7 +234,7 @@ static void write_header(struct writer *w, uint8_t encoding)
     write_u64(w, COUNT_STALE);
 }
 
-/* How many registers from `index` on are equal, up to what one run can say. */
+/* Returns how many registers from `index` on are equal, up to what one run can encode. */
 static size_t run_at(const struct hll *hll, size_t index)
 {
     static const uint8_t zeros[8] = {0};
@@ -277,7 +279,8 @@ static void write_sparse(const struct hll *hll, struct writer *w)
     }
 }
 
-/* Joins a run to the pending one, or else writes that and takes its place. */
+/* Joins `run` to the pending run if they have the same rank; else writes the pending run, and makes
+ * `run` pending. */
 static void join_run(struct writer *w, struct run *pending, struct run run)
 {
     if (run.length == 0 || run.rank == pending->rank) {

@@ -33,22 +33,25 @@ bool hll_is_dense(struct bytes stored);
 uint8_t hll_dense_register(struct bytes stored, size_t index);
 /* Sets a register of a dense sketch in place, and drops its cached count. */
 void hll_dense_set(uint8_t *stored, struct hll_update update);
-/* The bytes that this changes, besides the header. */
+/* Returns the bytes that hll_dense_set changes for this register, besides the header. */
 struct bytes hll_dense_part(struct bytes stored, size_t index);
-/* Applies an update to a sparse sketch by rewriting the runs around its register, and drops the
- * cached count if that changes it. HLL_FAILED: the sketch is corrupt, or has to become dense. */
+/* hll_sparse_raise applies an update to a sparse sketch by rewriting the runs around its register,
+ * and drops the cached count if the sketch changes. HLL_FAILED means that the sketch is corrupt, or
+ * has to become dense. */
 enum hll_edit { HLL_UNCHANGED, HLL_CHANGED, HLL_FAILED };
 enum hll_edit hll_sparse_raise(struct buf *stored, struct hll_update update);
 /* False when the header holds no current count. */
 bool hll_cached_count(struct bytes stored, int64_t *out_count);
-/* Raises each register to that of a stored sketch. False: it is corrupt, and `hll` of no use. */
+/* Raises each register to that of a stored sketch. Returns false if that is corrupt, and `hll` is
+ * then unusable. */
 bool hll_merge(struct hll *hll, struct bytes stored);
 
 /* Appends the stored form, without a cached count. */
 void hll_encode(const struct hll *hll, struct buf *out);
 /* The estimated number of distinct elements. */
 int64_t hll_count(const struct hll *hll);
-/* The same for a stored sketch, whatever count its header holds. False: it is corrupt. */
+/* As hll_count for a stored sketch, ignoring any count in its header. Returns false if it is
+ * corrupt. */
 bool hll_count_stored(struct bytes stored, int64_t *out_count);
 
 #endif

@@ -1,7 +1,7 @@
-/* PFADD, PFCOUNT and PFMERGE, on strings that hold a sketch (hll.h).
+/* PFADD, PFCOUNT and PFMERGE, on strings that hold a HyperLogLog sketch (hll.h).
  *
- * PFCOUNT is a read here, so unlike in Redis it never stores its result in the header. The
- * node caches it instead.
+ * PFCOUNT is a read here, so unlike in Redis it never stores its result in the sketch's header. The
+ * node caches the result instead.
  */
 #include "base/err.h"
 #include "base/hash.h"
@@ -12,12 +12,14 @@
 #include "db/types/string/string_value.h"
 #include "db/types/work.h"
 
-/* Keys of one PFCOUNT or PFMERGE: each costs a pass over all registers. */
+/* The most keys of one PFCOUNT or PFMERGE: each costs a pass over all registers. */
 #define HLL_KEYS_MAX       65536
 #define HLL_KEYS_VERSION_2 4096
-/* For more elements, decoding a sparse sketch is cheaper. Stored bytes depend on this value. */
+/* A PFADD of more elements decodes a sparse sketch, which is then cheaper than editing it. Stored
+ * bytes depend on this value. */
 #define SPARSE_EDITS_MAX 8
-/* For more elements, a rollback saves the whole dense sketch instead of each part. */
+/* A PFADD of more elements saves the whole dense sketch for a rollback, instead of each edited
+ * part. */
 #define DENSE_EDITS_MAX 256
 #define CACHED_COUNTS   4096
 
@@ -35,7 +37,7 @@ struct sketch {
     bool is_refused;     /* An error was replied. */
 };
 
-/* string_close follows whatever the result is. */
+/* The caller must call string_close, whatever the result is. */
 static int sketch_open(struct machine *machine,
                        struct bytes key,
                        struct sketch *out_sketch,
@@ -66,7 +68,7 @@ static void reply_corrupt(struct buf *reply)
     reply_error(reply, "INVALIDOBJ", "Corrupted HLL object detected");
 }
 
-/* False after an error reply, also an earlier one. */
+/* Returns false after an error reply, including an earlier one. */
 static bool sketch_merge(struct sketch *sketch, struct hll *hll, struct buf *reply)
 {
     work_add(sketch->string.machine, 0, HLL_REGISTERS);
@@ -86,7 +88,7 @@ static int sketch_store(struct sketch *sketch, const struct hll *hll)
     return err;
 }
 
-/* Without decoding or copying it. Most additions change nothing. */
+/* Adds elements to a dense sketch without decoding or copying it. Most additions change nothing. */
 static int add_to_dense(struct sketch *sketch, const struct request *request, struct buf *reply)
 {
     struct overlay *overlay = &sketch->string.machine->overlay;
@@ -107,7 +109,7 @@ static int add_to_dense(struct sketch *sketch, const struct request *request, st
                 overlay_edit(overlay, edits_all ? stored : bytes_of(stored.data, HLL_HEADER_SIZE));
         }
         if (!edits_all) {
-            (void)overlay_edit(overlay, hll_dense_part(stored, update.index)); /* In `edited`. */
+            (void)overlay_edit(overlay, hll_dense_part(stored, update.index)); /* For undo. */
         }
         hll_dense_set(edited, update);
     }
@@ -146,11 +148,12 @@ static int add_to_sparse(struct sketch *sketch, const struct request *request, s
         result = edit != HLL_UNCHANGED ? edit : result;
     }
     int err = Q_OK;
-    /* Before cluster version 4 a change encodes all runs anew, which may give other bytes. */
+    /* Before cluster version 4 a change re-encodes all runs, which may give other bytes than an
+     * edit. */
     if (result == HLL_FAILED || (result == HLL_CHANGED && !machine->follows_version_4)) {
         err = add_by_decoding(sketch, request, reply);
     } else {
-        work_add(machine, 0, HLL_REGISTERS); /* The same as for decoding it. */
+        work_add(machine, 0, HLL_REGISTERS); /* The same work as decoding. */
         reply_integer(reply, result == HLL_CHANGED);
         err = result == HLL_CHANGED ? string_replace(&sketch->string, buf_bytes(&stored)) : Q_OK;
     }
@@ -182,7 +185,7 @@ int hyperloglog_add(struct machine *machine, const struct request *request, stru
 /* The union of all keys of a request. */
 struct sketch_union {
     struct hll hll;
-    bool is_answered; /* By an error. */
+    bool is_answered; /* An error was replied. */
 };
 
 static int merge_keys(struct machine *machine,
@@ -219,8 +222,8 @@ Q_NOINLINE static int count_union(struct machine *machine,
     return err;
 }
 
-/* As hll_count_stored. A version names the contents only in committed state: a transaction may
- * write a key twice, and a speculation may be dropped. */
+/* As hll_count_stored, through the node's cache. A version identifies a key's contents only in
+ * committed state: a transaction may write a key twice, and a speculative write may be dropped. */
 static bool count_with_cache(const struct sketch *sketch, int64_t *out_count)
 {
     const struct string *string = &sketch->string;

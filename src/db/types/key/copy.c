@@ -13,13 +13,13 @@ struct copy {
     struct work work;
     struct bytes from;
     struct bytes to;
-    struct fields target; /* Of a hash or set in rows. */
+    struct fields target; /* The copy, if the source is a hash or set in the row layout. */
 };
 
 static void copy_tree(struct copy *copy, struct tree *from, struct tree *to)
 {
     struct tree_entry entry;
-    (void)work_expect(&copy->work, tree_count(from), WORK_WRITE); /* The loop checks. */
+    (void)work_expect(&copy->work, tree_count(from), WORK_WRITE); /* The loop checks the limit. */
     for (uint64_t rank = 0;
          tree_at(from, rank, &entry) && work_write(&copy->work, entry.key.size + entry.value.size);
          rank++) {
@@ -32,7 +32,7 @@ static void copy_tree(struct copy *copy, struct tree *from, struct tree *to)
     }
 }
 
-/* Takes `value` over. */
+/* Takes ownership of `value`. */
 static int copy_collection(struct copy *copy, struct value *value)
 {
     const uint8_t tag = value->type;
@@ -62,7 +62,7 @@ static int copy_list_rows(struct copy *copy, struct buf *reply)
     struct list_store source;
     struct collection target;
     struct bytes element;
-    (void)list_store_open(&source, copy->work.machine, copy->from, 0, reply); /* It is a list. */
+    (void)list_store_open(&source, copy->work.machine, copy->from, 0, reply); /* Type is known. */
     collection_open_new(&target, copy->work.machine, copy->to, VALUE_LIST_TREE);
     target.expires_ms = source.collection.expires_ms;
     for (uint64_t i = 0;
@@ -91,19 +91,19 @@ static bool copy_field(void *context, struct bytes name, struct bytes value)
 static int copy_field_rows(struct copy *copy, const struct type *type, struct buf *reply)
 {
     struct fields source;
-    (void)fields_open(&source, copy->work.machine, copy->from, type, reply); /* It is of `type`. */
+    (void)fields_open(&source, copy->work.machine, copy->from, type, reply); /* Type is known. */
     fields_open_new(&copy->target, copy->work.machine, copy->to, type);
     copy->target.collection.expires_ms = source.collection.expires_ms;
     (void)fields_walk(&source, 0, copy_field, copy);
     const int source_err = fields_close(&source);
     if (source_err == Q_OK && !work_is_spent(&copy->work)) {
-        (void)fields_save(&copy->target, reply); /* A tree is never refused. */
+        (void)fields_save(&copy->target, reply); /* Saving a tree is never refused. */
     }
     const int err = fields_close(&copy->target);
     return source_err != Q_OK ? source_err : err;
 }
 
-/* The pages of the copy exist already, under that id. */
+/* Writes the key of a copy whose pages exist already under the collection id `id`. */
 static int write_clone(const struct copy *copy, const struct value *value, uint64_t id)
 {
     struct machine *machine = copy->work.machine;
@@ -145,7 +145,7 @@ static int copy_value(struct copy *copy, struct value *value, struct buf *reply)
     return err;
 }
 
-/* *out_database_at is where the value of the last DB is; 0 = there is none. */
+/* *out_database_at is the index of the value of the last DB option; 0 = there is none. */
 static bool read_options(const struct request *request,
                          bool *out_replaces,
                          size_t *out_database_at,

@@ -36,8 +36,8 @@ static uint64_t own_expiry(const struct value *value)
     return key_own_expiry(value->expires_ms, &value->field_times);
 }
 
-/* Gives a key that exists another time; one that has passed removes it. Q_OK or the engine's error.
- */
+/* Gives an existing key a new expiry time; a time that has passed removes the key. Returns Q_OK or
+ * the engine's error. */
 static int set_expiry(struct machine *machine,
                       struct bytes key,
                       const struct value *value,
@@ -162,9 +162,9 @@ int string_get_delete(struct machine *machine, const struct request *request, st
 
 struct expiry_option {
     const char *word;
-    enum op op;      /* Whose option it is; OP_NOTHING = of both SET and GETEX. */
-    uint32_t flags;  /* Of the request. */
-    int64_t unit_ms; /* 0 = it takes no time. */
+    enum op op;      /* The operation that accepts it; OP_NOTHING = both SET and GETEX. */
+    uint32_t flags;  /* Request flags that the option sets. */
+    int64_t unit_ms; /* 0 = the option takes no time. */
 };
 
 static const struct expiry_option options[] = {
@@ -176,7 +176,7 @@ static const struct expiry_option options[] = {
     {"PERSIST", OP_GETEX, REQUEST_PERSIST, 0},
 };
 
-/* A relative time must not overflow whatever stamp the log entry gets. */
+/* A relative time is limited, so that it cannot overflow whatever timestamp the log entry gets. */
 bool expiry_read_time(struct bytes text,
                       struct time_rule rule,
                       struct request *out_times,
@@ -219,7 +219,7 @@ bool expiry_take_option(const struct request *request,
                         struct parsed_expiry *expiry)
 {
     const struct expiry_option *option = find_option(like, request->args[*at]);
-    /* The same one again takes the place of the first (as Redis). */
+    /* Repeating the same option replaces its earlier value, as in Redis. */
     if (option == NULL || (expiry->option != NULL && expiry->option != option)) {
         return false;
     }

@@ -5,7 +5,7 @@
 #include "db/request.h"
 
 enum op flush_op(void);
-/* The words after FLUSHDB or FLUSHALL: none, ASYNC or SYNC, which all mean the same here. */
+/* Checks the words after FLUSHDB or FLUSHALL: none, ASYNC or SYNC, which all mean the same here. */
 bool flush_takes_arguments(const struct bytes *args, size_t count);
 
 #endif

@@ -1,22 +1,23 @@
-/* Operations on whole keys of any type that are rarer: RENAME, DELEX, MEMORY USAGE. */
+/* Less common operations on whole keys of any type: RENAME, DELEX, MEMORY USAGE. */
 #include "base/err.h"
 #include "db/collection/rows.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
 #include "db/types/string/string_value.h"
 
-/* What a key costs besides its bytes, about: its place in the engine's blocks and index. */
+/* The approximate cost of a key besides its bytes, in the engine's blocks and index. */
 #define KEY_OVERHEAD      40
 #define ELEMENT_OVERHEAD  40
-#define ENTRY_OVERHEAD    3 /* In a page. */
+#define ENTRY_OVERHEAD    3 /* For each entry in a page. */
 #define ENTRY_SAMPLES_MAX 1000
-/* RENAME copies element rows: what has more is refused, so that no entry takes long. */
+/* RENAME copies the element rows of release 0.1.0's layout. A key with more is refused, so that no
+ * log entry takes long. */
 #define RENAME_ELEMENTS_MAX    10000
-#define MEMORY_SAMPLES_DEFAULT 5 /* As Redis. */
+#define MEMORY_SAMPLES_DEFAULT 5 /* As in Redis. */
 
 /* ---- renaming ---- */
 
-/* Whether all that is behind a key may be copied by one entry. */
+/* Checks whether the key's element rows are few and small enough to be copied by one log entry. */
 static int elements_fit(struct machine *machine,
                         struct bytes key,
                         const struct value *value,
@@ -59,7 +60,7 @@ static int move_elements(struct machine *machine,
     return element_walk_end(&walk);
 }
 
-/* `value` is what is under `from`; there is nothing under `to`. */
+/* `value` is the value of `from`; `to` must not exist. */
 static int move_key(struct machine *machine,
                     struct bytes from,
                     struct bytes to,
@@ -73,7 +74,7 @@ static int move_key(struct machine *machine,
     value_write_timed(machine, to, &(struct value){0}, value,
                       key_own_expiry(value->expires_ms, &value->field_times));
     if (value_is_tree(value->type)) {
-        /* Its pages stay where they are, under its id. */
+        /* The pages stay where they are, under the collection's id. */
         key_row_delete(machine, from);
         expiry_move(machine, from, value->expires_ms, 0);
         field_expiry_move(machine, from, value->field_times.due_ms, 0);
@@ -82,7 +83,7 @@ static int move_key(struct machine *machine,
     return err == Q_OK ? key_remove(machine, from, value) : err;
 }
 
-/* Answers what renaming cannot be done; else *out_may. */
+/* Appends the reply of a RENAME, and sets *out_may if the key is to be moved. */
 static int may_rename(struct machine *machine,
                       const struct request *request,
                       const struct value *value,
@@ -150,7 +151,7 @@ int key_delete_if(struct machine *machine, const struct request *request, struct
     return string_run(machine, request->args[0], delete_if, request, reply);
 }
 
-/* The bytes of all elements of a key, judged by the first ones. */
+/* Estimates the bytes of all element rows of a key from the first ones. */
 static int estimate_elements(struct machine *machine,
                              struct bytes key,
                              const struct value *value,
@@ -173,7 +174,7 @@ static int estimate_elements(struct machine *machine,
     return element_walk_end(&walk);
 }
 
-/* The bytes of the pages outside the key's row, judged by evenly spaced entries. */
+/* Estimates the bytes of the pages outside the key's row from evenly spaced entries. */
 static int estimate_pages(struct machine *machine,
                           const struct value *value,
                           uint64_t samples,

@@ -171,7 +171,7 @@ static bool scan_wants(struct machine *machine,
     return request->arg_count == 0 || glob_matches(request->args[0], key, GLOB_EXACT);
 }
 
-/* Behind a key: its value and its version. */
+/* Appends the two items that follow a key in a SCAN with values: its value and its version. */
 static int reply_scanned(const struct machine *machine,
                          struct engine_snapshot *snapshot,
                          struct bytes stored,
@@ -196,8 +196,9 @@ static int reply_scanned(const struct machine *machine,
     return err;
 }
 
-/* The end of the run of slots around a place that this shard has: behind it another one is to be
- * asked. It has all there are, unless its keyspace was resharded. */
+/* Returns the scan position at which this shard's run of consecutive slots around `place` ends;
+ * from there on another shard must be asked. A shard has all slots, unless its keyspace was
+ * resharded. */
 static uint64_t run_end(const struct machine *machine, uint64_t place)
 {
     const struct migration_tables *tables = machine->ownership.tables;
@@ -208,8 +209,8 @@ static uint64_t run_end(const struct machine *machine, uint64_t place)
     return (uint64_t)slot_ownership_run_end(&machine->ownership, slot) << KEY_PLACE_HASH_BITS;
 }
 
-/* Visits `b` keys from place `a` on, or fewer when they are large, and further until a cursor can
- * point between two keys. */
+/* Visits `b` keys from the scan position `a` on, or fewer when they are large, and then further
+ * keys until a cursor can point between two of them. */
 static int scan_in(struct machine *machine,
                    struct engine_snapshot *snapshot,
                    const struct request *request,
@@ -230,7 +231,7 @@ static int scan_in(struct machine *machine,
     struct buf keys = {0};
     const bool has_values = (request->flags & REQUEST_SCAN_VALUES) != 0;
     size_t found = 0;
-    size_t met = 0; /* Bytes. */
+    size_t met = 0; /* Bytes of the values passed. */
     int64_t visited = 0;
     const uint64_t end = run_end(machine, (uint64_t)request->a);
     uint64_t cursor = end < KEY_PLACE_END ? end : 0;
@@ -338,7 +339,8 @@ static bool scan_no_values(struct parse *parse)
                         "NOVALUES needs cluster version 4: run `quorate upgrade finalize` first");
 }
 
-/* A cursor and the options behind it. A pattern takes the cursor's place, as the last argument. */
+/* Parses a cursor and the options after it. A MATCH pattern replaces the cursor as the request's
+ * last argument. */
 static bool scan_options(struct parse *parse, struct bytes *words, size_t count)
 {
     if (!bytes_to_int64(words[0], &parse->request->a) || parse->request->a < 0) {
@@ -360,7 +362,7 @@ static bool scan_options(struct parse *parse, struct bytes *words, size_t count)
         const struct bytes value = words[i];
         bool taken = true;
         if (bytes_equal_word(option, "MATCH")) {
-            words[0] = value; /* The cursor was read. */
+            words[0] = value; /* The cursor was already parsed. */
             parse->request->arg_count = (size_t)(words - parse->request->args) + 1;
         } else if (bytes_equal_word(option, "COUNT")) {
             taken = scan_count(parse, value);
@@ -381,7 +383,7 @@ bool parse_scan(struct parse *parse)
     return scan_options(parse, parse->args + 1, parse->arg_count - 1);
 }
 
-/* HSCAN and SSCAN: as SCAN without TYPE, behind a key. */
+/* HSCAN and SSCAN: as SCAN without TYPE, after a key. */
 bool parse_scan_fields(struct parse *parse)
 {
     return scan_options(parse, parse->args + 2, parse->arg_count - 2);

@@ -1,4 +1,4 @@
-/* DUMP: a value in Redis's encoding (docs/formats/rdb.md). */
+/* DUMP: serializes a value in Redis's encoding (docs/formats/rdb.md). */
 #include "base/err.h"
 #include "db/types/fields/fields.h"
 #include "db/types/hash/field_expiry.h"
@@ -12,13 +12,13 @@ struct dumping {
     struct rdb_writer writer;
     struct machine *machine;
     struct bytes key;
-    struct buf *reply;  /* The key has the type that is opened, so nothing is appended. */
+    struct buf *reply;  /* For WRONGTYPE, which cannot occur: the key's type is known. */
     struct buf payload; /* Owned. */
     uint16_t version;
     bool is_too_big; /* A part was left out for its size. */
-    /* Of a hash or a set. */
+    /* For a hash or a set. */
     struct fields fields;
-    uint64_t earliest_ms; /* Of its fields that expire; 0 = none does. */
+    uint64_t earliest_ms; /* The earliest expiry time of a field; 0 = none expires. */
 };
 
 static bool has_room(const struct dumping *dumping)
@@ -144,7 +144,8 @@ static void write_node(struct dumping *dumping, struct stream *stream, uint64_t 
     buf_deinit(&fields);
 }
 
-/* Those of the group, or the ids of those that one consumer owns. */
+/* Writes the pending entries of the group, or, with an `owner`, the ids of those that this consumer
+ * owns. */
 static void write_pending(struct dumping *dumping,
                           struct stream *stream,
                           const struct stream_group *group,

@@ -15,13 +15,14 @@
 
 #include <math.h>
 
-/* A string of the payload, or a container with one largest element. */
+/* The largest buffer: for a string of the payload, or a container with one element of the largest
+ * size. */
 #define ROOM_MAX (2 * VALUE_SIZE_MAX + 1024)
 
 struct restored_stream {
     struct stream stream;
-    struct stream_group group;   /* That is being read, ... */
-    struct stream_name consumer; /* ... and its consumer. */
+    struct stream_group group;   /* The group that is being read. */
+    struct stream_name consumer; /* The consumer that is being read. */
     uint64_t unowned;            /* Pending entries that no consumer has claimed yet. */
     bool is_legacy;
 };
@@ -33,8 +34,9 @@ struct restoring {
     enum rdb_kind kind;
     uint64_t item_count;
     uint64_t value_size_max;
-    struct collection *collection; /* In the member below that `kind` chooses; NULL for a string. */
-    struct bytes string;           /* In a room. */
+    /* Points into the member that `kind` chooses; NULL for a string. */
+    struct collection *collection;
+    struct bytes string; /* Points into `rooms`. */
     struct collection list;
     struct fields fields;
     struct zset zset;
@@ -59,7 +61,8 @@ static uint8_t *lend_room(void *context, size_t room, size_t size)
     return fits ? scratch_lend(&restoring->rooms, room, size) : NULL;
 }
 
-/* Counts storing an element that consists of these. */
+/* Counts the work of storing an element made of `first` and `second`. Returns false if it exceeds a
+ * limit. */
 static bool may_store(struct restoring *restoring, struct bytes first, struct bytes second)
 {
     const uint64_t limit =
@@ -178,7 +181,7 @@ static int take_group(struct restored_stream *to, const struct rdb_group *group)
     return Q_OK;
 }
 
-/* It has the empty name as its owner until a consumer claims it. */
+/* A pending entry has the empty name as its owner until a consumer claims it. */
 static int take_pending(struct restored_stream *to, const struct rdb_pending *given)
 {
     struct stream_pending pending;
@@ -222,7 +225,7 @@ static int take_item(void *context, const struct rdb_item *item)
     struct restoring *restoring = context;
     struct restored_stream *stream = &restoring->stream;
     restoring->item_count++;
-    /* Each part of a consumer group repeats these names. */
+    /* Each stored part of a consumer group repeats the group's and the consumer's name. */
     if (item->kind >= RDB_ITEM_GROUP &&
         !work_read(&restoring->work, ZSET_WORK_STORE,
                    8 * (stream->group.name.size + stream->consumer.size))) {
@@ -297,7 +300,8 @@ static int save_value(struct restoring *restoring, struct bytes key, uint64_t ex
     return Q_OK;
 }
 
-/* Those that were not opened are all zero, and may be closed too. */
+/* Closes all four kinds of value. Those that were not opened are all zero, which is safe to
+ * close. */
 static int close_value(struct restoring *restoring)
 {
     const int results[] = {collection_close(&restoring->list), fields_close(&restoring->fields),
@@ -390,8 +394,8 @@ static bool parse_options(const struct request *request, struct request *times, 
     return true;
 }
 
-/* `a` is the limit of each value, or 0. The payload is judged after the key is read, because Redis
- * replies BUSYKEY first. */
+/* `a` is the size limit of each value, or 0. The payload is checked after the key is read, because
+ * Redis replies BUSYKEY first. */
 int key_restore(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct bytes key = request->args[0];

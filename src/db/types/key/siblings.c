@@ -1,4 +1,5 @@
-/* The arguments of Q.REPLACE, Q.REMOVE and Q.RESTORE, which only the leaderless engine executes. */
+/* Parses the arguments of Q.REPLACE, Q.REMOVE and Q.RESTORE, which only the leaderless engine
+ * executes. */
 #include "core/leaderless/crdt/crdt.h"
 #include "db/types/encodings.h"
 

@@ -15,19 +15,19 @@
 
 /* Steps of the work limit for each of copying, comparing and printing an element. */
 #define WORK_SORT 8
-/* What the memory meter counts for the head of a copied element, and for a struct item. */
+/* Bytes that the memory meter counts for the header of a copied element, and for a struct item. */
 #define COPY_COST 5
 #define ITEM_COST 40
 /* Sorted elements are scattered, so they are prefetched this many items ahead. */
 #define PREFETCH_DISTANCE 16
 
 struct options {
-    const struct bytes *by; /* NULL = the elements themselves. */
+    const struct bytes *by; /* The BY pattern; NULL = sort by the elements themselves. */
     const struct bytes *store;
     int64_t offset;
     int64_t count; /* Negative = all. */
     size_t get_count;
-    const char *pattern_option; /* The first one that names other keys; NULL = none does. */
+    const char *pattern_option; /* The first option whose pattern names other keys; NULL = none. */
     bool keeps_order;
     bool is_alpha;
     bool is_descending;
@@ -44,7 +44,7 @@ struct sort {
     struct options options;
     struct buf elements; /* Owned: reply items. */
     struct buf weights;  /* Owned: reply items, one for each element. */
-    struct buf items;    /* Owned: struct item, which borrow from those two. */
+    struct buf items;    /* Owned: struct item, borrowing from the two buffers above. */
     struct buf gets;     /* Owned: struct bytes, the patterns of GET. */
     struct buf key;      /* Owned: scratch. */
     struct buf found;    /* Owned: scratch. */
@@ -57,7 +57,7 @@ static const uint8_t *find_star(struct bytes pattern)
     return pattern.size > 0 ? memchr(pattern.data, '*', pattern.size) : NULL;
 }
 
-/* BY or GET. */
+/* Reads a BY or GET option. */
 static void read_pattern(const struct bytes *words, struct options *options, struct buf *gets)
 {
     const bool is_by = bytes_equal_word(words[0], "BY");
@@ -244,7 +244,7 @@ static bool take_elements(struct sort *sort, struct bytes key, struct buf *reply
         is_open = fields_open(&set, machine, key, type, reply);
         (void)fields_walk(&set, 0, take_element, sort);
         sort->err = fields_close(&set);
-        if (sort->options.keeps_order) { /* A set has none. */
+        if (sort->options.keeps_order) { /* A set has no order to keep. */
             sort->options.keeps_order = false;
             sort->options.is_alpha = true;
             sort->options.by = NULL;
@@ -265,7 +265,7 @@ static bool take_elements(struct sort *sort, struct bytes key, struct buf *reply
 
 /* ---- sorting ---- */
 
-/* Of items with equal prefixes. */
+/* Compares items whose prefixes are equal. */
 static int compare_items(const void *a, const void *b)
 {
     const struct item *left = a;
@@ -274,8 +274,9 @@ static int compare_items(const void *a, const void *b)
     return order != 0 ? order : bytes_compare(left->element, right->element);
 }
 
-/* For ALPHA. An item with a weight comes with the prefix 1, and gets 1 + the first seven bytes of
- * its weight behind those that all weights share. One without a weight keeps 0. */
+/* Computes the sort prefixes for ALPHA. An item with a weight arrives with the prefix 1, and gets 1
+ * + the first seven bytes of its weight after the bytes that all weights share. An item without a
+ * weight keeps 0. */
 static void prefix_weights(struct item *items, size_t count)
 {
     const struct item *first = NULL;
@@ -304,7 +305,7 @@ static void take_weights(struct sort *sort)
     while (goes_on(sort) && reply_read(&r, &element)) {
         const struct reply_item weight = look_up(sort, *sort->options.by, element.bytes);
         reply_write(&sort->weights, weight);
-        (void)meter_take(sort->work.machine, COPY_COST + weight.bytes.size); /* The loop checks. */
+        (void)meter_take(sort->work.machine, COPY_COST + weight.bytes.size); /* goes_on checks. */
         (void)work_read(&sort->work, weight.bytes.size / 4, 0);
     }
 }
@@ -366,8 +367,7 @@ static uint64_t print_items(struct sort *sort, struct buf *out)
             const struct reply_item item =
                 look_up(sort, options->get_count > 0 ? gets[k] : bytes_of_text("#"), element);
             reply_write(out, item);
-            (void)meter_take(sort->work.machine,
-                             COPY_COST + item.bytes.size); /* The loops check. */
+            (void)meter_take(sort->work.machine, COPY_COST + item.bytes.size); /* goes_on checks. */
             (void)work_read(&sort->work, WORK_SORT + item.bytes.size / 4, 0);
         }
     }
@@ -397,7 +397,7 @@ static void finish_sort(struct sort *sort, struct buf *reply)
     if (sort->refusal != NULL) {
         reply_error(reply, "ERR", "%s", sort->refusal);
     } else if (!goes_on(sort)) {
-        work_refuse(&sort->work, reply); /* After an engine error no reply is used. */
+        work_refuse(&sort->work, reply); /* Unused after an engine error. */
     } else if (sort->options.store != NULL) {
         sort->err = store_items(machine, *sort->options.store, buf_bytes(&result));
         reply_integer(reply, (int64_t)count);

@@ -1,5 +1,5 @@
 /* The two halves of MOVE, and of COPY to another database (front/resp/commands/transfer.h): DUMP
- * and RESTORE, with the version of the key. */
+ * and RESTORE, extended by the version of the key. */
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 

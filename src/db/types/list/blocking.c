@@ -1,4 +1,4 @@
-/* BLPOP and BRPOP, without the wait: that is the node's (db/blocking.h). */
+/* BLPOP and BRPOP without the waiting, which the node does (db/blocking.h). */
 #include "base/err.h"
 #include "db/command.h"
 #include "db/machine/machine_private.h"

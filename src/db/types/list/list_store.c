@@ -6,7 +6,7 @@
 
 #define SEQ_MIDDLE ((uint64_t)1 << 63)
 
-/* In rows, the key holds {count, head, tail}. */
+/* In the row layout of release 0.1.0, the key's row holds {count, head, tail}. */
 static bool list_size(struct bytes contents, struct extent *out_extent)
 {
     struct reader r = reader_of(contents);

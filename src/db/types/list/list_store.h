@@ -16,17 +16,19 @@ struct list_store {
     struct collection collection; /* Has the error and the expiry time in either layout. */
     struct machine *machine;
     struct bytes key;
-    bool exists; /* There is a key: a list, or what the request takes for an empty one. */
+    bool exists; /* The key exists: a list, or an empty string that counts as one. */
     bool has_rows;
-    /* In rows, the elements are numbered [head, tail), from the middle of 64 bits. */
+    /* In rows, the elements are numbered [head, tail), starting from the middle of the 64-bit
+     * range. */
     uint64_t head;
     uint64_t tail;
     uint64_t count_read;
-    struct value row; /* That was read last. */
+    struct value row; /* The row that was read last. */
 };
 
 /* An absent key opens as an empty list, and so does an empty string if `flags` has
- * REQUEST_EMPTY_LIST. False: WRONGTYPE was replied, or the read failed. Close it in either case. */
+ * REQUEST_EMPTY_LIST. Returns false if WRONGTYPE was replied or the read failed. Close the list in
+ * either case. */
 bool list_store_open(struct list_store *list,
                      struct machine *machine,
                      struct bytes key,
@@ -34,11 +36,11 @@ bool list_store_open(struct list_store *list,
                      struct buf *reply);
 /* Writes the key's row, or removes the key if the list is empty. */
 void list_store_save(struct list_store *list);
-/* Q_OK, or the first error. A zeroed one may be closed. */
+/* Returns Q_OK or the first error. A zeroed struct may be closed. */
 int list_store_close(struct list_store *list);
 
 uint64_t list_store_count(const struct list_store *list);
-/* False: there is no such index. The element is borrowed until the next read. */
+/* Returns false if there is no such index. The element is borrowed until the next read. */
 bool list_store_at(struct list_store *list, uint64_t index, struct bytes *out_element);
 /* Appends the elements [from, end) as reply items, and stops once they exceed `size_max` bytes. */
 void list_store_print(
@@ -51,8 +53,9 @@ void list_store_set(struct list_store *list, uint64_t index, struct bytes elemen
 void list_store_trim(struct list_store *list, uint64_t from, uint64_t end);
 
 struct work;
-/* The list as a tree, to be changed in the middle. One in rows is read into memory for that, and
- * saving it then replaces them. NULL: the work limit is passed. */
+/* Returns the list as a tree, so that it can be changed in the middle. A list in rows is read into
+ * memory for that, and saving it then replaces the rows. Returns NULL if the work limit is
+ * exceeded. */
 struct tree *list_store_tree(struct list_store *list, struct work *work);
 
 #endif

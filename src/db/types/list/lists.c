@@ -52,7 +52,7 @@ static void pop_array(
     if (buf_size(reply) > limit) {
         buf_chop_to(reply, start);
         reply_error(reply, "TOOBIG", "the reply would exceed 32 MiB; ask for fewer elements");
-    } else if (count > 0 || list->has_rows) { /* In 0.1.0 a pop of nothing is a write. */
+    } else if (count > 0 || list->has_rows) { /* In release 0.1.0 an empty pop writes. */
         list_store_drop(list, end, count);
         list_store_save(list);
     }
@@ -138,7 +138,7 @@ int list_pop_first(struct machine *machine, const struct request *request, struc
             pop_array(&list, end, (uint64_t)count, start, reply);
             return list_store_close(&list);
         }
-        (void)list_store_close(&list); /* It opened, and nothing else was read. */
+        (void)list_store_close(&list); /* No error: it opened, and nothing was read. */
     }
     reply_nil_array(reply);
     return Q_OK;
@@ -250,7 +250,8 @@ int list_length(struct machine *machine, const struct request *request, struct b
     return list_store_close(&list);
 }
 
-/* A negative index counts from the end. One before the first element wraps beyond the last. */
+/* A negative index counts from the end. An index before the first element wraps around to a huge
+ * value. */
 static uint64_t absolute_index(const struct list_store *list, int64_t index)
 {
     return (uint64_t)index + (index < 0 ? list_store_count(list) : 0);

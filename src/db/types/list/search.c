@@ -4,7 +4,8 @@
 #include "db/types/list/list_store.h"
 #include "db/types/work.h"
 
-/* A removal rewrites its page, and so at most about this much of what was passed on the way. */
+/* A removal rewrites its page, which is charged as the bytes skipped since the last match, up to
+ * this size. */
 #define REWRITTEN_SIZE_MAX 1024
 
 /* A walk from one end of a list, which stops at each element that equals `wanted`. */
@@ -15,7 +16,7 @@ struct search {
     bool is_backwards;
     uint64_t passed; /* Elements between that end and the next one to compare. */
     uint64_t passed_max;
-    size_t passed_size; /* Since the match before. */
+    size_t passed_size; /* Bytes passed since the previous match. */
 };
 
 static bool search_open(struct search *search,
@@ -29,7 +30,7 @@ static bool search_open(struct search *search,
     return list_store_open(&search->list, machine, key, 0, reply);
 }
 
-/* False at the end, and when the work limit is passed. */
+/* Finds the next match. Returns false at the end, and when the work limit is exceeded. */
 static bool search_next(struct search *search, uint64_t *out_index)
 {
     const uint64_t count = list_store_count(&search->list);

@@ -16,12 +16,12 @@
 struct algebra {
     struct work work;
     struct fields result;
-    const struct bytes *keys; /* Of the operands. */
+    const struct bytes *keys; /* The keys of the operands. */
     size_t key_count;
-    struct fields *operands; /* Of an intersection: all of them. */
+    struct fields *operands; /* For an intersection: all operands, open. */
     struct fields *smallest;
     uint64_t found;
-    uint64_t found_max; /* SINTERCARD stops here, and keeps no result; else 0. */
+    uint64_t found_max; /* SINTERCARD stops at this count, and keeps no result; else 0. */
     int err;
 };
 
@@ -78,7 +78,7 @@ static bool add_if_common(void *context, struct bytes member, struct bytes value
     return algebra->found < algebra->found_max && work_read(&algebra->work, WORK_READ, member.size);
 }
 
-/* False: an operand could not be opened. */
+/* Returns false if an operand could not be opened. */
 static bool intersect_sets(struct algebra *algebra, struct buf *reply)
 {
     const size_t room = work_steps_max(algebra->work.machine) / WORK_OPEN + 1;
@@ -108,7 +108,7 @@ static bool intersect_sets(struct algebra *algebra, struct buf *reply)
     return is_good;
 }
 
-/* Goes through the smaller of the two. */
+/* Removes `set` from the result, iterating over the smaller of the two. */
 static void subtract_set(struct algebra *algebra, struct fields *set)
 {
     if (fields_count(set) <= fields_count(&algebra->result)) {
@@ -125,7 +125,8 @@ static void subtract_set(struct algebra *algebra, struct fields *set)
     }
 }
 
-/* Adds the first operand, and adds or subtracts the others. False: one could not be opened. */
+/* Adds the first operand, and adds or subtracts the others. Returns false if one could not be
+ * opened. */
 static bool combine_sets(struct algebra *algebra, bool subtracts, struct buf *reply)
 {
     bool is_good = true;
@@ -142,7 +143,7 @@ static bool combine_sets(struct algebra *algebra, bool subtracts, struct buf *re
     return is_good;
 }
 
-/* False: there is no result, and an error was replied or is in algebra->err. */
+/* Returns false if there is no result: an error was replied, or is in algebra->err. */
 static bool compute_result(struct algebra *algebra, enum op op, struct buf *reply)
 {
     const bool intersects = op == command_rows[CMD_SINTER].op ||
@@ -192,7 +193,7 @@ int set_combine(struct machine *machine, const struct request *request, struct b
     const bool has_result = compute_result(&algebra, request->op, reply);
     if (has_result && stores) {
         reply_integer(reply, (int64_t)fields_count(&algebra.result));
-        (void)fields_save(&algebra.result, reply); /* A tree is never refused. */
+        (void)fields_save(&algebra.result, reply); /* Saving a tree is never refused. */
     } else if (has_result) {
         reply_members(&algebra.result, reply);
     }

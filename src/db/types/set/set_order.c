@@ -5,7 +5,7 @@
 struct integers {
     int64_t values[ORDERED_INTEGERS_MAX];
     size_t count;
-    bool has_other; /* A member is not an integer as Redis prints one. */
+    bool has_other; /* Some member is not an integer in canonical form. */
 };
 
 static bool add_integer(void *context, struct bytes member, struct bytes value)

@@ -1,5 +1,5 @@
-/* Operations on the sets of raft keyspaces alone; what hashes have as well is in field_commands.c.
- */
+/* Operations on the sets of Raft keyspaces only; those that hashes share are in
+ * field_commands.c. */
 #include "base/err.h"
 #include "db/machine/notify.h"
 #include "db/types/encodings.h"
@@ -9,7 +9,7 @@
 static struct bytes set_dump(struct reader *row)
 {
     const struct bytes member = read_sized(row);
-    (void)read_sized(row); /* Its value is empty. */
+    (void)read_sized(row); /* Skips the empty value. */
     return member;
 }
 
@@ -100,7 +100,7 @@ int set_move(struct machine *machine, const struct request *request, struct buf 
     return err != Q_OK ? err : target_err;
 }
 
-/* ---- members by chance ---- */
+/* ---- random members ---- */
 
 int set_pick(struct machine *machine, const struct request *request, struct buf *reply)
 {
@@ -117,7 +117,7 @@ int set_pop(struct machine *machine, const struct request *request, struct buf *
     if (!fields_open(&set, machine, request->args[0], &type_set, reply)) {
         return fields_close(&set);
     }
-    /* Release 0.1.0 draws by the time of the entry alone, and its entries have no seed. */
+    /* Release 0.1.0 seeds by the entry's timestamp alone, and its entries have no seed in `b`. */
     const uint64_t seed = machine->entry_hlc + (set.has_rows ? 0 : (uint64_t)request->b);
     const size_t start = buf_size(reply);
     pick_reply(&set, seed, request->a, false, reply);

@@ -6,7 +6,7 @@
 #include "db/types/stream/group.h"
 
 #define AUTOCLAIM_COUNT_DEFAULT 100
-#define AUTOCLAIM_COUNT_MAX     (INT64_MAX / 16) /* What Redis accepts. */
+#define AUTOCLAIM_COUNT_MAX     (INT64_MAX / 16) /* The most that Redis accepts. */
 #define AUTOCLAIM_LOOKS         10 /* Pending entries looked at, for each one asked for. */
 
 int stream_acknowledge(struct machine *machine, const struct request *request, struct buf *reply)
@@ -35,15 +35,15 @@ int stream_acknowledge(struct machine *machine, const struct request *request, s
 
 struct claim {
     struct stream_group group;
-    stream_id id; /* XCLAIM: of LASTID. XAUTOCLAIM: where to start. */
+    stream_id id; /* XCLAIM: the LASTID option. XAUTOCLAIM: where to start. */
     struct stream_name consumer;
     const struct bytes *ids; /* XCLAIM. */
     size_t id_count;
     int64_t count_max; /* XAUTOCLAIM. */
     int64_t idle_min_ms;
     int64_t time_ms;    /* The time of delivery, or how long ago it was; negative = now. */
-    int64_t deliveries; /* To be set; negative = counted. */
-    struct buf claimed; /* Replies. */
+    int64_t deliveries; /* The delivery count to set; negative = increment it. */
+    struct buf claimed; /* The reply items of the claimed entries. */
     size_t claimed_count;
     bool is_time_relative;
     bool is_forced;
@@ -122,7 +122,7 @@ static void take_over(struct stream *stream,
 
 /* ---- XCLAIM ---- */
 
-/* The option at args[*at]; moves *at behind it. */
+/* Parses the option at args[*at], and advances *at past it. */
 static bool parse_claim_option(const struct request *request,
                                size_t *at,
                                struct claim *claim,
@@ -259,7 +259,8 @@ static void claim_idle(struct stream *stream, struct claim *claim, struct buf *r
     struct buf deleted = {0};
     size_t deleted_count = 0;
     struct stream_pending pending;
-    /* Removing the first of the run moves the others down. */
+    /* Removing the first pending entry of the run moves the others down, so always look at index
+     * 0. */
     for (size_t looks = 0;
          looks < count_max * AUTOCLAIM_LOOKS && claim->claimed_count + deleted_count < count_max &&
          buf_size(&claim->claimed) < STREAM_BATCH_BYTES &&

@@ -63,8 +63,8 @@ static void unreference_interval(struct stream *stream,
          stream_pending_at(stream, &run, left - 1, &pending);
          left--) {
         if (stream_entry_find(stream, pending.id, &entry)) {
-            (void)stream_pending_remove(stream, group, pending.id); /* It was just read. */
-            (void)work_read(work, 0, entry.fields.size);            /* The loop checks. */
+            (void)stream_pending_remove(stream, group, pending.id); /* Known to exist. */
+            (void)work_read(work, 0, entry.fields.size);            /* The loop checks the limit. */
         }
     }
 }
@@ -89,11 +89,14 @@ static uint64_t count_up_to(struct stream *stream, stream_id id)
     return stream_length(stream) - (later.end - later.from);
 }
 
-/* How many consecutive entries from the start of `ranks` match the ids at the start of `run`.
+/* Returns how many consecutive entries from the start of `ranks` match the pending ids at the start
+ * of `run`.
  *
- * A pending id above `max_deleted_id` has its entry, so there a match proves that all before it
- * match, and the search gallops. An approximate trim gallops through any long run. It may then
- * overlook one acknowledged entry for each that was deleted while pending. */
+ * A pending id above `max_deleted_id` still has its entry, so there a match proves that all ids
+ * before it match, and the search gallops (takes growing steps). An approximate trim gallops
+ * through any long run. It may then overlook one acknowledged entry for each that was deleted while
+ * pending.
+ */
 static uint64_t count_matching(struct group_walk walk,
                                struct stream_ranks ranks,
                                const struct pending_run *run,
@@ -124,7 +127,7 @@ static uint64_t count_matching(struct group_walk walk,
 }
 
 /* Returns a prefix of `ranks` that no group has pending. If the first entry is pending, returns an
- * empty range behind it, where the search goes on. */
+ * empty range after it, where the search continues. */
 static struct stream_ranks next_acknowledged(struct group_walk walk,
                                              struct stream_ranks ranks,
                                              bool is_approximate)
@@ -272,7 +275,7 @@ static enum outcome delete_one(struct group_walk walk,
         }
     }
     while (deletion->policy == DELETE_DELREF && next_group(&walk, &group)) {
-        (void)stream_pending_remove(stream, &group, id); /* It need not be pending. */
+        (void)stream_pending_remove(stream, &group, id); /* May not be pending. */
     }
     /* XACKDEL also reports success for a pending entry that was deleted earlier. */
     return delete_entry(stream, id) || deletion->group != NULL ? OUTCOME_DELETED

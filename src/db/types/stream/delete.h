@@ -1,4 +1,4 @@
-/* Deleting stream entries that consumer groups may still refer to. */
+/* Deletes stream entries that consumer groups may still refer to. */
 #ifndef Q_DB_TYPES_STREAM_DELETE_H
 #define Q_DB_TYPES_STREAM_DELETE_H
 
@@ -15,7 +15,8 @@ enum delete_policy {
 /* Sets *policy and returns true if `word` names a policy and none was given before. */
 bool delete_policy_take(struct bytes word, enum delete_policy *policy);
 
-/* The next two stop when `work` is spent. The caller must then discard the stream's changes. */
+/* The next two functions stop when `work` is spent. The caller must then discard the stream's
+ * changes. */
 
 /* Removes the oldest `count` entries from the pending entries of all groups. */
 void stream_unreference_oldest(struct stream *stream, uint64_t count, struct work *work);

@@ -48,8 +48,8 @@ const struct type type_stream = {.tree_tag = VALUE_STREAM_TREE,
                                  .dump_at = dump_at,
                                  .restore = "Q.XRESTORE"};
 
-/* False: it is malformed. The result does not depend on the order of the pairs, because the
- * commands of a restore may be repeated. */
+/* Restores one pair; returns false if it is malformed. The result does not depend on the order of
+ * the pairs, because the commands of a restore may be repeated. */
 static bool restore_pair(struct stream *stream, struct bytes name, struct bytes value)
 {
     if (name.size == 0) {

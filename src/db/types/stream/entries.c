@@ -5,7 +5,7 @@
 #include "db/types/encodings.h"
 #include "db/types/stream/delete.h"
 
-#define TRIM_LIMIT_DEFAULT 10000 /* With "~". */
+#define TRIM_LIMIT_DEFAULT 10000 /* The default LIMIT of an approximate trim ("~"). */
 
 /* ---- XADD, XTRIM ---- */
 
@@ -21,7 +21,7 @@ struct trim {
     bool has_limit;
 };
 
-/* MAXLEN or MINID at args[*at], with a word behind it. */
+/* Parses MAXLEN or MINID at args[*at], which is followed by at least one word. */
 static bool parse_threshold(const struct request *request,
                             size_t *at,
                             struct trim *trim,
@@ -44,7 +44,7 @@ static bool parse_threshold(const struct request *request,
            (trim->length_max >= 0 || parse_refuse(error, "The MAXLEN argument must be >= 0."));
 }
 
-/* Moves *at over the trimming options that are there. */
+/* Parses the trimming options from args[*at] on, and advances *at past them. */
 static bool parse_trim(const struct request *request,
                        size_t *at,
                        struct trim *trim,
@@ -83,7 +83,8 @@ static bool check_trim(const struct trim *trim, bool is_needed, struct buf *erro
            parse_refuse(error, "syntax error, LIMIT cannot be used without the special ~ option");
 }
 
-/* Redis also ends a block at STREAM_BLOCK_BYTES. The oldest entry stands for the others here. */
+/* Returns the number of entries in a block, the unit of an approximate trim. Redis also ends a
+ * block at STREAM_BLOCK_BYTES; here the oldest entry's size stands for all. */
 static uint64_t block_entries(struct stream *stream)
 {
     struct stream_entry oldest;
@@ -128,7 +129,7 @@ static uint64_t remove_excess(struct stream *stream,
     return count;
 }
 
-/* Returns how many entries it removed. */
+/* Trims the stream, and returns the number of entries removed. */
 static uint64_t trim_entries(struct stream *stream, const struct trim *trim, struct work *work)
 {
     uint64_t count = 0;
@@ -168,7 +169,7 @@ int stream_trim(struct machine *machine, const struct request *request, struct b
 
 struct addition {
     struct trim trim;
-    stream_id id; /* The parts that are given. */
+    stream_id id; /* The parts of the id that XADD gave. */
     const struct bytes *fields;
     size_t field_count;
     bool has_ms;
@@ -176,7 +177,7 @@ struct addition {
     bool needs_stream;
 };
 
-/* An id, "ms-*" or "*". */
+/* Parses the id argument of XADD: a full id, "ms-*" or "*". */
 static bool parse_new_id(struct bytes text, struct addition *addition, struct buf *error)
 {
     if (bytes_equal_word(text, "*")) {
@@ -206,7 +207,7 @@ static bool check_fields(const struct addition *addition, struct buf *error)
     return size <= STREAM_ENTRY_SIZE_MAX;
 }
 
-/* Moves *at over the options of XADD. */
+/* Parses the options of XADD, and advances *at past them. */
 static bool parse_options(const struct request *request,
                           size_t *at,
                           struct addition *addition,
@@ -319,7 +320,8 @@ bool parse_trim_before_version_5(struct parse *parse)
 
 /* ---- XSETID ---- */
 
-/* entries_added stays negative, and max_deleted_id 0, unless they are given. */
+/* Parses the arguments of XSETID. entries_added stays negative, and max_deleted_id 0, unless they
+ * are given. */
 static bool parse_state(const struct request *request,
                         struct stream_state *state,
                         struct buf *error)

@@ -10,12 +10,13 @@
 #define KIND_GROUP    0
 #define KIND_CONSUMER 1
 
-/* The last byte of the value of a consumer that has not read yet. Cluster version 3. */
+/* The last byte of the stored value of a consumer that has not read yet. Written from cluster
+ * version 3 on. */
 #define CONSUMER_UNUSED 1
 
-#define NAME_SHOWN_MAX 200 /* In an error. */
+#define NAME_SHOWN_MAX 200 /* Bytes of a name quoted in an error. */
 
-/* A key or a value under construction. Do not copy it. */
+/* A key or a value under construction. Do not copy the struct: `w` points into `data`. */
 struct row {
     struct writer w;
     uint8_t data[2 * (2 + STREAM_NAME_MAX) + STREAM_ID_SIZE];
@@ -205,7 +206,8 @@ static bool has_gap_from(const struct stream *stream, stream_id first_id, stream
     return stream_length(stream) > 0 && deleted >= first_id && deleted >= id;
 }
 
-/* How many entries were ever added up to `id`, where the counters tell. */
+/* Returns how many entries were ever added up to `id`, or ENTRIES_READ_UNKNOWN if the stream's
+ * counters do not determine that. */
 static int64_t entries_up_to(const struct stream *stream, stream_id first_id, stream_id id)
 {
     const struct stream_state *state = &stream->state;
@@ -267,12 +269,14 @@ bool stream_group_lag(struct stream *stream, const struct stream_group *group, i
 
 /* ---- consumers ---- */
 
-/* A tag like CONSUMER_UNUSED. The time of the last activity follows it. */
+/* A tag in a consumer's stored value, in the position of CONSUMER_UNUSED. The time of the last
+ * activity follows the tag. */
 #define CONSUMER_ACTIVE_AT 2
-/* A consumer that polls in vain rewrites its stream at most once in this time. */
+/* A consumer whose reads return nothing causes a write to the stream at most once in this time. */
 #define SEEN_PRECISION_MS 2000
 
-/* `consumer`: NULL for the prefix of all. */
+/* Builds a consumer's key. With a NULL `consumer`, builds the prefix of all consumers of the
+ * group. */
 static struct bytes consumer_key(struct row *row,
                                  const struct stream_group *group,
                                  const struct stream_name *consumer)
@@ -361,7 +365,7 @@ void stream_consumer_create(struct stream *stream,
                             const struct stream_group *group,
                             const struct stream_name *consumer)
 {
-    (void)put_consumer(stream, group, consumer, stream_now_ms(stream), -1); /* It is new. */
+    (void)put_consumer(stream, group, consumer, stream_now_ms(stream), -1); /* Always new. */
     notify_event(stream->machine, "xgroup-createconsumer", stream->key);
 }
 
@@ -375,7 +379,8 @@ void stream_consumer_see(struct stream *stream,
     struct stream_consumer known;
     const int64_t now_ms = stream_now_ms(stream);
     const hlc_time version = value_watch_version(&stream->collection.row);
-    /* The running script's own write is committed under a later stamp if it crosses shards. */
+    /* If the running script wrote the stream, its version is provisional: a script that spans
+     * shards commits at a later timestamp. */
     const bool is_written = stream->is_changed || version == stream->machine->entry_hlc;
     stream->watch_version = is_written ? 0 : version;
     if (!tree_find(tree_of(stream, STREAM_GROUPS), consumer_key(&key, group, consumer), NULL,
@@ -384,7 +389,7 @@ void stream_consumer_see(struct stream *stream,
     } else if (!consumer_decode(entry, &group_name, &known)) {
         (void)stream_corrupt(stream); /* stream_close reports it. */
     } else if (stream->is_changed || now_ms - known.seen_ms >= SEEN_PRECISION_MS) {
-        (void)put_consumer(stream, group, consumer, now_ms, known.active_ms); /* It exists. */
+        (void)put_consumer(stream, group, consumer, now_ms, known.active_ms); /* Never new. */
     }
 }
 
@@ -399,7 +404,7 @@ void stream_consumer_touch(struct stream *stream,
 
 /* ---- pending entries ---- */
 
-/* Of STREAM_OWNED with an owner, else of STREAM_PENDING. */
+/* Builds a key of STREAM_OWNED if `owner` is given, else a key of STREAM_PENDING. */
 static struct bytes pending_key(struct row *row,
                                 const struct stream_group *group,
                                 const struct stream_name *owner,

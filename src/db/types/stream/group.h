@@ -1,6 +1,6 @@
 /* The consumer groups of a stream, their consumers and their pending entries.
  *
- * Names have at most STREAM_NAME_MAX bytes. What is read is copied, so it stays valid while the
+ * Names have at most STREAM_NAME_MAX bytes. Lookups copy their result, so it stays valid while the
  * stream is read further or changed.
  */
 #ifndef Q_DB_TYPES_STREAM_GROUP_H
@@ -14,15 +14,14 @@ struct stream_name {
 };
 
 struct stream_group {
-    stream_id last_id; /* Delivered last. */
-    int64_t
-        entries_read; /* How many entries were ever added up to that, or ENTRIES_READ_UNKNOWN. */
+    stream_id last_id;    /* The last entry delivered to the group. */
+    int64_t entries_read; /* Entries ever added up to last_id, or ENTRIES_READ_UNKNOWN. */
     struct stream_name name;
 };
 
 struct stream_consumer {
-    int64_t seen_ms;   /* When it was created, or last tried to read or claim entries. */
-    int64_t active_ms; /* When it last got some; -1 = never. */
+    int64_t seen_ms;   /* Time of creation, or of the last attempt to read or claim. */
+    int64_t active_ms; /* Last time it received entries; -1 = never. */
     struct stream_name name;
 };
 
@@ -39,9 +38,9 @@ static inline struct bytes stream_name_bytes(const struct stream_name *name)
     return bytes_of(name->data, name->size);
 }
 
-/* False when it is too long. */
+/* Copies `text` into `name`. Returns false if `text` is too long. */
 bool stream_name_set(struct stream_name *name, struct bytes text);
-/* The same, after appending an error reply. */
+/* Like stream_name_set, but appends an error reply if `text` is too long. */
 bool parse_stream_name(struct bytes text, struct stream_name *out_name, struct buf *error);
 
 /* How a NOGROUP error is worded; Redis has one for each kind of command. */
@@ -49,26 +48,28 @@ enum stream_no_group { NO_GROUP_FOR_KEY, NO_KEY_OR_GROUP, NO_KEY_OR_GROUP_TO_REA
 
 struct stream_ranks stream_groups(struct stream *stream);
 bool stream_group_at(struct stream *stream, uint64_t rank, struct stream_group *out_group);
-/* Fills in the group that group->name names. */
+/* Looks up group->name and fills in the rest of `group`. Returns false if there is no such
+ * group. */
 bool stream_group_find(struct stream *stream, struct stream_group *group);
-/* The same; false after replying NOGROUP. */
+/* Like stream_group_find, but replies NOGROUP if there is no such group. */
 bool stream_group_require(struct stream *stream,
                           struct stream_group *group,
                           enum stream_no_group wording,
                           struct buf *reply);
 void stream_group_put(struct stream *stream, const struct stream_group *group);
-/* With its consumers and pending entries. */
+/* Removes the group with its consumers and pending entries. */
 void stream_group_remove(struct stream *stream, const struct stream_group *group);
 
-/* Moves the group's position, in `group` only, to the entry that follows it. `first_id` is that of
- * stream_first_id. */
+/* Advances the group's position to `id`, the next entry of the stream. Changes only `group`, not
+ * the stored group. `first_id` is the result of stream_first_id. */
 void stream_group_advance(const struct stream *stream,
                           stream_id first_id,
                           stream_id id,
                           struct stream_group *group);
-/* How many entries were ever added up to `id`, or ENTRIES_READ_UNKNOWN. */
+/* Returns how many entries were ever added up to `id`, or ENTRIES_READ_UNKNOWN. */
 int64_t stream_entries_up_to(struct stream *stream, stream_id id);
-/* How many entries were added behind the group's position. False: deletions have hidden that. */
+/* Computes how many entries were added after the group's position. Returns false if deletions make
+ * that number unknown. */
 bool stream_group_lag(struct stream *stream, const struct stream_group *group, int64_t *out_lag);
 
 struct stream_ranks stream_consumers(struct stream *stream, const struct stream_group *group);
@@ -76,7 +77,7 @@ bool stream_consumer_at(struct stream *stream, uint64_t rank, struct stream_cons
 bool stream_consumer_exists(struct stream *stream,
                             const struct stream_group *group,
                             const struct stream_name *consumer);
-/* True when it is new. */
+/* Stores the consumer. Returns true if it is new. */
 bool stream_consumer_put(struct stream *stream,
                          const struct stream_group *group,
                          const struct stream_name *consumer,
@@ -85,16 +86,18 @@ bool stream_consumer_put(struct stream *stream,
 void stream_consumer_create(struct stream *stream,
                             const struct stream_group *group,
                             const struct stream_name *consumer);
-/* Notes that it was seen and active now, and creates it with a keyspace event if it is new. */
+/* Records that the consumer was seen and active now. Creates it, with a keyspace event, if it is
+ * new. */
 void stream_consumer_touch(struct stream *stream,
                            const struct stream_group *group,
                            const struct stream_name *consumer);
-/* The same for a read or claim that gave it no new pending entry. Needs cluster version 4. */
+/* Like stream_consumer_touch, but updates only the seen time. For a read or claim that gave the
+ * consumer no new pending entry. Needs cluster version 4. */
 void stream_consumer_see(struct stream *stream,
                          const struct stream_group *group,
                          const struct stream_name *consumer);
-/* With its pending entries, of which there are *out_count. False, and nothing is done, when that
- * would take more than STREAM_ITEMS_MAX single removals. */
+/* Removes the consumer and its pending entries, and sets *out_count to their number. Returns false
+ * and changes nothing if that would take more than STREAM_ITEMS_MAX single removals. */
 bool stream_consumer_remove(struct stream *stream,
                             const struct stream_group *group,
                             const struct stream_name *consumer,
@@ -109,7 +112,7 @@ struct pending_run {
 
 #define STREAM_ALL_IDS ((struct stream_interval){0, STREAM_ID_MAX})
 
-/* `owner`: NULL for all consumers. */
+/* Returns the pending entries of `owner` in `interval`. A NULL `owner` means all consumers. */
 struct pending_run stream_pending_in(struct stream *stream,
                                      const struct stream_group *group,
                                      const struct stream_name *owner,
@@ -120,7 +123,8 @@ static inline uint64_t pending_run_count(const struct pending_run *run)
     return run->ranks.end - run->ranks.from;
 }
 
-/* `index` counts from the start of the run; false from its end on. */
+/* Reads the entry at `index`, counted from the start of the run. Returns false past the end of the
+ * run. */
 bool stream_pending_at(struct stream *stream,
                        const struct pending_run *run,
                        uint64_t index,
@@ -129,14 +133,16 @@ bool stream_pending_find(struct stream *stream,
                          const struct stream_group *group,
                          stream_id id,
                          struct stream_pending *out_pending);
-/* Adds it, or replaces the one with its id, whoever owns that. */
+/* Adds the pending entry, or replaces the one with the same id, even if another consumer owns
+ * that. */
 void stream_pending_put(struct stream *stream,
                         const struct stream_group *group,
                         const struct stream_pending *pending);
 bool stream_pending_remove(struct stream *stream, const struct stream_group *group, stream_id id);
 
-/* Stores an entry of the tree STREAM_GROUPS or STREAM_PENDING of another stream. False: it is
- * malformed. Its group and its consumer may come later. */
+/* Stores an entry copied from the STREAM_GROUPS or STREAM_PENDING tree of another stream. Returns
+ * false if the entry is malformed. The group and consumer that it refers to may be restored
+ * later. */
 bool stream_group_restore(struct stream *stream, enum stream_tree tree, struct tree_entry entry);
 
 #endif

@@ -16,7 +16,7 @@ stream_id stream_id_read(struct reader *r)
     return stream_id_of(ms, __builtin_bswap64(read_u64(r)));
 }
 
-/* Writes backwards from `end`, and returns the first digit. */
+/* Writes the digits backwards from `end`, and returns a pointer to the first digit. */
 static uint8_t *print_number(uint64_t number, uint8_t *end)
 {
     do {
@@ -46,7 +46,7 @@ void reply_stream_id(struct buf *reply, stream_id id)
     reply_bulk(reply, text_of(id, room));
 }
 
-/* Unlike other integers, these may have leading zeros. */
+/* Parses one half of an id. Unlike other integer arguments, it may have leading zeros. */
 static bool read_number(struct bytes text, uint64_t *out_number)
 {
     uint64_t number = 0;

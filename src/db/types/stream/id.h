@@ -31,15 +31,15 @@ stream_id stream_id_read(struct reader *r);
 void stream_id_print(stream_id id, struct buf *out);
 void reply_stream_id(struct buf *reply, stream_id id);
 
-/* "ms-sequence", or "ms" for sequence 0. */
+/* Parses "ms-sequence", or "ms", which means sequence 0. */
 bool stream_id_from_text(struct bytes text, stream_id *out_id);
 
-/* These return false after appending an error reply. */
+/* The parse_ functions below return false after appending an error reply. */
 bool parse_stream_id(struct bytes text, stream_id *out_id, struct buf *error);
-/* Also takes "-" and "+" for the least and the greatest id. */
+/* Like parse_stream_id, but also accepts "-" and "+" for the least and the greatest id. */
 bool parse_stream_position(struct bytes text, stream_id *out_id, struct buf *error);
-/* The ends of a range: a position, or "(" and an id that is excluded. An end without a sequence
- * number includes its whole millisecond. */
+/* Parses the two ends of a range. Each is a position, or "(" and an id that is excluded. An end
+ * without a sequence number includes its whole millisecond. */
 bool parse_stream_interval(struct bytes first,
                            struct bytes last,
                            struct stream_interval *out_interval,

@@ -9,16 +9,16 @@
 struct report {
     struct stream stream;
     struct stream_group group;
-    struct stream_interval interval; /* XPENDING. */
+    struct stream_interval interval; /* XPENDING only. */
     struct stream_name consumer;     /* XPENDING, if has_consumer. */
     struct buf *reply;
     int64_t count_max;
     int64_t idle_min_ms;
-    size_t start; /* Of the reply. */
+    size_t start; /* Offset in `reply` where this reply begins. */
     uint64_t item_count;
-    const char *refusal; /* A limit of work was passed, and the reply is incomplete. */
+    const char *refusal; /* Error text once a work limit is exceeded; else NULL. */
     bool has_consumer;
-    bool tells_activity; /* XINFO has the fields of Redis 7.2. */
+    bool tells_activity; /* Include the activity fields that Redis 7.2 added. */
 };
 
 typedef void (*report_fn)(struct report *report);
@@ -41,8 +41,8 @@ static int run_report(struct machine *machine,
     return stream_close(&report->stream);
 }
 
-/* Counts groups, consumers or pending entries before they are listed. Returns how many to list:
- * none once the reply is going to be refused. */
+/* Counts groups, consumers or pending entries against STREAM_ITEMS_MAX before they are listed.
+ * Returns how many to list: 0 once the reply is going to be refused. */
 static uint64_t admit_items(struct report *report, uint64_t count)
 {
     report->item_count += count;
@@ -124,7 +124,7 @@ static void summarize_pending(struct report *report)
     }
 }
 
-/* `time_ms` is the time of its delivery, or its age. */
+/* Appends one pending entry. `time_ms` is either its delivery time or its age. */
 static void reply_pending(const struct stream_pending *pending,
                           bool has_owner,
                           int64_t time_ms,
@@ -205,7 +205,7 @@ int stream_list_pending(struct machine *machine, const struct request *request, 
 
 /* ---- XINFO: args[0] is the subcommand, and args[1] the key ---- */
 
-/* Appends the name of a field, and returns where its value goes. */
+/* Appends the name of a field, and returns the buffer to append its value to. */
 static struct buf *begin_field(struct report *report, const char *name)
 {
     reply_bulk(report->reply, bytes_of_text(name));
@@ -217,7 +217,7 @@ static bool require_key(struct report *report)
     return report->stream.collection.exists || parse_refuse(report->reply, "no such key");
 }
 
-/* The fields "pel-count" and "pending". */
+/* Appends the fields "pel-count" and "pending". */
 static void describe_pending(struct report *report, const struct stream_name *owner)
 {
     const struct pending_run run = pending_of(report, owner);
@@ -334,8 +334,8 @@ int stream_list_groups(struct machine *machine, const struct request *request, s
     return run_report(machine, request->args[1], &report, list_groups, reply);
 }
 
-/* The first seven fields. There is no radix tree: clients that need those two fields get the number
- * of blocks that approximate trimming goes by. */
+/* Appends the first seven fields of XINFO STREAM. Quorate has no radix tree, so the two radix-tree
+ * fields are derived from the number of blocks that approximate trimming uses. */
 static void describe_state(struct report *report)
 {
     struct stream *stream = &report->stream;

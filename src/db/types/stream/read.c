@@ -1,4 +1,5 @@
-/* XREAD and XREADGROUP, as they are when they need not or cannot wait. */
+/* The non-blocking execution of XREAD and XREADGROUP. Waiting for BLOCK happens outside this
+ * file. */
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
@@ -9,16 +10,16 @@
 struct reading {
     struct stream_group group;
     struct stream_name consumer;
-    const struct bytes *keys; /* Their ids follow them. */
+    const struct bytes *keys; /* The id arguments follow the keys. */
     size_t key_count;
-    int64_t count_max; /* For each stream; 0 or less = any number. */
+    int64_t count_max; /* Limit per stream; 0 or less = no limit. */
     struct machine *machine;
-    struct buf served; /* The reply for each stream that has one. */
+    struct buf served; /* The replies of the streams served so far. */
     size_t served_count;
-    size_t delivered; /* To the group, from all streams. */
+    size_t delivered; /* Entries returned so far, from all streams. */
     bool is_for_group;
-    bool reads_batches; /* As before cluster version 3. */
-    bool is_full;       /* An entry had no room in the reply. */
+    bool reads_batches; /* Stop at the STREAM_BATCH limits (before cluster version 3). */
+    bool is_full;       /* An entry did not fit in the reply. */
     bool has_group;
     bool skips_pending; /* NOACK. */
     bool only_registers;
@@ -31,7 +32,7 @@ static bool refuse_in_xread(const char *option, struct buf *error)
     return false;
 }
 
-/* The option at args[*at]; moves *at behind it. */
+/* Parses the option at args[*at], and advances *at past it. */
 static bool parse_option(const struct request *request,
                          size_t *at,
                          struct reading *reading,
@@ -83,8 +84,8 @@ static bool wants_last_entry(const struct reading *reading, size_t i)
            bytes_equal_word(reading->keys[reading->key_count + i], "+");
 }
 
-/* "$", "+" and ">" become the greatest id: nothing is after it, and a group takes it to mean its
- * own position. */
+/* Parses the id argument of stream `i`. "$", "+" and ">" become STREAM_ID_MAX: no entry comes after
+ * it, and XREADGROUP takes it to mean the group's position. */
 static bool parse_after(const struct reading *reading,
                         size_t i,
                         stream_id *out_id,
@@ -148,13 +149,13 @@ static bool has_room(const struct reading *reading, const struct batch *batch)
         return false;
     }
     if (!reading->reads_batches) {
-        return !reading->is_full && size <= REPLY_SIZE_MAX; /* Then the reply becomes an error. */
+        return !reading->is_full && size <= REPLY_SIZE_MAX; /* A larger reply becomes an error. */
     }
     return size < STREAM_BATCH_BYTES &&
            (!reading->is_for_group || reading->delivered + batch->count < STREAM_BATCH_MAX);
 }
 
-/* False when the entry has no room in the reply to a group. */
+/* Appends the entry to the batch. Returns false if it does not fit in the reply of XREADGROUP. */
 static bool add_entry(struct stream *stream,
                       struct reading *reading,
                       const struct stream_entry *entry,
@@ -253,7 +254,7 @@ static void serve_stream(struct stream *stream, struct reading *reading, stream_
     const bool is_history = reading->is_for_group && after < STREAM_ID_MAX;
     struct batch batch = {0};
     if (!has_room(reading, &batch)) {
-        return; /* Left out, because an empty history would say that nothing is pending. */
+        return; /* Omit the stream: an empty history would mean that nothing is pending. */
     }
     if (is_history) {
         deliver_history(stream, reading, after, &batch);
@@ -278,7 +279,8 @@ static void serve_stream(struct stream *stream, struct reading *reading, stream_
     buf_deinit(&batch.entries);
 }
 
-/* Opens each stream, and serves it if asked to. Stops at an error, which is replied. */
+/* Opens each stream, and reads from it if `serves` is set. Stops after replying with the first
+ * error. */
 static int visit_streams(struct machine *machine,
                          struct reading *reading,
                          bool serves,

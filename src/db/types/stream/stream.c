@@ -61,7 +61,7 @@ struct stream_state stream_state_read(struct reader *r)
 
 void stream_refuse_too_big(struct stream *stream, size_t start, const char *text, struct buf *reply)
 {
-    work_add(stream->machine, 0, 4 * (buf_size(reply) - start)); /* No reply shows that work. */
+    work_add(stream->machine, 0, 4 * (buf_size(reply) - start)); /* Count the discarded reply. */
     buf_chop_to(reply, start);
     reply_error(reply, "TOOBIG", "%s", text);
     stream->is_changed = false;

@@ -12,7 +12,8 @@ hlc_time value_watch_version(const struct value *value)
     for (size_t i = header.size; i > STREAM_WATCH_AT; i--) {
         version = version << 8 | header.data[i - 1];
     }
-    /* A greater one is provisional: one transaction across shards has made both writes. */
+    /* A recorded version that is not older than the row's is provisional: one cross-shard
+     * transaction made both writes. */
     return version != 0 && version < value->hlc ? version : value->hlc;
 }
 

@@ -1,22 +1,24 @@
-/* Lets WATCH ignore a consumer that has only been seen, as Redis does.
+/* Lets WATCH ignore a write that only updates a consumer's seen time, as Redis does.
  *
- * That write needs a new version like any other, because the version vouches for the stream's
- * pages. So it records the version of the last other write behind the state in the stream's header,
- * and every other write clears that field. Cluster version 4.
+ * Such a write gives the key a new version like any other, because the version identifies the
+ * contents of the stream's pages. So it also records the version of the last real write, in a field
+ * of the stream's header after the stream_state. Every other write clears this watch field. Needs
+ * cluster version 4.
  */
 #ifndef Q_DB_TYPES_STREAM_WATCH_H
 #define Q_DB_TYPES_STREAM_WATCH_H
 
 #include "db/machine/machine_private.h"
 
-/* The offset of that field, a u64. */
+/* Offset of the watch field, a u64, in the stream's header. */
 #define STREAM_WATCH_AT 40
 
-/* The oldest version that WATCH cannot tell from the present one. For any type. */
+/* Returns the oldest version that WATCH treats as equal to the value's current version. Works for
+ * any type. */
 hlc_time value_watch_version(const struct value *value);
-/* As version_fits, for a key that a transaction has watched. */
+/* Like version_fits, for a key that a transaction has watched. */
 bool value_fits_watch(const struct value *value, int64_t condition);
-/* Appends the contents of a stream's row without that field. */
+/* Appends the contents of a stream's row without the watch field. */
 void stream_clear_watch_version(struct bytes contents, struct buf *out);
 
 #endif

@@ -5,7 +5,7 @@
 #include "db/parse.h"
 #include "db/types/stream/group.h"
 
-/* What a subcommand was told. */
+/* The parsed arguments of a subcommand. */
 struct order {
     struct stream_group group;
     struct stream_name consumer;

@@ -4,12 +4,13 @@
 #include "base/os/heap.h"
 
 #define KEY_SIZE 4 /* The chunk's index, big endian. */
-/* Beyond this count, edited chunks move to the tree, which keeps their sorted array short. */
+/* When more chunks than this are edited, they are moved to the tree, to keep the sorted array of
+ * edits short. */
 #define EDITS_MAX (VALUE_SIZE_MAX / CHUNK_SIZE)
 
 struct edit {
     size_t index;
-    uint8_t *bytes; /* Owned: CHUNK_SIZE of them. */
+    uint8_t *bytes; /* Owned: CHUNK_SIZE bytes. */
 };
 
 static void note_corruption(struct collection *collection)
@@ -55,7 +56,7 @@ static uint8_t *edited_at(const struct chunks *chunks, size_t index)
     return is_edited ? edit_at(chunks, place)->bytes : NULL;
 }
 
-/* Without the zeros at its end, possibly. Borrowed until the next one is read. */
+/* Returns a chunk, possibly without its trailing zeros. Borrowed until the next chunk is read. */
 static struct bytes chunk_at(struct chunks *chunks, size_t index)
 {
     const uint8_t *edited = edited_at(chunks, index);
@@ -81,7 +82,7 @@ static uint8_t *edit_chunk(struct chunks *chunks, size_t index)
         return chunk;
     }
     const struct bytes stored = chunk_at(chunks, index);
-    (void)meter_take(chunks->collection.machine, CHUNK_SIZE); /* Saving checks. */
+    (void)meter_take(chunks->collection.machine, CHUNK_SIZE); /* Checked when saving. */
     chunk = heap_alloc_raw(CHUNK_SIZE);
     memset(chunk + stored.size, 0, CHUNK_SIZE - stored.size);
     if (stored.size > 0) {
@@ -96,7 +97,7 @@ static uint8_t *edit_chunk(struct chunks *chunks, size_t index)
     return chunk;
 }
 
-/* How much of `size` bytes at `offset` is in the first chunk. */
+/* Returns how many of the `size` bytes at `offset` lie in the first chunk. */
 static size_t first_piece(size_t offset, size_t size)
 {
     const size_t room = CHUNK_SIZE - offset % CHUNK_SIZE;

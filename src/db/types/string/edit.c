@@ -1,4 +1,5 @@
-/* Operations that make a new string of the one that is there. */
+/* Commands that modify an existing string: APPEND, SETRANGE, and the integer and float
+ * increments. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/types/encodings.h"
@@ -7,7 +8,7 @@
 
 static int write_part(struct string *string, uint64_t offset, struct bytes part, struct buf *reply)
 {
-    /* The offset first: the sum could wrap. */
+    /* Check the offset alone first, because offset + size could overflow. */
     if (!string_size_fits(string->machine, offset, reply) ||
         !string_size_fits(string->machine, offset + part.size, reply)) {
         return Q_OK;
@@ -48,7 +49,7 @@ static int increment_value(struct string *string, const void *parsed, struct buf
     const struct request *request = parsed;
     uint8_t text[20];
     struct bytes old = {0};
-    int err = string_view(string, 0, sizeof text + 1, &old); /* No integer is that long. */
+    int err = string_view(string, 0, sizeof text + 1, &old); /* Longer than any integer. */
     if (err != Q_OK) {
         return err;
     }
@@ -75,7 +76,7 @@ static int increment_float(struct string *string, const void *parsed, struct buf
 {
     const struct request *request = parsed;
     struct bytes number = bytes_of_text("0");
-    const size_t size = is_large_bitmap(string->size) ? 0 : string->size; /* Neither is a number. */
+    const size_t size = is_large_bitmap(string->size) ? 0 : string->size; /* Large: not a number. */
     const int err = string->value.exists ? string_view(string, 0, size, &number) : Q_OK;
     if (err != Q_OK) {
         return err;

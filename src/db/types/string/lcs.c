@@ -1,7 +1,7 @@
 /* LCS: the longest common subsequence of two strings.
  *
  * The usual table of lengths is kept as one bit for each cell, and computed 64 cells at a time
- * (Hyyrö, "Bit-parallel LCS-length computation revisited", 2004).
+ * (Hyyro, "Bit-parallel LCS-length computation revisited", 2004).
  */
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -9,7 +9,8 @@
 #include "db/types/string/string_value.h"
 #include "db/types/work.h"
 
-/* Of (size of the first string + 256) x (size of the second + 64): 16 MiB of table. */
+/* Limit on (size of the first string + 256) x (size of the second + 64). This is a table of 16
+ * MiB. */
 #define LCS_MATRIX_MAX ((size_t)128 * 1024 * 1024)
 #define BYTE_VALUES    256
 
@@ -24,8 +25,8 @@ struct matrix {
     struct bytes a;
     struct bytes b;
     size_t width; /* Words in a row. */
-    /* Owned. Bit j of row i is clear when the subsequence of a[0, i) and b[0, j] is longer than
-     * that of a[0, i) and b[0, j). */
+    /* Owned. Bit j of row i is clear when the LCS of a[0, i) and b[0, j] is longer than the LCS of
+     * a[0, i) and b[0, j). */
     uint64_t *rows;
 };
 
@@ -82,8 +83,8 @@ struct match {
     size_t size;
 };
 
-/* Steps from one match to the one before it; begin at the ends of both strings. Of several
- * subsequences of one length this finds the one that Redis does. */
+/* Steps from one match to the previous one. Start with `match` at the ends of both strings. Among
+ * several subsequences of equal length, this finds the same one as Redis. */
 static bool match_previous(const struct matrix *matrix, struct match *match)
 {
     size_t i = match->a_at;

@@ -4,7 +4,8 @@
 #include "db/machine/notify.h"
 #include "db/types/key/expire.h"
 
-/* Fills in the flags and the time of the SETs. *out_end is the index behind the pairs. */
+/* Parses the options into the flags and expiry time of `out_set`. *out_end is the index of the
+ * first argument after the key-value pairs. */
 static bool parse_arguments(const struct request *request,
                             struct request *out_set,
                             size_t *out_end,

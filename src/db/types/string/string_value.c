@@ -8,7 +8,8 @@
 #include "db/collection/rows.h"
 #include "db/types/work.h"
 
-/* With the small pages of tests and simulations, so that their short values reach the chunks. */
+/* Replaces STRING_FLAT_MAX when tests and simulations use small pages, so that their short values
+ * get chunked too. */
 #define STRING_FLAT_MAX_IN_TESTS 16
 /* A large reply is checked against the memory limit in steps of this size. */
 #define REPLY_STEP ((size_t)256 * 1024)
@@ -37,14 +38,14 @@ int string_open(struct machine *machine, struct bytes key, struct string *out_st
 void string_close(struct string *string)
 {
     if (string->chunks != NULL) {
-        (void)chunks_close(string->chunks); /* Each call has returned its error. */
+        (void)chunks_close(string->chunks); /* Earlier calls returned any error. */
         heap_free(string->chunks);
     }
     value_release(string->machine, &string->value);
     buf_deinit(&string->bytes);
 }
 
-/* Makes `bytes` the whole edited string. */
+/* Expands `bytes` from a single patch to the whole edited string. */
 Q_NOINLINE static void expand_patch(struct string *string)
 {
     struct buf patch = string->bytes;
@@ -143,7 +144,8 @@ Q_NOINLINE static int reply_large_part(struct string *string,
         chunks_read(string->chunks, offset + done, min_u64(size - done, REPLY_STEP), reply);
         err = meter_fits(string->machine, 0) ? Q_OK : Q_ENOMEM;
     }
-    /* A missing page does not end the loop, so that a trial run finds all of them at once. */
+    /* A page missing from the cache does not end the loop, so that a trial run finds all missing
+     * pages at once. */
     return err == Q_OK ? string->chunks->collection.err : err;
 }
 
@@ -173,7 +175,7 @@ void string_use_chunks(struct string *string)
         return;
     }
     struct chunks *chunks = heap_alloc(sizeof *chunks);
-    /* As if there were no key: saving it overwrites the row. */
+    /* Open the collection as if the key were missing: saving it overwrites the flat row. */
     collection_open_value(&chunks->collection, string->machine, string->key, VALUE_STRING_TREE,
                           &(struct value){0});
     chunks->collection.expires_ms = string->value.expires_ms;

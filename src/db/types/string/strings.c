@@ -1,4 +1,5 @@
-/* Operations on strings: reading them, and putting them there. edit.c changes them. */
+/* The string type and the commands that read or replace whole strings or read ranges. edit.c has
+ * the commands that modify strings. */
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/mark.h"
@@ -50,7 +51,8 @@ void value_write_expiry(struct machine *machine,
     write_value(machine, key, &header, value->contents);
 }
 
-/* For a stored value that gets another name or expiry time. */
+/* Writes a stored stream under a new name or expiry time, with its watch field cleared
+ * (stream/watch.h). */
 Q_NOINLINE static void rewrite_stream(struct machine *machine,
                                       struct bytes key,
                                       const struct value_header *header,
@@ -93,7 +95,7 @@ Q_FLATTEN int string_get(struct machine *machine, const struct request *request,
     return string_run(machine, request->args[0], reply_value, NULL, reply);
 }
 
-/* The key would be gone at once. */
+/* Whether the SET has an expiry time that has already passed. */
 static bool set_is_over(struct machine *machine, const struct request *request)
 {
     if ((request->flags & REQUEST_EXPIRES) == 0) {
@@ -103,14 +105,14 @@ static bool set_is_over(struct machine *machine, const struct request *request)
     return time <= 0 || expiry_is_over(machine, (uint64_t)time);
 }
 
-/* Whether a string may replace whatever is there without a look at it. */
+/* Whether a string may overwrite a key without reading the old value first. */
 static bool may_write_blindly(const struct machine *machine)
 {
     return !machine_has_trees(machine) && machine->meta.list_count == 0 &&
            machine->meta.expiring_count == 0;
 }
 
-/* Whether the conditions of a SET hold for the value there now. */
+/* Checks whether the conditions of a SET hold for the current value. */
 static int set_may_write(const struct request *request, struct string *old, bool *out_may)
 {
     *out_may = (request->flags & (old->value.exists ? REQUEST_NX : REQUEST_XX)) == 0;
@@ -123,8 +125,8 @@ static int set_may_write(const struct request *request, struct string *old, bool
     return err;
 }
 
-/* Puts a string in the place of what was there; what would be over at once only removes that. Q_OK
- * or the engine's error. */
+/* Replaces the old value with the string of a SET. If the new expiry time has already passed, only
+ * removes the old value. Returns Q_OK or the engine's error. */
 static int set_write(struct machine *machine,
                      const struct request *request,
                      const struct value *old)
@@ -217,13 +219,15 @@ int string_length(struct machine *machine, const struct request *request, struct
     return string_run(machine, request->args[0], get_length, NULL, reply);
 }
 
-/* The size of what GETRANGE means of a string of that size, and where it begins. */
+/* Returns the size of the part that GETRANGE selects from a string of `string_size` bytes, and its
+ * offset in *out_offset. */
 static size_t range_size(size_t string_size, const struct request *range, size_t *out_offset)
 {
     const int64_t size = (int64_t)string_size;
     int64_t start = range->a < 0 ? range->a + size : range->a;
     int64_t end = range->b < 0 ? range->b + size : range->b;
-    /* Both negative and crossed is empty even where clamping would make them meet (as Redis). */
+    /* As in Redis, two negative indexes with start > end select nothing, even if clamping would
+     * make them equal. */
     const bool crossed = range->a < 0 && range->b < 0 && range->a > range->b;
     start = start < 0 ? 0 : start;
     end = end < 0 ? 0 : end;
@@ -287,7 +291,7 @@ int string_get_many(struct machine *machine, const struct request *request, stru
     return Q_OK;
 }
 
-/* Whether any of the keys of key-value pairs is there. */
+/* Checks whether any key of the request's key-value pairs exists. */
 static int any_exists(struct machine *machine, const struct request *request, bool *out_exists)
 {
     *out_exists = false;
@@ -345,7 +349,7 @@ static bool take_version(struct parse *parse, struct bytes text)
                         "IFVERSION takes a version that WITHMETA returned in this keyspace");
 }
 
-/* One option of SET at args[*at]; moves *at behind it. */
+/* Parses one option of SET at args[*at], and advances *at past it. */
 static bool set_option(struct parse *parse, size_t *at)
 {
     const uint32_t conditions = REQUEST_NX | REQUEST_XX | REQUEST_IFEQ | REQUEST_IF_VERSION;
@@ -363,7 +367,8 @@ static bool set_option(struct parse *parse, size_t *at)
                (bytes_equal_word(option, "IFEQ") || bytes_equal_word(option, "IFNE"))) {
         flag = REQUEST_IFEQ;
         parse->request->b = bytes_equal_word(option, "IFNE") ? CONDITION_NOT : 0;
-        /* args[3] was read already: it is this option or one before it. */
+        /* args[3] may be overwritten: it is this option or an earlier one, so it was already
+         * read. */
         parse->args[3] = parse->args[(*at)++];
         parse->request->arg_count = 3;
     } else if (bytes_equal_word(option, "IFVERSION") && *at < parse->arg_count) {
@@ -391,7 +396,7 @@ bool parse_set(struct parse *parse)
             return false;
         }
     }
-    /* Nil would say both that there was nothing and that nothing was done. */
+    /* With IFVERSION and GET, a nil reply could mean either "no old value" or "not written". */
     const uint32_t both = REQUEST_IF_VERSION | REQUEST_RETURN_OLD;
     if ((parse->request->flags & both) == both) {
         return parse_syntax_error(parse->error);

@@ -1,19 +1,21 @@
-/* Copies of the members of sorted sets, to be put in the order of either tree (zset.h).
+/* A batch of copied sorted set members, which can be sorted into the order of either of the set's
+ * two trees (zset.h).
  *
- * A tree that is filled in its own order changes only its last pages, which stay in the processor's
- * cache. It gets other pages that way, so entries of cluster version 2 must not do it.
+ * Filling a tree in its own order changes only its last pages, which stay in the CPU cache. But it
+ * also produces different pages, so log entries of cluster version 2 must not be applied this way.
  */
 #ifndef Q_DB_TYPES_ZSET_BATCH_H
 #define Q_DB_TYPES_ZSET_BATCH_H
 
 #include "db/types/zset/zset.h"
 
-/* What the memory meter counts for an item and the room to sort it, besides its name. */
+/* Bytes that the memory meter charges for an item and the space to sort it, in addition to its
+ * name. */
 #define ZSET_ITEM_COST 65
 
 struct zset_item {
     uint64_t prefix; /* The member's hash; after zset_batch_sort_by_score, its encoded score. */
-    struct zset_member member; /* Its name has data once the batch is sorted by hash. */
+    struct zset_member member; /* name.data is set only by zset_batch_sort_by_hash. */
 };
 
 /* Zeroed = empty. The caller may remove items. */
@@ -21,18 +23,21 @@ struct zset_batch {
     struct zset_item *items; /* Owned. */
     size_t count;
     size_t capacity;
-    /* In the order of adding, each with one more byte, so that no two have the same address. */
+    /* The names in the order they were added, each followed by a padding byte so that no two have
+     * the same address. */
     struct buf names;
 };
 
-/* Empties it, and makes room for so many members. */
+/* Empties the batch, and makes room for `capacity` members. */
 void zset_batch_reset(struct zset_batch *batch, size_t capacity);
 void zset_batch_deinit(struct zset_batch *batch);
 void zset_batch_add(struct zset_batch *batch, struct zset_member member);
-/* Once, after the last zset_batch_add. Items with one name stay in the order of adding. */
+/* Call once, after the last zset_batch_add. Items with equal names stay in the order they were
+ * added. */
 void zset_batch_sort_by_hash(struct zset_batch *batch);
 void zset_batch_sort_by_score(struct zset_batch *batch);
-/* Calls `add` for each member in turn: zset_add, or one of its halves. */
+/* Calls `add` for each member in turn. `add` is zset_add, zset_add_to_index or
+ * zset_add_to_order. */
 void zset_batch_fill(const struct zset_batch *batch,
                      struct zset *zset,
                      void (*add)(struct zset *, struct zset_member));

@@ -11,7 +11,8 @@
 #include <math.h>
 #include <stdlib.h>
 
-/* A byte that is copied counts as so many that are read: the copies stay within 64 MiB. */
+/* In the work limit, a copied byte counts as this many bytes read, which keeps the copies within 64
+ * MiB. */
 #define COPY_WEIGHT 8
 
 #define SAMPLE_SIZE_FIRST 256
@@ -25,7 +26,7 @@ struct source {
     struct bytes key;
     double weight;
     uint64_t count;
-    size_t position; /* In the command. */
+    size_t position; /* Index among the command's input keys. */
 };
 
 struct combination {
@@ -34,15 +35,15 @@ struct combination {
     enum output output;
     enum aggregate aggregate;
     bool with_scores;
-    int64_t limit; /* Of ZINTERCARD; 0 = none. */
+    int64_t limit; /* The LIMIT of ZINTERCARD; 0 = none. */
     struct source *sources;
     size_t source_count;
 
     struct zset_batch batch; /* Scores of one member are aggregated in the order of loading. */
-    size_t sample_size;      /* With a limit: members of the smallest source that are tried. */
-    double weight;           /* Of the source that is being loaded. */
+    size_t sample_size;      /* With a LIMIT: how many members of the smallest source to try. */
+    double weight;           /* Weight of the source being loaded. */
     struct work work;
-    bool is_cut_short; /* By a limit: the items are only a part of the result. */
+    bool is_cut_short; /* A limit was hit: the batch is only part of the result. */
 };
 
 /* ---- parsing ---- */
@@ -120,7 +121,7 @@ static bool parse_combination(struct combination *c,
     return parse_options(c, request->args + used, request->arg_count - used, error);
 }
 
-/* ---- orders ---- */
+/* ---- comparisons ---- */
 
 static int compare_numbers(uint64_t a, uint64_t b)
 {
@@ -145,8 +146,8 @@ static double aggregate_scores(enum aggregate aggregate, double kept, double nex
     return (aggregate == AGGREGATE_MIN ? next < kept : next > kept) ? next : kept;
 }
 
-/* Learns the size of each source. *out_are_usable false: one has another type, which was replied.
- */
+/* Reads the size of each source. If one has the wrong type, replies WRONGTYPE and sets
+ * *out_are_usable to false. */
 static int measure_sources(struct combination *c, struct buf *reply, bool *out_are_usable)
 {
     int err = Q_OK;
@@ -155,7 +156,7 @@ static int measure_sources(struct combination *c, struct buf *reply, bool *out_a
         struct zset_input input;
         *out_are_usable = zset_input_open(&input, c->machine, c->sources[i].key);
         c->sources[i].count = input.count;
-        (void)work_read(&c->work, input.count > 0 ? WORK_OPEN : 0, 0); /* The next step checks. */
+        (void)work_read(&c->work, input.count > 0 ? WORK_OPEN : 0, 0); /* Checked later. */
         err = zset_input_close(&input);
     }
     if (err == Q_OK && !*out_are_usable) {
@@ -198,7 +199,7 @@ static int load_sources(struct combination *c, size_t source_count)
     int err = Q_OK;
     for (size_t i = 0; i < source_count && err == Q_OK && !c->is_cut_short; i++) {
         struct zset_input input;
-        (void)zset_input_open(&input, c->machine, c->sources[i].key); /* It has been measured. */
+        (void)zset_input_open(&input, c->machine, c->sources[i].key); /* Type already checked. */
         c->weight = c->sources[i].weight;
         zset_input_each(&input, load_item, c);
         err = zset_input_close(&input);
@@ -223,11 +224,11 @@ static void merge_equal_items(struct combination *c)
     c->batch.count = kept;
 }
 
-/* Keeps the items that the source has; for a difference, those that it has not. */
+/* Keeps the items that are in `source`; for a difference, keeps those that are not. */
 static int filter_items(struct combination *c, const struct source *source)
 {
     struct zset_input input;
-    (void)zset_input_open(&input, c->machine, source->key); /* It has been measured. */
+    (void)zset_input_open(&input, c->machine, source->key); /* Type already checked. */
     size_t kept = 0;
     for (size_t i = 0; i < c->batch.count; i++) {
         struct zset_item item = c->batch.items[i];
@@ -273,7 +274,8 @@ static int compute_result(struct combination *c)
     return err;
 }
 
-/* ZINTERCARD may reach its LIMIT with the first members, so it tries ever more of them. */
+/* ZINTERCARD may reach its LIMIT with the first few members, so try growing samples of the smallest
+ * source. */
 static int compute_up_to_limit(struct combination *c)
 {
     for (c->sample_size = SAMPLE_SIZE_FIRST;; c->sample_size *= SAMPLE_GROWTH) {
@@ -287,7 +289,7 @@ static int compute_up_to_limit(struct combination *c)
 
 /* ---- results ---- */
 
-/* The items are sorted by hash. */
+/* Stores the result under `key`. The batch must be sorted by hash. */
 static int store_result(struct combination *c, struct bytes key)
 {
     struct zset target;

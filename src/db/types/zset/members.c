@@ -18,12 +18,12 @@ enum add_flag {
 
 enum add_result { ADD_SKIPPED, ADD_SAME, ADD_NEW, ADD_UPDATED, ADD_NAN, ADD_RESULT_COUNT };
 
-/* 0: the word is no flag. */
+/* Returns the add_flag that `word` names, or 0 if it is not a flag. */
 static unsigned add_flag_named(struct bytes word)
 {
     static const char *const names[] = {"NX", "XX", "GT", "LT", "CH", "INCR"};
     if (word.size == 0 || word.data[0] <= '9') {
-        return 0; /* Most scores. */
+        return 0; /* Fast path for most scores. */
     }
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (bytes_equal_word(word, names[i])) {
@@ -33,7 +33,8 @@ static unsigned add_flag_named(struct bytes word)
     return 0;
 }
 
-/* Adds to *flags, and checks the pairs, which begin at *out_first. */
+/* Adds the options of ZADD to *flags, and validates the score-member pairs, which begin at
+ * *out_first. */
 static bool parse_add(const struct request *request,
                       unsigned *flags,
                       size_t *out_first,
@@ -67,7 +68,7 @@ static bool parse_add(const struct request *request,
     return true;
 }
 
-/* With ADD_INCR, the score of `given` becomes the sum. */
+/* Adds or updates one member. With ADD_INCR, sets given->score to the sum. */
 static enum add_result add_one(struct zset *zset, unsigned flags, struct zset_member *given)
 {
     struct zset_member old = {.name = given->name};

@@ -1,4 +1,4 @@
-/* ZPOPMIN, ZPOPMAX, ZMPOP, and their blocking forms as they act when they need not wait. */
+/* ZPOPMIN, ZPOPMAX, ZMPOP, and the non-waiting part of their blocking forms. */
 #include "base/err.h"
 #include "db/machine/notify.h"
 #include "db/parse.h"
@@ -13,7 +13,7 @@ enum pop_form {
 };
 
 struct pop {
-    const struct bytes *keys; /* The first that has members is popped from. */
+    const struct bytes *keys; /* Pop from the first of these that has members. */
     size_t key_count;
     bool from_max;
     int64_t count;
@@ -146,7 +146,7 @@ int zset_bzpopmax(struct machine *machine, const struct request *request, struct
     return pop_any_key(machine, request, true, reply);
 }
 
-/* numkeys key [key ...] MIN | MAX [COUNT count], from args[at] on. */
+/* Parses "numkeys key [key ...] MIN | MAX [COUNT count]", from args[at] on. */
 static bool parse_multi_pop(const struct request *request,
                             size_t at,
                             struct pop *pop,

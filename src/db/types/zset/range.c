@@ -10,7 +10,7 @@ struct bound {
     int64_t rank;
     double score;
     struct bytes name;
-    int infinity; /* Of BY_LEX: -1 for "-", 1 for "+". */
+    int infinity; /* BY_LEX only: -1 for "-", 1 for "+", else 0. */
     bool is_exclusive;
 };
 
@@ -20,12 +20,12 @@ struct range {
     struct bound min;
     struct bound max;
     /* The options of ZRANGE and its variants. */
-    bool takes_kind;      /* BYSCORE or BYLEX may still come. */
-    bool takes_direction; /* REV may. */
+    bool takes_kind;      /* BYSCORE or BYLEX is still allowed. */
+    bool takes_direction; /* REV is still allowed. */
     bool takes_scores;
     bool with_scores;
     int64_t offset;
-    int64_t limit; /* Negative: none. */
+    int64_t limit; /* Negative = no limit. */
 };
 
 /* ---- parsing ---- */
@@ -47,7 +47,7 @@ static bool read_bound(enum range_kind kind, struct bytes text, struct bound *ou
     return first == '(' || first == '[';
 }
 
-/* Two words; a reverse range by score or name gives its maximum first. */
+/* Parses the two bounds in `words`. A reverse range by score or name gives its maximum first. */
 static bool parse_bounds(struct range *range, const struct bytes *words, struct buf *error)
 {
     static const char *const refusals[] = {[BY_RANK] = "value is not an integer or out of range",
@@ -59,7 +59,7 @@ static bool parse_bounds(struct range *range, const struct bytes *words, struct 
            parse_refuse(error, refusals[range->kind]);
 }
 
-/* An option of one word. */
+/* Accepts a one-word option. Returns false if `word` is not an allowed one. */
 static bool take_flag(struct range *range, struct bytes word)
 {
     if (range->takes_scores && bytes_equal_word(word, "WITHSCORES")) {
@@ -77,7 +77,7 @@ static bool take_flag(struct range *range, struct bytes word)
     return true;
 }
 
-/* The two bounds and the options behind them. */
+/* Parses the two bounds and the options after them. */
 static bool parse_range(struct range *range,
                         const struct bytes *words,
                         size_t count,
@@ -124,7 +124,8 @@ static struct zset_span span_by_rank(const struct range *range, uint64_t member_
                : (struct zset_span){(uint64_t)first, (uint64_t)last + 1};
 }
 
-/* As in Redis, names are taken to ascend with the ranks, which equal scores guarantee. */
+/* Counts the members whose names sort below `bound`. As in Redis, this assumes that names ascend
+ * with rank, which holds if all scores are equal. */
 static uint64_t count_names_below(struct zset *zset, const struct bound *bound, bool or_equal)
 {
     if (bound->infinity != 0) {
@@ -188,7 +189,7 @@ static int reply_range(struct machine *machine,
         return zset_close(&zset);
     }
     const struct zset_span span = span_of(&zset, &range);
-    const size_t size_max = buf_size(reply) + REPLY_SIZE_MAX; /* Beyond it, it becomes an error. */
+    const size_t size_max = buf_size(reply) + REPLY_SIZE_MAX; /* A larger reply is an error. */
     zset_reply_head(reply, span.end - span.from, range.with_scores);
     struct zset_member member;
     for (uint64_t i = 0;
@@ -286,7 +287,7 @@ int zset_zrangestore(struct machine *machine, const struct request *request, str
 
 /* ---- counting and removing ---- */
 
-/* Replies with the length of the range. A write also removes it. */
+/* Replies with the number of members in the range. A write command also removes them. */
 static int count_or_remove_range(struct machine *machine,
                                  const struct request *request,
                                  enum range_kind kind,

@@ -8,9 +8,10 @@
 #include "db/types/zset/zset.h"
 
 #define PAGE_COUNT_DEFAULT 10
-/* Up to so many members come in one page, by rank, as from a small sorted set of Redis. */
+/* A set with at most this many members is returned in one page, in rank order, as Redis does for a
+ * small sorted set. */
 #define SCAN_WHOLE_MAX 128
-/* A page ends when the members looked at have so many bytes, whatever COUNT says. */
+/* A page ends once the members examined total this many bytes, regardless of COUNT. */
 #define SCAN_PAGE_SIZE ((size_t)4 * 1024 * 1024)
 
 struct page {
@@ -63,7 +64,8 @@ static bool add_to_page(void *context, struct zset_member member)
     return page->bytes_seen < SCAN_PAGE_SIZE;
 }
 
-/* False, and the page is empty again: the set is too large. */
+/* Tries to put the whole set in one page. If the set is too large, empties the page and returns
+ * false. */
 static bool fill_with_all(struct zset *zset, struct page *page)
 {
     bool fits = zset_count(zset) <= SCAN_WHOLE_MAX;

@@ -7,10 +7,11 @@
 
 #define PREFIX_SIZE 8
 
-/* Removing a span deletes this much from the index, and leaves the rest stale. */
+/* Removing a span deletes at most this much from the index. The remaining entries become stale. */
 #define UNINDEX_MEMBERS_MAX 1024
 #define UNINDEX_BYTES_MAX   ((size_t)1024 * 1024)
-/* A write looks at so many entries of the index while more than a fifth of them are stale. */
+/* A write examines SWEEP_STEP entries of the index while more than a fifth of its entries are
+ * stale. */
 #define SWEEP_STEP        16
 #define SWEEP_LIVE_FACTOR 4
 
@@ -26,7 +27,8 @@ static struct tree *index_of(struct zset *zset)
 
 /* ---- entries ---- */
 
-/* Big endian, so that keys sort by it. 0 if the bytes are too few. */
+/* Reads the 8-byte prefix, which is big endian so that keys sort by it. Returns 0 if `bytes` is too
+ * short. */
 static uint64_t prefix_of(struct bytes bytes)
 {
     uint64_t stored = 0;
@@ -49,7 +51,7 @@ static struct bytes name_of(struct bytes key)
                                   : bytes_of(key.data + PREFIX_SIZE, key.size - PREFIX_SIZE);
 }
 
-/* These two are borrowed until the next key is built. */
+/* The results of order_key and index_key are borrowed until the next key is built. */
 static struct bytes order_key(struct zset *zset, struct zset_member member)
 {
     return prefixed_key_build(&zset->key, double_encode_ordered(member.score), member.name);
@@ -333,7 +335,8 @@ void zset_reply_member(const struct machine *machine,
 
 void zset_reply_head(struct buf *reply, uint64_t count, bool with_scores)
 {
-    /* A reply of more members is replaced by an error before it is complete. */
+    /* Clamping is harmless: a reply with more members is replaced by an error before it is
+     * complete. */
     (with_scores ? reply_pairs : reply_array)(reply, count < UINT32_MAX ? count : UINT32_MAX);
 }
 

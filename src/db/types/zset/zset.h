@@ -1,11 +1,11 @@
 /* A sorted set: a collection of two trees (docs/decisions/0061-sorted-sets.md).
  *
- *   order  key: score u64, member        Its ranks are the members' ranks. It defines the set.
- *   index  key: hash u64, member         value: score u64. For lookups, and the order of ZSCAN.
+ *   order  key: score u64, member   Defines the set. A member's rank is its position here.
+ *   index  key: hash u64, member    value: score u64. For lookups, and the order of ZSCAN.
  *
- * Scores are stored so that their bytes sort as the numbers do. Removing a long range of ranks
- * leaves stale entries in the index, which the order does not confirm; later writes sweep them. The
- * header holds the rank in the index at which that sweep goes on.
+ * Scores are encoded so that their bytes sort like the numbers. Removing a long range of ranks
+ * leaves stale entries in the index, which have no match in the order tree; later writes sweep them
+ * away. The collection's header holds the index rank at which that sweep continues.
  *
  * Errors are sticky, as in db/collection/collection.h: zset_close returns them.
  */
@@ -17,8 +17,8 @@
 #include "db/types/prefixed_key.h"
 #include "db/types/work.h"
 
-/* Steps of work (db/types/work.h) for a member that is sorted or looked up; and for one that is
- * stored, besides those of work_write. */
+/* Work steps (db/types/work.h) charged for sorting or looking up a member, and for storing a member
+ * (in addition to what work_write charges). */
 #define ZSET_WORK_MEMBER 64
 #define ZSET_WORK_STORE  160
 
@@ -46,32 +46,34 @@ void zset_open_value(struct zset *zset,
                      struct bytes key,
                      struct value *value);
 void zset_open_new(struct zset *zset, struct machine *machine, struct bytes key);
-/* Writes the changes; without members it removes the key. */
+/* Writes the changes. Removes the key if the set is empty. */
 void zset_save(struct zset *zset);
 int zset_close(struct zset *zset);
 
 uint64_t zset_count(const struct zset *zset);
-/* False: there is no such rank. */
+/* Reads the member at `rank`. Returns false if there is no such rank. */
 bool zset_at(struct zset *zset, uint64_t rank, struct zset_member *out_member);
-/* False: it is no member. */
+/* Looks up a member's score. Returns false if `name` is not a member. */
 bool zset_score(struct zset *zset, struct bytes name, double *out_score);
 uint64_t zset_rank(struct zset *zset, struct zset_member member);
-/* The number of members with a lower score; with `or_equal`, also of those with that score. */
+/* Counts the members with a score below `score`; with `or_equal`, also those with exactly that
+ * score. */
 uint64_t zset_count_below(struct zset *zset, double score, bool or_equal);
 
-/* Adds a member that is not there. Its score is no NaN; -0 is stored as 0. */
+/* Adds a member that is not yet in the set. Its score must not be NaN; -0 is stored as 0. */
 void zset_add(struct zset *zset, struct zset_member member);
 /* The two halves of zset_add, for a caller that fills each tree in that tree's own order. */
 void zset_add_to_index(struct zset *zset, struct zset_member member);
 void zset_add_to_order(struct zset *zset, struct zset_member member);
-/* Of a member that is there with that score. */
+/* Change the score of, or remove, a member. `member` must be in the set with the given score. */
 void zset_rescore(struct zset *zset, struct zset_member member, double new_score);
 void zset_remove(struct zset *zset, struct zset_member member);
-/* Its work is bounded, whatever the length of the span. */
+/* Removes a span of ranks. The work is bounded, regardless of the span's length. */
 void zset_remove_span(struct zset *zset, struct zset_span span);
 
-/* Visits at least `count` members in the order of their hashes, from `cursor` on, or until `visit`
- * returns false; fewer if it meets stale entries. Returns the next cursor; 0 = all were visited. */
+/* zset_scan visits at least `count` members in hash order, from `cursor` on, or until `visit`
+ * returns false. It visits fewer if it meets stale index entries. Returns the next cursor, or 0
+ * when all members were visited. */
 typedef bool (*zset_visit_fn)(void *context, struct zset_member member);
 uint64_t zset_scan(
     struct zset *zset, uint64_t cursor, uint64_t count, zset_visit_fn visit, void *context);
@@ -81,10 +83,10 @@ void zset_reply_member(const struct machine *machine,
                        struct buf *reply,
                        struct zset_member member,
                        bool with_score);
-/* The head of a reply of `count` members. */
+/* Appends the array header of a reply of `count` members. */
 void zset_reply_head(struct buf *reply, uint64_t count, bool with_scores);
 
-/* Counts storing a member. False: the limit is passed. */
+/* Charges the work of storing a member. Returns false if the work limit is exceeded. */
 bool zset_work_store(struct work *work, struct bytes name);
 
 #endif
