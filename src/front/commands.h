@@ -1,8 +1,8 @@
-/* How the RESP front serves the rows of the command table (db/commands.def).
+/* Connects the rows of the command table (db/commands.def) to the RESP front end's handlers.
  *
- * A command on data becomes a request for the node (db/parse.h), whose reply comes later. Any other
- * has a handler: `answer` prints its reply at once, from what the front itself knows, and `start`
- * begins one that needs several answers of the node.
+ * A command on data becomes a request to the node (db/parse.h), whose reply comes later. Any other
+ * command has a handler: `answer` prints the reply at once from the front end's own state, and
+ * `start` begins a task that needs several replies from the node.
  */
 #ifndef Q_FRONT_COMMANDS_H
 #define Q_FRONT_COMMANDS_H
@@ -16,28 +16,29 @@
 struct resp_task;
 struct resp_session;
 
-/* One command being served. Lives on the stack while it is. */
+/* One command being served. It lives on the stack. */
 struct call {
     struct resp_session *resp;
     const struct command *command;
-    const struct command *parent; /* Of a subcommand; else NULL. */
-    struct bytes *args; /* args[0] is the name (for subcommands: args[1] theirs). Borrowed. */
+    const struct command *parent; /* The parent command of a subcommand; else NULL. */
+    struct bytes *args; /* args[0] is the command's name, and args[1] a subcommand's. Borrowed. */
     size_t arg_count;   /* Without trailing options. */
     const struct bytes *prefix; /* The options of Q.WITH; NULL without Q.WITH. Borrowed. */
     size_t prefix_count;
     struct buf *out; /* Where `answer`, or an error, is printed. */
     int protocol;    /* RESP2 or RESP3. */
-    /* For commands on data: the selected keyspace, which is there. Borrowed. */
+    /* For commands on data: the selected keyspace, which exists. Borrowed. */
     const struct cluster_keyspace *keyspace;
     struct request request;
-    bool wants_meta; /* WITHMETA. */
-    bool has_stamp;  /* STAMP, whose value is in ... */
+    bool wants_meta; /* The option WITHMETA was given. */
+    bool has_stamp;  /* The option STAMP was given; its value is in `copy`. */
     struct write_copy copy;
-    bool is_push; /* What it has printed is sent whatever CLIENT REPLY says. */
+    bool is_push; /* The output is sent even under CLIENT REPLY OFF or SKIP. */
     reply_adapter_fn adapt;
 };
 
-/* NULL after printing an error to call->out. Its keyspace is there, if it has to do with one. */
+/* Creates a task, or returns NULL after printing an error to call->out. If the command uses a
+ * keyspace, that keyspace exists. */
 typedef struct resp_task *(*start_fn)(struct call *call);
 
 struct handler {
@@ -48,14 +49,15 @@ struct handler {
 /* By command id; all NULL for commands on data. */
 extern const struct handler command_handlers[CMD_LIMIT];
 
-/* What begins the command outside a transaction; NULL = it is not a task. Some operations are
- * requests only inside one. */
+/* Returns the function that starts the command as a task outside a transaction, or NULL if it is
+ * not a task. Some commands are tasks outside a transaction and plain requests inside one. */
 start_fn call_start(const struct call *call);
 
-/* For such an operation: false after refusing its Q.WITH. */
+/* For a command that runs as a task: returns false, after printing an error, if it has a Q.WITH
+ * prefix. */
 bool call_has_no_options(struct call *call);
 
-/* The arguments with the trailing options the command takes; the caller owns `out`. */
+/* Appends the syntax of the command's arguments and trailing options to `out`. */
 void command_print_syntax(const struct command *command, struct buf *out);
 
 /* Writes docs/reference/commands.md. */

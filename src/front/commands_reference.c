@@ -1,3 +1,4 @@
+/* Generates docs/reference/commands.md from the command table. */
 #include "db/command_options.h"
 #include "db/parse.h"
 #include "front/commands.h"
@@ -83,7 +84,7 @@ static void write_upper(struct buf *out, const char *text)
     }
 }
 
-/* A bar would end the table's cell. */
+/* Escapes '|', which would end the Markdown table's cell. */
 static void write_column(struct buf *out, struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {
@@ -100,7 +101,7 @@ static struct request plain_request(const struct command *command)
     return (struct request){.op = command->op, .flags = command_request_flags(command)};
 }
 
-/* The words that the introduction explains. */
+/* Writes the "options" column, whose words `introduction` explains. */
 static void write_options(struct buf *out, const struct command *command)
 {
     if (!command_accepts_options(command)) {

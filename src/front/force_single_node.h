@@ -1,7 +1,6 @@
-/* A dialect's wish that this node go on without the only other one of its cluster, because a client
- * has said that it is gone (compat/common/node/force_single_node.h). The node has to be stopped for
- * that, so it is the server that does it; connections stay.
- */
+/* Lets a dialect request that this node continue without the only other node of its cluster, after
+ * a client has removed that node (compat/common/node/force_single_node.h). This needs a restart of
+ * the node, so the server carries it out. Client connections stay open. */
 #ifndef Q_FRONT_FORCE_SINGLE_NODE_H
 #define Q_FRONT_FORCE_SINGLE_NODE_H
 
@@ -9,14 +8,14 @@
 
 #include <stdbool.h>
 
-/* How long one may wait: for the silence of the other one, and for requests under way. */
+/* Longest wait for the other node's silence and for requests in flight. */
 #define FORCE_SINGLE_NODE_MS 5000
 
-/* The caller owns it, sets front->force_single_node to it, and keeps it until `done`, or until it
- * sets that to NULL. */
+/* One such request. The caller owns it, points front->force_single_node to it, and keeps it until
+ * `done` is called or it resets that pointer to NULL. */
 struct force_single_node {
     node_id lost;
-    uint64_t until_ms; /* Monotonic. Then it is given up. */
+    uint64_t until_ms; /* Monotonic deadline of the request. */
     void (*done)(struct force_single_node *going, bool is_alone);
     /* Private: the node is alone, and will soon take writes again. */
     bool is_alone;
@@ -24,8 +23,9 @@ struct force_single_node {
 
 struct front;
 
-/* Call it after each turn. True: once no log job is in flight, the caller is to stop the node, call
- * force_single_node_decide, start the node again and call force_single_node_restarted. */
+/* Call after each turn. If it returns true, the caller must wait until no log job is in flight,
+ * stop the node, call force_single_node_decide, start the node again, and call
+ * force_single_node_restarted. */
 bool force_single_node_turn(struct front *front);
 /* `is_alone`: force_single_node_decide succeeded. */
 void force_single_node_restarted(struct front *front, bool is_alone);

@@ -1,22 +1,24 @@
-/* Levels that a request may ask for, in whatever protocol. */
+/* Checks and converts the consistency levels that requests ask for, in any protocol. */
 #ifndef Q_FRONT_REQUEST_LEVEL_H
 #define Q_FRONT_REQUEST_LEVEL_H
 
 #include "db/request.h"
 #include "node/control/health/local_status.h"
 
-/* In this keyspace: its engine has it, and its floor allows it. */
+/* Returns whether the keyspace's engine supports the level, and its minimum level (`floor`) allows
+ * it. */
 bool request_level_is_possible(const struct cluster_keyspace *keyspace,
                                bool writes,
                                enum cluster_level level);
 
-/* All that are, as "one, causal". */
+/* request_levels_print lists the possible levels, such as "one, causal". */
 #define REQUEST_LEVELS_SIZE 96
 void request_levels_print(const struct cluster_keyspace *keyspace,
                           bool writes,
                           char out[REQUEST_LEVELS_SIZE]);
 
-/* As the node knows it, and back; LEVEL_DEFAULT is the keyspace's. */
+/* Convert between the cluster map's level and a request's level. LEVEL_DEFAULT becomes the
+ * keyspace's level. */
 enum level request_level_of(enum cluster_level level);
 enum cluster_level request_level_named(const struct cluster_keyspace *keyspace, enum level level);
 

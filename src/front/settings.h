@@ -5,26 +5,26 @@
 #include "base/bytes.h"
 #include "base/os/buf.h"
 
-/* Of settings that are only remembered. */
+/* Limit on the settings that are stored for CONFIG GET but have no effect. */
 #define SETTINGS_REMEMBERED_MAX 32
 
-/* Zeroed = as at the start. */
+/* Zeroed = the values at startup. */
 struct settings {
-    /* By their place in the table. They have no effect. */
+    /* Values of the settings without effect, by their index in config.c's table. */
     int64_t remembered[SETTINGS_REMEMBERED_MAX];
     bool is_remembered[SETTINGS_REMEMBERED_MAX];
     uint64_t latency_threshold_ms; /* latency-monitor-threshold; 0 = off. */
     uint64_t tracked_keys_max;     /* tracking-table-max-keys; 0 = only their memory is limited. */
     uint64_t memory_max;           /* maxmemory (front/memory_limit.h); 0 = none. */
-    uint64_t memory_used;          /* As last measured, ... */
-    uint64_t measure_at_ms;        /* ... which is done again from then on. */
-    uint32_t notify_flags;         /* notify-keyspace-events, ... */
-    bool has_notify_flags;         /* ... which is AKE until it is set. */
+    uint64_t memory_used;          /* The last measurement. */
+    uint64_t measure_at_ms;        /* When the next measurement is due. */
+    uint32_t notify_flags;         /* notify-keyspace-events. */
+    bool has_notify_flags;         /* False = not set; the default is AKE. */
 };
 
 /* Whether notify-keyspace-events has this flag: K, E, or a class of events. */
 bool settings_notify(const struct settings *settings, char flag);
-/* False when a character is not a flag; nothing has changed then. */
+/* Returns false, and changes nothing, if a character is not a flag. */
 bool settings_set_notify(struct settings *settings, struct bytes flags);
 void settings_print_notify(const struct settings *settings, struct buf *out);
 

@@ -3,7 +3,7 @@
 #include "front/stats/lagging_replicas.h"
 #include "node/control/health/tolerance.h"
 
-/* The shards that need the node, and the one that the answer explains. */
+/* The number of shards that need the node, and the one that the answer explains. */
 struct objection {
     size_t count;
     const struct cluster_shard *shard;
@@ -11,8 +11,9 @@ struct objection {
     bool is_permanent; /* Waiting does not help any of them. */
 };
 
-/* A shard at level `all` never spares a replica, but clients may also ask it for a quorum. Waiting
- * helps while the stop would take that quorum away too. */
+/* Returns whether waiting cannot help. A shard at level `all` can never spare a replica, but
+ * clients may also use level `quorum` there, so waiting helps while the stop would break that
+ * quorum too. */
 static bool is_permanent(const struct cluster_shard *shard, struct shard_margin margin)
 {
     const size_t count = shard->replicas.count;

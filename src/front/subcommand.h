@@ -5,7 +5,8 @@
 
 #include "front/commands.h"
 
-/* NULL if the call names none, or an unknown one. call->command is not NULL. */
+/* Returns NULL if the call names no subcommand, or an unknown one. call->command must not be
+ * NULL. */
 static inline const struct command *call_subcommand(const struct call *call)
 {
     return call->command->subcommands != NULL && call->arg_count > 1

@@ -27,7 +27,7 @@ static bool resolve_host(const char *host,
     return true;
 }
 
-/* The kernel was built or booted without it, or a sandbox forbids it. */
+/* Whether the kernel was built or booted without IPv6, or a sandbox forbids it. */
 static bool lacks_ipv6(void)
 {
     const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);

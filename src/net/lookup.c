@@ -16,10 +16,10 @@ struct lookup {
     void *context;
     /* Written before `async` is sent. */
     struct lookup_answer answer;
-    int status; /* Of getaddrinfo. */
+    int status; /* The result of getaddrinfo. */
     pthread_mutex_t mutex;
-    bool is_closing;      /* Under the mutex: `async` may not be sent any more. */
-    unsigned owner_count; /* Likewise: the loop, and the thread. */
+    bool is_closing;      /* Guarded by `mutex`. `async` must not be sent any more. */
+    unsigned owner_count; /* Guarded by `mutex`. The owners are the loop and the thread. */
 };
 
 static void release_lookup(struct lookup *lookup)
@@ -66,7 +66,7 @@ static void *run_thread(void *context)
     return NULL;
 }
 
-/* Signals are for the loops, so the thread takes none. */
+/* The thread blocks all signals, because the event loops handle them. */
 static bool start_thread(struct lookup *lookup)
 {
     pthread_t thread;
@@ -89,7 +89,7 @@ static void on_closed(uv_handle_t *handle)
 static void on_resolved(uv_async_t *async)
 {
     struct lookup *lookup = async->data;
-    lookup_cancel(lookup); /* Its memory stays until the handle is closed. */
+    lookup_cancel(lookup); /* The memory stays valid until the handle is closed. */
     if (lookup->status == 0) {
         lookup->done(lookup->context, &lookup->answer, NULL);
     } else {

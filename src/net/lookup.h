@@ -1,8 +1,8 @@
-/* Resolves a name without blocking the loop, and without anybody having to wait for the answer.
+/* Resolves a host name without blocking the event loop.
  *
  * getaddrinfo cannot be interrupted, and takes many seconds when a name server is unreachable. In
- * libuv's pool that would delay other lookups, and the end of the process. So each lookup has a
- * detached thread, which cleans up by itself when it was cancelled.
+ * libuv's thread pool that would delay other lookups and the exit of the process. So each lookup
+ * runs in a detached thread, which cleans up by itself if the lookup was cancelled.
  */
 #ifndef Q_NET_LOOKUP_H
 #define Q_NET_LOOKUP_H
@@ -27,20 +27,21 @@ union lookup_address {
 struct lookup_answer {
     union lookup_address addresses[LOOKUP_ADDRESSES_MAX]; /* In the resolver's order. */
     size_t count;
-    bool is_literal; /* The host is a number. */
+    bool is_literal; /* The host is a numeric address. */
 };
 
-/* `answer` NULL: it failed, and `error` says why. Both are borrowed. */
+/* If the lookup failed, `answer` is NULL and `error` says why. Both are borrowed. */
 typedef void (*lookup_done_fn)(void *context,
                                const struct lookup_answer *answer,
                                const char *error);
 
-/* `done` is called once, in a later turn of the loop; the lookup is gone then. Cannot fail. */
+/* Starts a lookup; cannot fail. `done` is called once, in a later turn of the loop, after which the
+ * lookup is invalid. */
 struct lookup *lookup_start(struct loop *loop,
                             const struct address *address,
                             lookup_done_fn done,
                             void *context);
-/* Instead: `done` is not called. */
+/* Ends a lookup that has not finished. `done` is not called. */
 void lookup_cancel(struct lookup *lookup);
 
 #endif

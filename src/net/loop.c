@@ -16,7 +16,7 @@ struct loop {
     struct loop_owner owner;
     struct list marked[LOOP_QUEUE_COUNT];
     uint64_t armed_for_ms; /* What `deadline` is set to; LOOP_NO_DEADLINE: stopped. */
-    bool yields;           /* After the output of this turn. */
+    bool yields;           /* loop_yield was called in this turn. */
 };
 
 /* The prepare hook that follows every timer does the work; a timer only ends the sleep. */
@@ -45,7 +45,7 @@ static void arm_timer(struct loop *loop)
         return;
     }
     const uint64_t now_ms = clock_monotonic_ms();
-    /* libuv's idea of now is that of the beginning of the turn, which may be long ago. */
+    /* libuv caches the time at the start of the turn, which may be long ago. */
     uv_update_time(&loop->uv);
     const uint64_t delay_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
     Q_CHECK(uv_timer_start(&loop->deadline, wake_up, delay_ms, 0) == 0);
@@ -54,7 +54,8 @@ static void arm_timer(struct loop *loop)
 void loop_flush(struct loop *loop, enum loop_queue queue)
 {
     struct list *marked = &loop->marked[queue];
-    /* What a flush marks again belongs to the next turn, else two busy ends could pin the loop. */
+    /* Work that a flush marks again waits for the next turn. Otherwise two busy connections could
+     * keep this loop running forever. */
     struct list now;
     list_init(&now);
     while (!list_is_empty(marked)) {
@@ -84,7 +85,7 @@ static void end_turn(uv_prepare_t *prepare)
     }
     if (loop->yields) {
         loop->yields = false;
-        (void)sched_yield(); /* It cannot fail on Linux. */
+        (void)sched_yield(); /* Cannot fail on Linux. */
     }
     arm_timer(loop);
 }
@@ -97,7 +98,7 @@ struct loop *loop_new(const struct loop_owner *owner)
     for (int queue = 0; queue < LOOP_QUEUE_COUNT; queue++) {
         list_init(&loop->marked[queue]);
     }
-    /* Fails only without memory or descriptors; then there is nothing to run on. */
+    /* Fails only for lack of memory or descriptors, and the process cannot run without a loop. */
     Q_CHECK(uv_loop_init(&loop->uv) == 0);
     (void)uv_prepare_init(&loop->uv, &loop->prepare);
     (void)uv_timer_init(&loop->uv, &loop->deadline);
@@ -137,8 +138,8 @@ void loop_stop(struct loop *loop)
 void loop_run_once(struct loop *loop, uint32_t wait_ms)
 {
     uv_update_time(&loop->uv);
-    /* It repeats because it may be due before the loop goes to sleep, which would then be for ever.
-     */
+    /* The timer repeats because it may fire before the loop goes to sleep, and the loop would then
+     * sleep forever. */
     Q_CHECK(uv_timer_start(&loop->once, wake_up, wait_ms, wait_ms > 0 ? wait_ms : 1) == 0);
     (void)uv_run(&loop->uv, UV_RUN_ONCE);
     (void)uv_timer_stop(&loop->once);

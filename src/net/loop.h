@@ -2,14 +2,15 @@
  *
  * DESIGN
  *
- * One turn = whatever timers and sockets had to say, then the owner's `turn` function once, then
- * every piece of output that was marked during it, peers before clients. Turn and flush hang on
- * uv_prepare, just before the loop goes to sleep. On uv_check (just after it) what a *timer* queued
- * would wait for the next socket event; that cost 500 ms when tried.
+ * One turn consists of the timer and socket callbacks, then one call of the owner's `turn`
+ * function, then a flush of all output that was marked during the turn, for peers before clients.
+ * The last two steps run from uv_prepare, just before the loop sleeps. If they ran from uv_check,
+ * just after the sleep, output that a timer queued would wait for the next socket event, up to 500
+ * ms.
  *
- * Output is marked, not written: all replies of a turn to one connection leave in one system call.
- *
- * A loop belongs to one thread; every function is called from it.
+ * Output is marked for flushing instead of being written at once, so all of a turn's replies to one
+ * connection go out in one system call. A loop belongs to one thread; call every function from that
+ * thread.
  */
 #ifndef Q_NET_LOOP_H
 #define Q_NET_LOOP_H
@@ -25,15 +26,15 @@ struct loop;
 
 struct loop_owner {
     void *context;
-    /* Once per turn, after all events of it. */
+    /* Called once per turn, after all its events. */
     void (*turn)(void *context);
-    /* When `turn` wants to be called though nothing happened: clock_monotonic_ms terms, or
+    /* The time (clock_monotonic_ms) at which `turn` must be called even without events, or
      * LOOP_NO_DEADLINE. */
     uint64_t (*next_deadline)(void *context);
 };
 
-/* In this order. Messages to peers are on the critical path of every write, replies end it.
- * LOOP_LAST is for work that their flushes have collected. */
+/* The queues are flushed in this order. Peers come first because their messages are on the critical
+ * path of every write. LOOP_LAST is for work that the other flushes have collected. */
 enum loop_queue { LOOP_PEERS, LOOP_CLIENTS, LOOP_LAST, LOOP_QUEUE_COUNT };
 
 /* Embedded in whatever has output to flush. Initialise with loop_work_init. */
@@ -42,12 +43,13 @@ struct loop_work {
     void (*flush)(struct loop_work *work);
 };
 
-/* The caller owns the loop: loop_free. */
+/* The caller frees the loop with loop_free. */
 struct loop *loop_new(const struct loop_owner *owner);
-/* Runs until every handle is closed; who opened one closes it before. NULL is fine. */
+/* Runs the loop until all handles have finished closing, then frees it. Close your own handles
+ * first. `loop` may be NULL. */
 void loop_free(struct loop *loop);
 
-/* Until loop_stop. */
+/* Runs until loop_stop. */
 void loop_run(struct loop *loop);
 void loop_stop(struct loop *loop);
 /* One turn that does not sleep longer than `wait_ms`, for tests. */
@@ -56,15 +58,15 @@ void loop_run_once(struct loop *loop, uint32_t wait_ms);
 uv_loop_t *loop_uv(struct loop *loop);
 
 void loop_work_init(struct loop_work *work, void (*flush)(struct loop_work *work));
-/* Has `flush` called once at the end of this turn, however often it is marked. */
+/* Schedules one call of `flush` at the end of this turn, however often the work is marked. */
 void loop_mark(struct loop *loop, enum loop_queue queue, struct loop_work *work);
-/* Flushes what is marked now, ahead of the end of the turn. Only from the owner's `turn`. */
+/* Flushes `queue` now, before the end of the turn. Call only from the owner's `turn`. */
 void loop_flush(struct loop *loop, enum loop_queue queue);
-/* The object goes away: it will not be flushed. */
+/* Cancels a pending flush. Call before freeing the object. */
 void loop_unmark(struct loop_work *work);
-/* A flush made new work for `turn`: do not sleep before the next one. */
+/* Makes the next turn start without sleeping. Call when a flush has created new work for `turn`. */
 void loop_again(struct loop *loop);
-/* Once this turn's output is written, threads that wait for this core run before the next poll. */
+/* Yields the core to other threads after this turn's output is written, before the next poll. */
 void loop_yield(struct loop *loop);
 
 #endif

@@ -1,6 +1,6 @@
 #include "net/mailbox.h"
 
-/* A buffer that a burst has made larger is not used again. */
+/* A buffer that has grown beyond this in a burst is not reused. */
 #define KEEP_SIZE ((size_t)256 * 1024)
 
 void mailbox_deinit(struct mailbox *mailbox)
@@ -47,7 +47,8 @@ bool mailbox_consume(struct mailbox *mailbox)
     struct buf *batch = &mailbox->batches[oldest % MAILBOX_BATCHES];
     atomic_fetch_sub(&mailbox->size, buf_size(batch));
     buf_recycle(batch, KEEP_SIZE);
-    /* In this order: either the producer sees the room, or we see that it had none. */
+    /* Store before the load: either the producer sees the free slot, or we see that the ring was
+     * full. */
     atomic_store(&mailbox->consumed, oldest + 1);
     return atomic_load(&mailbox->published) - oldest >= MAILBOX_BATCHES;
 }

@@ -12,9 +12,10 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* A semaphore one way, an eventfd the other: one futex call and one write per job. A mutex held
- * around uv_async_send made the woken loop wait for it, and uv_async itself spins until its sender
- * is done; on a busy machine that sender has just been put to sleep. */
+/* A semaphore starts a job and an eventfd reports its end: one futex call and one write per job.
+ * uv_async is avoided because it spins until its sender is done, and on a busy machine that sender
+ * has often just been preempted. A mutex around uv_async_send would make the woken loop wait
+ * too. */
 struct worker {
     struct worker_owner owner;
     pthread_t thread;
@@ -22,13 +23,13 @@ struct worker {
     int done_fd; /* Owned. Readable when a job is done. */
     uv_poll_t poll;
     struct loop *loop;     /* Borrowed. */
-    struct loop_work wake; /* Marked: a job has been started, and the thread not told yet. */
-    atomic_bool is_done;   /* `result` and `took_us` are there: released by the thread, acquired by
-                              the loop. */
+    struct loop_work wake; /* Marked while a job is started but the thread is not told yet. */
+    /* `result` and `took_us` are set. Released by the thread, acquired by the loop. */
+    atomic_bool is_done;
     atomic_bool ends;
     int result;
     uint64_t took_us;
-    bool is_busy; /* The loop's thread alone. */
+    bool is_busy; /* Used only by the loop's thread. */
 };
 
 static void *run_thread(void *memory)
@@ -77,7 +78,7 @@ struct worker *worker_new(struct loop *loop, const char *name, const struct work
     thread->loop = loop;
     loop_work_init(&thread->wake, wake);
     thread->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    /* All of this is at start: without a descriptor or a thread the machine is not usable. */
+    /* This runs at startup, and the process cannot work without the descriptor or the thread. */
     Q_CHECK(thread->done_fd >= 0);
     Q_CHECK(sem_init(&thread->start, 0, 0) == 0);
     Q_CHECK(uv_poll_init(loop_uv(loop), &thread->poll, thread->done_fd) == 0);
@@ -120,7 +121,7 @@ bool worker_close(struct worker *thread, int *out_result)
         loop_unmark(&thread->wake);
         wake(&thread->wake);
     }
-    /* The job under way is finished first: only then does the thread look at the semaphore. */
+    /* Wait for the running job first; the thread checks the semaphore only between jobs. */
     while (thread->is_busy && !atomic_load(&thread->is_done)) {
         (void)usleep(1000);
     }

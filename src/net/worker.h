@@ -13,21 +13,23 @@ struct worker;
 
 struct worker_owner {
     void *context;
-    /* In the worker's thread; may block. Its result goes to `done`. */
+    /* Runs in the worker's thread, and may block. Its result is passed to `done`. */
     int (*work)(void *context);
-    /* In the loop's thread. */
+    /* Runs in the loop's thread. */
     void (*done)(void *context, int result);
 };
 
-/* `name` shows in top and perf. The caller owns the result: worker_close. */
+/* `name` appears in top and perf. The caller frees the result with worker_close. */
 struct worker *worker_new(struct loop *loop, const char *name, const struct worker_owner *owner);
-/* Has `work` run once, after what `queue` holds now is flushed. No other job may be under way. */
+/* Runs `work` once, after the current contents of `queue` have been flushed. No other job may be
+ * running. */
 void worker_start(struct worker *thread, enum loop_queue queue);
-/* How long `work` took the last time, in microseconds. For `done`. */
+/* How long the last call of `work` took, in microseconds. Call from `done`. */
 uint64_t worker_took_us(const struct worker *thread);
 bool worker_is_busy(const struct worker *thread);
-/* Waits for the job under way and ends the thread; `done` is not called any more. True: there was
- * such a job, and out_result is its result. Memory goes within the next turns of the loop. */
+/* Waits for the running job and ends the thread; `done` is not called any more. Returns true if a
+ * job was running, and sets `out_result` to its result. The memory is freed in a later turn of the
+ * loop. */
 bool worker_close(struct worker *thread, int *out_result);
 
 #endif

@@ -13,7 +13,8 @@
 #define FILE_SIZE_MAX (4 * 1024 * 1024)
 #define HOST_FLAGS    (X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS)
 
-/* Only regular files: a node reads them on its event loop, where a pipe could block. */
+/* Opens only regular files, because a node reads them on its event loop, where a pipe could
+ * block. */
 static BIO *open_file(const char *path, char *error, size_t error_size)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -41,8 +42,9 @@ static BIO *open_file(const char *path, char *error, size_t error_size)
     return NULL;
 }
 
-/* The file's text without indentation, and in ASCII if it was UTF-16: OpenSSL would skip such
- * blocks silently. The memory is wiped when it is freed, since it may hold a key. */
+/* Returns the file's text without indentation, and converted to ASCII if it was UTF-16. OpenSSL
+ * would silently skip PEM blocks in either form. The memory is wiped when it is freed, since it may
+ * hold a key. */
 static BIO *open_text(const char *path, char *error, size_t error_size)
 {
     BIO *file = open_file(path, error, error_size);
@@ -77,7 +79,8 @@ static BIO *open_text(const char *path, char *error, size_t error_size)
     return text;
 }
 
-/* The end of a message about a file without a usable PEM block: what it is instead. */
+/* For a file without a usable PEM block, returns a suffix for the error message that names the
+ * file's actual format, or "". */
 static const char *other_format(const char *path)
 {
     static const char pkcs7_pem[] = "-----BEGIN PKCS7";

@@ -1,4 +1,5 @@
-/* Reads certificates and keys from PEM files, and answers what Quorate asks about a certificate. */
+/* Reads certificates and keys from PEM files, and checks the properties of a certificate that
+ * Quorate needs. */
 #ifndef Q_TLS_CERTIFICATE_H
 #define Q_TLS_CERTIFICATE_H
 
@@ -8,23 +9,26 @@
 
 typedef STACK_OF(X509) certificate_list;
 
-/* Every certificate of the file, at least one; other PEM blocks are skipped. NULL: `error` names
- * the file and the cause. The caller owns the result: certificates_free. */
+/* Returns all certificates in the file, at least one; other PEM blocks are skipped. On failure
+ * returns NULL, and `error` names the file and the cause. Free the result with
+ * certificates_free. */
 certificate_list *certificates_read(const char *path, char *error, size_t error_size);
-/* NULL is fine. */
+/* `certificates` may be NULL. */
 void certificates_free(certificate_list *certificates);
-/* As certificates_read; EVP_PKEY_free. Never asks for a passphrase. */
+/* Reads a private key, and reports errors as certificates_read does. Never asks for a passphrase.
+ * Free the result with EVP_PKEY_free. */
 EVP_PKEY *certificate_read_key(const char *path, char *error, size_t error_size);
 
-/* A node certificate lists both serverAuth and clientAuth as extended key usages. One that lists
- * none is valid for any purpose by RFC 5280, but so are many client certificates: it is no node. */
+/* Whether this is a node certificate: one that lists both serverAuth and clientAuth as extended key
+ * usages. By RFC 5280 a certificate that lists none is valid for any purpose, but many client
+ * certificates list none, so it does not count. */
 bool certificate_is_node(X509 *certificate);
-/* Whether it is valid for a DNS name or an IP address, by its subject alternative names. */
+/* Whether the certificate's subject alternative names cover `host`, a DNS name or an IP address. */
 bool certificate_has_host(X509 *certificate, const char *host);
-/* Whether it is valid for one of the comma-separated `names`. "*.example.com" stands for every name
- * below example.com. */
+/* Whether the certificate is valid for one of the comma-separated `names`. "*.example.com" stands
+ * for every name below example.com. */
 bool certificate_has_any_name(X509 *certificate, const char *names);
-/* The end of its validity in Unix seconds. */
+/* The end of the certificate's validity, in Unix seconds. */
 int64_t certificate_expiry(const X509 *certificate);
 
 #endif

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define CIPHERS_1_2 "ECDHE+AESGCM:ECDHE+CHACHA20"
-/* OpenSSL's three, the fastest first. */
+/* OpenSSL's three default TLS 1.3 suites, the fastest first. */
 #define CIPHERS_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 
 bool tls_is_given(const char *text)
@@ -47,7 +47,7 @@ static bool set_policy(SSL_CTX *ssl)
 static bool load_cas(SSL_CTX *ssl, const char *path, char *error, size_t error_size)
 {
     if (!tls_is_given(path)) {
-        (void)SSL_CTX_set_default_verify_paths(ssl); /* Without any, every server is refused. */
+        (void)SSL_CTX_set_default_verify_paths(ssl); /* Without CAs, every server is refused. */
         return true;
     }
     certificate_list *cas = certificates_read(path, error, error_size);
@@ -62,7 +62,8 @@ static bool load_cas(SSL_CTX *ssl, const char *path, char *error, size_t error_s
     return is_loaded;
 }
 
-/* Adds the intermediate CAs that only the CA file has: the other side may trust the root alone. */
+/* Adds to the chain the intermediate CAs that are only in the CA file, because the other side may
+ * trust only the root. */
 static bool complete_chain(SSL_CTX *ssl, X509 *own, certificate_list *chain)
 {
     certificate_list *known = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ssl));
@@ -79,7 +80,8 @@ static bool complete_chain(SSL_CTX *ssl, X509 *own, certificate_list *chain)
     return is_complete;
 }
 
-/* The certificate of the key may stand anywhere in its file; the others are its chain. */
+/* Loads the certificate and key. The key's certificate may be anywhere in its file; the other
+ * certificates are its chain. */
 static bool load_identity(SSL_CTX *ssl,
                           const struct tls_settings *settings,
                           char *error,

@@ -1,4 +1,4 @@
-/* What the files of this layer know of each other. */
+/* The context struct, and the functions shared by the files of src/tls. */
 #ifndef Q_TLS_PRIVATE_H
 #define Q_TLS_PRIVATE_H
 
@@ -16,22 +16,23 @@ struct tls_context {
     char peer_names[]; /* Empty = any. */
 };
 
-/* NULL when there is no memory. */
+/* Returns NULL if out of memory. */
 BIO_METHOD *tls_stream_method_new(void);
 
-/* self_check.c: whether peers and clients can connect to a context that has just been loaded.
- * Sets its expiry. False: `error` says why not. */
+/* self_check.c. Checks that peers and clients can connect to a newly loaded context, and sets its
+ * expiry. On failure returns false, and `error` says why. */
 bool tls_context_check(struct tls_context *context,
                        const struct tls_settings *settings,
                        char *error,
                        size_t error_size);
 
-/* NULL and "" are not. */
+/* Whether the setting is neither NULL nor "". */
 bool tls_is_given(const char *setting);
-/* OpenSSL's oldest error in this thread. */
+/* The text of the oldest error in this thread's OpenSSL error queue. */
 const char *tls_last_reason(void);
 
-/* Why a valid certificate is not accepted from a node; NULL if it is. */
+/* Returns why an otherwise valid certificate is not accepted from a node, or NULL if it is
+ * accepted. */
 const char *tls_context_check_node(const struct tls_context *context, X509 *certificate);
 
 #endif

@@ -18,7 +18,7 @@ static void note_expiry(struct tls_context *context, const certificate_list *pat
     }
 }
 
-/* Verifies the own certificate as a peer will. Returns X509_V_OK or what is wrong. */
+/* Verifies this side's certificate as a peer will. Returns X509_V_OK or an X509 error code. */
 static int verify_own(struct tls_context *context, X509_STORE *trusted, int purpose)
 {
     certificate_list *chain = NULL;
@@ -92,7 +92,8 @@ static bool check_serving(struct tls_context *context,
     return result == X509_V_OK;
 }
 
-/* The chain has been verified by then, with better messages. */
+/* Accepts any chain in the test handshake. The chain has already been verified, with better error
+ * messages. */
 static int accept_any(int is_valid, X509_STORE_CTX *check)
 {
     (void)is_valid;
@@ -106,7 +107,8 @@ static bool can_go_on(SSL *side)
     return kind == SSL_ERROR_NONE || kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE;
 }
 
-/* A valid certificate can still have a key that TLS cannot use, such as one on a rare curve. */
+/* Runs a handshake of the context with itself. A valid certificate can still have a key that TLS
+ * cannot use, such as one on a rare curve. */
 static bool shakes_hands(const struct tls_context *context, bool is_mutual)
 {
     SSL *client = SSL_new(context->ssl);

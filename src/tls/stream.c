@@ -18,11 +18,11 @@ struct tls_stream {
     struct tls_io io;
     int fd;          /* -1 unless it is over a socket. */
     bool is_paused;  /* OpenSSL is told that there is no input now. */
-    bool is_drained; /* The last read of `io` gave less than was asked for. */
-    bool has_ended;  /* Failed or closed ... */
-    int reason;      /* ... with this errno; 0 = closed by the other side. */
+    bool is_drained; /* The last read from `io` returned less than was asked for. */
+    bool has_ended;  /* Failed or closed. */
+    int reason;      /* The errno of that end; 0 = closed by the other side. */
     bool has_io_failed;
-    bool is_mid_write; /* OpenSSL holds a record that has not left whole. */
+    bool is_mid_write; /* OpenSSL holds a record that is not completely written. */
     char error[160];
 };
 
@@ -111,7 +111,7 @@ static bool role_dials(enum tls_role role)
     return role == TLS_DIAL || role == TLS_DIAL_NODE;
 }
 
-/* Called for each certificate of the other side's chain, its own last. */
+/* Called for each certificate in the other side's chain, the leaf last. */
 static int verify_certificate(int is_valid, X509_STORE_CTX *check)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
@@ -215,7 +215,8 @@ void tls_stream_free(struct tls_stream *stream)
 
 /* ---- moving bytes ---- */
 
-/* SSL_get_error would take what others have left in the thread's queue for ours. */
+/* Clears the thread's OpenSSL error queue. Otherwise SSL_get_error would mistake errors that other
+ * code left there for ours. */
 static void clear_errors(void)
 {
     if (ERR_peek_error() != 0) {
@@ -242,7 +243,8 @@ static void explain_protocol_error(struct tls_stream *stream)
     }
 }
 
-/* What a call of OpenSSL that did not succeed means. */
+/* Interprets the result of an OpenSSL call that did not succeed, and records a failure in the
+ * stream. */
 static enum tls_step classify_failure(struct tls_stream *stream, int result)
 {
     const int kind = SSL_get_error(stream->ssl, result);
@@ -283,7 +285,8 @@ ssize_t tls_stream_read(struct tls_stream *stream, uint8_t *memory, size_t size)
         if (stream->is_drained && SSL_has_pending(stream->ssl) == 0) {
             break;
         }
-        /* From a socket, take only what is sure to fit, and save the call that finds it empty. */
+        /* From a socket, read only what is sure to fit, and skip the system call that would find it
+         * empty. */
         stream->is_paused =
             stream->fd >= 0 && (stream->is_drained || size - total < READ_AHEAD_MAX);
         size_t count = 0;
@@ -318,10 +321,11 @@ ssize_t tls_stream_write(struct tls_stream *stream, struct bytes bytes)
 
 void tls_stream_shutdown(struct tls_stream *stream)
 {
-    /* Behind half a record it could complete a write that the caller counts as not sent. */
+    /* After half a record, close_notify could complete a write that the caller counts as not
+     * sent. */
     if (SSL_is_init_finished(stream->ssl) && stream->reason == 0 && !stream->has_io_failed &&
         !stream->is_mid_write) {
-        (void)SSL_shutdown(stream->ssl); /* A courtesy. */
+        (void)SSL_shutdown(stream->ssl); /* Best effort. */
         clear_errors();
     }
 }

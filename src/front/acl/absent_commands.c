@@ -30,7 +30,7 @@ bool command_is_absent(struct bytes name)
         }
     }
     if (glob_matches(bytes_of_text("q.*"), name, GLOB_IGNORE_CASE)) {
-        return false; /* These are Quorate's own. */
+        return false; /* Names that begin with "q." are Quorate's own. */
     }
     const char *rest = patterns;
     struct bytes pattern;

@@ -8,11 +8,11 @@
 
 #include <stdio.h>
 
-/* As in Redis, a refusal counts towards an equal one among the newest entries, if that is recent.
- */
+/* As in Redis, a refusal is merged into an equal entry among the newest GROUPED_COUNT, if that was
+ * updated within GROUPED_MS. */
 #define GROUPED_COUNT 10
 #define GROUPED_MS    60000
-/* Anybody can add entries, so what a client chooses is cut. */
+/* Anybody can add entries, so text that a client chooses is truncated. */
 #define TEXT_SIZE_MAX     1024
 #define LISTED_BY_DEFAULT 10
 
@@ -20,13 +20,13 @@ struct entry {
     struct list link;
     uint64_t id;
     uint64_t count;
-    uint64_t created_ms; /* Wall clock, both. */
+    uint64_t created_ms; /* This and updated_ms are wall-clock times. */
     uint64_t updated_ms;
     enum acl_reason reason;
     const char *context;
     char user[USER_NAME_SIZE];
     struct buf object;
-    struct buf client; /* Of the last refusal. */
+    struct buf client; /* Describes the client of the latest refusal. */
 };
 
 static struct entry *entry_of(struct list *link)
@@ -83,10 +83,11 @@ static struct entry *take_equal(struct acl_log *log,
 static void describe_client(struct buf *out, const struct session *session)
 {
     buf_clear(out);
-    /* A long name would be copied for each refusal. */
+    /* A client with a long name is shown only by address, to avoid copying the name for each
+     * refusal. */
     if (session->kind == SESSION_RESP && session->resp->name.size <= TEXT_SIZE_MAX) {
         client_print_line(out, session->resp, true);
-        buf_chop_to(out, buf_size(out) - 1); /* The line break. */
+        buf_chop_to(out, buf_size(out) - 1); /* Drops the line break. */
     } else {
         buf_append_format(out, "addr=%s", session->peer);
     }
@@ -133,7 +134,7 @@ void acl_log_add(const struct session *session,
     entry->count++;
     entry->updated_ms = now_ms;
     describe_client(&entry->client, session);
-    list_append(log->entries.next, &entry->link); /* Before the first. */
+    list_append(log->entries.next, &entry->link); /* Inserts at the front. */
     trim(log, log->count_max);
 }
 

@@ -28,7 +28,7 @@ struct acl_log {
 void acl_log_init(struct acl_log *log);
 void acl_log_clear(struct acl_log *log);
 
-/* Adds to the log of the session's directory. The arguments are copied. */
+/* Adds an entry to the node's ACL log. The arguments are copied. */
 void acl_log_add(const struct session *session,
                  const char *user,
                  enum acl_reason reason,

@@ -81,7 +81,8 @@ void audit_turn(struct directory *directory)
 
 /* ---- commands ---- */
 
-/* What changes a node or all of a keyspace, or watches others. Users have their own event. */
+/* Returns whether the command changes a node or a whole keyspace, or watches other clients. Changes
+ * of users have their own event. */
 static bool is_audited(const struct call *call)
 {
     static const bool audited[CMD_LIMIT] = {
@@ -106,7 +107,7 @@ Q_NOINLINE static void write_command(const struct call *call, enum audit_event e
     struct buf text = {0};
     buf_append_format(&text, "%s%s%s", call->command->name, is_sub ? " " : "",
                       is_sub ? row->name : "");
-    /* Of CONFIG SET only the names: clients of Redis send passwords that way. */
+    /* For CONFIG SET, log only the names: Redis clients may send passwords as values. */
     const size_t step = row->id == CMD_CONFIG_SET ? 2 : 1;
     for (size_t i = is_sub ? 2 : 1;
          is_audited(call) && i < call->arg_count && buf_size(&text) < AUDIT_TEXT_MAX; i += step) {

@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "base/text/glob.h"
 
-/* Those of Redis 7, also where no command of ours is in one: `-@scripting` is a fine rule. */
+/* All categories of Redis 7, including any that are empty here, so that rules which name them stay
+ * valid. */
 static const char *const categories[] = {
     "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
     "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
@@ -14,7 +15,8 @@ static bool equals_text(const char *a, const char *b)
     return strcmp(a, b) == 0;
 }
 
-/* What a command is about: its group, but where Redis says otherwise. */
+/* Returns the command's subject category: its group in the command table, except where Redis
+ * differs. */
 static const char *subject_of(const struct command *row, const struct command *command)
 {
     static const char *const of_connection[] = {"asking",    "command", "q.after",
@@ -64,7 +66,8 @@ static bool is_in(const char *category, const struct command *row, const struct 
         return ((command->flags & COMMAND_FAST) != 0) == equals_text(category, "fast");
     }
     if (equals_text(category, "backup")) {
-        return equals_text(row->name, "info"); /* For the HTTP address; user.c grants the routes. */
+        /* INFO gives the HTTP address; user.c grants the routes. */
+        return equals_text(row->name, "info");
     }
     if (equals_text(category, "blocking")) {
         return (command->flags & COMMAND_BLOCKING) != 0;
@@ -83,7 +86,8 @@ static uint32_t bit_of(const struct command *parent, const struct command *comma
     return parent == NULL ? 1 : UINT32_C(2) << (command - parent->subcommands);
 }
 
-/* `category` is one of ours, "all" or "backup". */
+/* Returns the bits of the row's commands in `category`, which is one of `categories`, "all" or
+ * "backup". */
 static uint32_t members_of(const char *category, const struct command *row)
 {
     Q_CHECK(row->subcommand_count < 32);

@@ -1,7 +1,7 @@
-/* Redis' categories of commands (@read, @admin), and sets of commands.
+/* Redis' ACL categories of commands (@read, @admin), and sets of commands.
  *
- * Categories are read off the flags and groups of the command table, so that a new command is in
- * the right ones without anybody thinking of it.
+ * Categories are derived from the flags and groups in the command table, so a new command is
+ * categorized automatically.
  */
 #ifndef Q_FRONT_ACL_CATEGORY_H
 #define Q_FRONT_ACL_CATEGORY_H
@@ -20,9 +20,10 @@ bool command_set_has(const struct command_set *set,
                      const struct command *parent,
                      const struct command *command);
 bool command_set_includes(const struct command_set *set, const struct command_set *part);
-/* What "get", "client", "client|id", "@read" or "@all" stands for, in any case. False: nothing. */
+/* Resolves "get", "client", "client|id", "@read" or "@all", ignoring case. Returns false for an
+ * unknown name. */
 bool command_set_named(struct bytes name, struct command_set *out_set);
-/* The same for a category without its '@'. */
+/* Resolves a category name without its '@'. Returns false for an unknown name. */
 bool command_set_of_category(struct bytes name, struct command_set *out_set);
 
 size_t category_count(void);

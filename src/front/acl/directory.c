@@ -16,7 +16,7 @@ static const struct cluster_user open_default = {.name = USER_DEFAULT,
                                                  .keys = "~*",
                                                  .commands = "+@all"};
 
-/* The one behind `session`, or the first when that is NULL; NULL at the end. */
+/* Returns the session after `session`, or the first if that is NULL; NULL at the end. */
 static struct session *next_session(struct front *front, struct session *session)
 {
     struct list *link = session != NULL ? session->link.next : front->sessions.next;
@@ -68,7 +68,8 @@ static void compile(struct directory *directory, const struct cluster_map *map)
     directory->has_map = true;
 }
 
-/* The session still points to its user of before. */
+/* Points the session from its old user to the recompiled one, and revokes what it has begun if it
+ * has lost permissions. */
 static void recheck_session(struct session *session, const struct user *was_anonymous)
 {
     struct login *login = &session->login;
@@ -116,7 +117,8 @@ static void follow_map(struct directory *directory, const struct cluster_map *ma
     }
 }
 
-/* Those that wait for a first map, when it is there or their time is up. */
+/* Wakes the sessions that wait for the first map, once it has arrived or their wait has timed
+ * out. */
 static void wake_waiting(struct directory *directory)
 {
     struct front *front = directory->front;
@@ -283,7 +285,8 @@ bool session_awaits_map(struct session *session)
     if (login->map_until_ms == 0) {
         login->map_until_ms = now_ms + node_request_timeout_ms(ctx);
     }
-    /* A node that knows no keyspace is not forming a cluster: it may wait for days. */
+    /* A node that knows no keyspace is not forming a cluster and may stay idle for days, so its
+     * commands are not held. */
     login->is_waiting = now_ms < login->map_until_ms && node_keyspace_count(ctx) > 0;
     return login->is_waiting;
 }

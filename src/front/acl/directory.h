@@ -1,15 +1,15 @@
-/* The users of the cluster as this front knows them, and which of them a session acts as.
+/* The front end's copy of the cluster's users, and the user that each session acts as.
  *
  * DESIGN
  *
- * Users are in the cluster map. The directory is a compiled copy, which follows the map once in a
- * turn of the loop and then looks at every session: so a change holds for open connections, and a
+ * Users are stored in the cluster map. The directory is a compiled copy. It is updated once per
+ * turn of the loop, and then rechecks every session. So a change applies to open connections, and a
  * request only follows a pointer. While the map has no users, front->checks_access is false and
- * nobody asks anything. Before there is a map nobody knows whether there are any: requests for keys
- * wait here, because the node would carry them out as soon as it has found its cluster.
+ * nothing is checked. Until the node has a map, it is unknown whether users exist, so requests for
+ * keys wait here: the node would otherwise run them unchecked as soon as it found its cluster.
  *
- * Rights are checked where a request comes in, never where it is applied: replicas whose maps are
- * of different age must not come to different states (decision 0030).
+ * Permissions are checked where a request arrives, never where it is applied, because replicas with
+ * maps of different ages must not diverge (decision 0030).
  */
 #ifndef Q_FRONT_ACL_DIRECTORY_H
 #define Q_FRONT_ACL_DIRECTORY_H
@@ -27,7 +27,7 @@ struct known_password {
 
 #define WRONG_PASSWORDS_MAX 256
 
-/* Zeroed = unused. */
+/* A cached wrong password. Zeroed = unused. */
 struct wrong_password {
     struct known_password password;
     char user[USER_NAME_SIZE]; /* Empty for a name that cannot log in. */
@@ -37,63 +37,71 @@ struct wrong_password {
 struct directory {
     struct front *front;
     struct password_hasher hasher;
-    bool has_map; /* And, if there is an initial administrator, the map has its users. */
+    bool has_map; /* The node has a map and, with an initial administrator, the map has users. */
     struct initial_admin *initial; /* Owned; NULL = the node has no --admin-password-file. */
     uint64_t version;              /* The map's users_changed. */
-    struct user *users;            /* Owned; by name, `default` among them; then selectors. */
+    /* Owned. The users sorted by name, including `default`, and then their selectors. */
+    struct user *users;
     size_t user_count;
     struct script_rights *script_rights; /* Owned; one for each user. */
-    struct user unrestricted;            /* `default` while the map says nothing of it. */
-    const struct user *anonymous; /* Of sessions that have not logged in; NULL = they must. */
-    bool is_open_to_all;          /* These are unrestricted whatever the map says. */
+    struct user unrestricted;            /* Stands for `default` while the map has no such user. */
+    /* The user of sessions that have not logged in; NULL = they must log in. */
+    const struct user *anonymous;
+    /* Sessions that have not logged in are unrestricted, whatever the map says. */
+    bool is_open_to_all;
 
     /* login.c */
     struct list attempts_hashing; /* At most one for each user. */
     struct list attempts_waiting;
-    struct known_password known[KNOWN_PASSWORDS_MAX]; /* A ring. */
-    size_t known_count;                               /* Ever. */
-    /* Apart from the right ones, so that guesses cannot evict those. */
+    struct known_password known[KNOWN_PASSWORDS_MAX]; /* Ring buffer of recent correct passwords. */
+    size_t known_count;                               /* Total ever added to `known`. */
+    /* Separate from `known`, so that guesses cannot evict correct passwords. */
     struct wrong_password wrong[WRONG_PASSWORDS_MAX];
     uint64_t wrong_uses;
 
-    struct list changes; /* user_change.c: all that are under way. */
+    struct list changes; /* The changes in progress (user_change.c). */
     struct audit_limit audit_limits[AUDIT_EVENT_COUNT];
     struct acl_log acl_log;
 };
 
-/* Becomes front->directory. `admin_password` is that of the initial administrator, or empty. The
- * caller owns the result. */
+/* Creates the directory and stores it in front->directory. `admin_password` is the initial
+ * administrator's password, or empty. The caller owns the result. */
 struct directory *directory_new(struct front *front,
                                 const struct password_hasher *hasher,
                                 bool is_open_to_all,
                                 struct bytes admin_password);
-/* When no session and no job of the hasher is left. NULL is fine. */
+/* Call only when no session and no hasher job is left. `directory` may be NULL. */
 void directory_free(struct directory *directory);
-/* After each turn of the node. */
+/* Call after each turn of the node. */
 void directory_turn(struct directory *directory);
-/* NULL when there is none. Borrowed until the next turn, as the next one. */
+/* Returns the user with that name, or NULL. The result is valid until the next turn. */
 const struct user *directory_find(const struct directory *directory, struct bytes name);
 /* Monotonic. */
 uint64_t directory_now_ms(const struct directory *directory);
 /* True while a node with an initial administrator waits for the users of its cluster. */
 bool front_awaits_users(const struct front *front);
-/* The ports of dialects ask for users only on a node with an initial administrator, or once
- * `default` is limited to keyspaces: in release 0.1.0 they are open whatever the users are. */
+/* Returns whether the dialects' ports check users. They do only on a node with an initial
+ * administrator, or once `default` is limited to keyspaces, because in release 0.1.0 they are
+ * always open. */
 bool front_guards_dialects(const struct front *front);
 
-/* Whose rights it has; NULL = nobody's. Its front has a directory. */
+/* Returns the user whose permissions the session has, or NULL if it must log in. The result is
+ * valid until the next turn. The front end must have a directory. */
 const struct user *session_user(const struct session *session);
-/* The permissions that the session's scripts carry. Borrowed until the next turn. Returns false
- * if they leave out the databases that its user is limited to. */
+/* Gets the permissions that are sent with the session's scripts, valid until the next turn. Returns
+ * false if they cannot express the databases that the user is limited to. */
 bool session_script_rights(const struct session *session,
                            struct bytes out_parts[SCRIPT_RIGHTS_PARTS]);
-/* Its user's; 0 = none. */
+/* Returns the consistency level set for the session's user; 0 = none. */
 enum cluster_level session_user_level(const struct session *session);
-/* Its user is not limited to other keyspaces. This one whether access is checked or not. */
+/* Returns whether the session may use the keyspace. Safe to call whether or not access is
+ * checked. */
 bool session_has_keyspace(const struct session *session, const struct cluster_keyspace *keyspace);
-/* It may read, or write, every key of a dialect's keyspace; NULL names that of number 0. */
+/* Returns whether the session may read, or write, every key of a dialect's keyspace. A NULL
+ * `keyspace` means keyspace 0. */
 bool session_has_dialect(const struct session *session, const char *keyspace, bool writes);
-/* There is no map. True: hold the command, the session will be woken. False: refuse it. */
+/* Call while the node has no map. Returns true if the command should be held until the session is
+ * woken, and false if it should be refused. */
 bool session_awaits_map(struct session *session);
 
 #endif

@@ -22,7 +22,7 @@ static bool forbid(struct http_session *http, const char *message, struct bytes 
     return false;
 }
 
-/* The same, with an entry in the ACL log. */
+/* Answers 403, and adds an entry to the ACL log. */
 static bool deny(struct http_session *http,
                  enum acl_reason reason,
                  const char *message,
@@ -67,8 +67,8 @@ static bool refuse_anonymous(struct http_session *http)
     return refuse_login(http, "authentication required: send user and password (Basic)");
 }
 
-/* A node without a map has no keys and no users. What it waits for it tells its initial
- * administrator, or anybody if it has none. */
+/* A node without a map has no keys and no users. It shows its status only to its initial
+ * administrator, or to anybody if it has none. */
 static bool admits_without_map(struct http_session *http, enum http_need need)
 {
     const bool is_closed = front_awaits_users(http->session->front);
@@ -96,7 +96,8 @@ static bool may_run(struct http_session *http, const char *command)
                 bytes_of_text(command));
 }
 
-/* One that is not known here is for those who may do everything. */
+/* Returns the Redis command whose permission the operation needs. An unlisted operation needs
+ * @all. */
 static const char *command_of(enum op op)
 {
     static const struct {
@@ -126,9 +127,10 @@ static bool forbid_administration(struct http_session *http, const struct user *
 static bool admits(struct http_session *http, enum http_need need)
 {
     struct session *session = http->session;
-    session->login.user = NULL; /* Each request says whose it is: a proxy sends those of many. */
+    session->login.user = NULL; /* Each request logs in anew: a proxy may serve many users. */
     if (!session->front->checks_access || need == HTTP_NEED_NOTHING) {
-        login_cancel(session); /* The last user may have gone while this request was held. */
+        /* The last user may have been deleted while this request was held. */
+        login_cancel(session);
         return true;
     }
     if (!session->front->directory->has_map) {
@@ -156,7 +158,8 @@ static bool is_reading(const struct http_session *http)
     return http->is_head || http->request.method == HTTP_METHOD_GET;
 }
 
-/* These may carry passwords, and user_change.c logs them without. */
+/* These requests may contain passwords, so user_change.c logs them instead, with passwords
+ * masked. */
 static bool is_about_users(const struct http_session *http)
 {
     return bytes_starts_with(http->request.path, "/v1/cluster/user");
@@ -221,7 +224,7 @@ bool http_access_has_keyspace(struct http_session *http,
 {
     struct cluster_keyspace missing = {.number = CLUSTER_NUMBER_NONE};
     if (keyspace == NULL && name.size > 0 && cluster_name_set(&missing.name, name) == Q_OK) {
-        keyspace = &missing; /* Who has the name may learn that it is not there. */
+        keyspace = &missing; /* A user with access to that name may learn that it does not exist. */
     }
     return session_has_keyspace(http->session, keyspace) ||
            forbid(http, "this user has no permissions to access the keyspace", name);
@@ -261,7 +264,7 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
         return true;
     }
     struct buf prefix = {0};
-    (void)http_query_text(http, "prefix", &prefix); /* A malformed one stays empty: all keys. */
+    (void)http_query_text(http, "prefix", &prefix); /* A malformed prefix stays empty: all keys. */
     const bool has_it =
         may_run(http, command) &&
         (selectors_allow_prefix(session_user(http->session), command, buf_bytes(&prefix)) ||

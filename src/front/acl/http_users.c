@@ -19,7 +19,7 @@ struct change_task {
     struct user_change *change;
 };
 
-/* False: answered. */
+/* Returns false after answering 404 if the server has no user directory. */
 static bool has_directory(struct http_session *http)
 {
     if (http->session->front->directory == NULL) {
@@ -29,7 +29,7 @@ static bool has_directory(struct http_session *http)
     return true;
 }
 
-/* Null for all. */
+/* Returns the names of the user's keyspaces, or JSON null if it may use all. */
 static json_t *make_keyspaces(const struct cluster_user *user)
 {
     json_t *names = rules_limit_keyspaces(user) ? json_array() : json_null();

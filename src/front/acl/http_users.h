@@ -1,4 +1,5 @@
-/* /v1/cluster/users: listing, setting and deleting them (docs/reference/http.md). */
+/* HTTP routes for users. /v1/cluster/users lists, sets and deletes them
+ * (docs/reference/http.md). */
 #ifndef Q_FRONT_ACL_HTTP_USERS_H
 #define Q_FRONT_ACL_HTTP_USERS_H
 
@@ -9,7 +10,8 @@
 void http_users_list(struct http_session *http, const struct http_words *words);
 void http_users_set(struct http_session *http, const struct http_words *words);
 void http_users_delete(struct http_session *http, const struct http_words *words);
-/* /v1/cluster/user-records: the same with their password hashes, for backup and restore. */
+/* /v1/cluster/user-records exports and imports users with their password hashes, for backup and
+ * restore. */
 void http_users_export(struct http_session *http, const struct http_words *words);
 void http_users_import(struct http_session *http, const struct http_words *words);
 /* The array that the export answers with. The caller owns it. */

@@ -8,7 +8,7 @@
 #include "front/acl/rules.h"
 #include "node/router/map_change.h"
 
-/* Before a proposal is repeated for the same version of the users. */
+/* Delays before a proposal is repeated for the same version of the users. */
 #define RETRY_MS         250
 #define RETRY_REFUSED_MS 10000
 

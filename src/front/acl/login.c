@@ -7,15 +7,15 @@
 enum attempt_state { ATTEMPT_WAITING, ATTEMPT_HASHING, ATTEMPT_DONE };
 
 struct login_attempt {
-    struct list link; /* In the directory's list of its state. */
+    struct list link; /* In the directory's list for `state`. */
     enum attempt_state state;
-    bool is_put_off; /* Done without a look at its password. */
+    bool is_put_off; /* Throttled: ended without checking the password. */
     struct directory *directory;
-    struct session *session;      /* NULL: gone, while it is hashing. */
-    char peer[SESSION_PEER_SIZE]; /* The client's address, ... */
-    char host[SESSION_PEER_SIZE]; /* ... and that without its port. */
+    struct session *session;      /* NULL if the client left during hashing. */
+    char peer[SESSION_PEER_SIZE]; /* The client's address. */
+    char host[SESSION_PEER_SIZE]; /* That address without its port. */
     enum session_kind kind;
-    char name[USER_NAME_SIZE]; /* Empty for all that nobody can log in with: they share a turn. */
+    char name[USER_NAME_SIZE]; /* Empty for all names that cannot log in; they share one queue. */
     struct password_hash fingerprint;
     struct password_job job;
     uint8_t password[PASSWORD_SIZE_MAX];
@@ -37,7 +37,7 @@ static void log_failure(struct directory *directory,
                         enum session_kind kind,
                         const char *reason)
 {
-    /* A name that is nobody's may be a password in the wrong field. */
+    /* An unknown name is not logged: it may be a password typed into the wrong field. */
     const struct user *user = directory_find(directory, name);
     struct buf line = {0};
     buf_append_format(&line, "user=%s client=%s protocol=%s reason=%s",
@@ -46,7 +46,7 @@ static void log_failure(struct directory *directory,
     audit_write(directory, AUDIT_LOGIN_FAILED, &line);
 }
 
-/* False when the user was made anew meanwhile: the hash then says nothing about the password. */
+/* Returns false if the user was recreated meanwhile, which makes the hash useless. */
 static bool has_current_salt(const struct login_attempt *attempt)
 {
     const struct user *user = user_of(attempt);
@@ -54,7 +54,7 @@ static bool has_current_salt(const struct login_attempt *attempt)
            memcmp(&user->record.salt, &attempt->job.salt, sizeof attempt->job.salt) == 0;
 }
 
-/* ---- passwords that were hashed ---- */
+/* ---- the password cache ---- */
 
 static bool recognise(struct login_attempt *attempt)
 {
@@ -77,7 +77,7 @@ static bool recognise(struct login_attempt *attempt)
     return false;
 }
 
-/* Replaces the least recently used one. */
+/* Caches a wrong password in place of the least recently used one. */
 static void remember_wrong(const struct login_attempt *attempt)
 {
     struct directory *directory = attempt->directory;
@@ -106,7 +106,7 @@ static void cache_password(const struct login_attempt *attempt)
         (struct known_password){.fingerprint = attempt->fingerprint, .hash = attempt->job.hash};
 }
 
-/* ---- taking turns ---- */
+/* ---- serializing the attempts for one user ---- */
 
 static bool is_turn_taken(const struct login_attempt *attempt)
 {
@@ -142,8 +142,9 @@ static void take_turn(struct login_attempt *attempt)
     directory->hasher.start(directory->hasher.context, &attempt->job);
 }
 
-/* Who has guessed wrong gets no further with those that it has waiting: else a thousand
- * connections, opened and closed in a moment, would keep everybody else out for minutes. */
+/* After a wrong password, rejects the waiting attempts for the same user from the same host.
+ * Otherwise a thousand quick connections could keep that user's other clients waiting for
+ * minutes. */
 static void throttle_host(const struct login_attempt *wrong)
 {
     struct list *waiting = &wrong->directory->attempts_waiting;
@@ -158,7 +159,7 @@ static void throttle_host(const struct login_attempt *wrong)
     }
 }
 
-/* To those that wait behind `last`. */
+/* Starts the attempts that wait behind `last`, until one of them needs a hash. */
 static void pass_turn(const struct login_attempt *last)
 {
     struct list *waiting = &last->directory->attempts_waiting;
@@ -195,8 +196,8 @@ static void on_hashed(struct password_job *job)
     heap_free(attempt);
 }
 
-/* A name that cannot log in has a fixed salt too. Otherwise the time of a repeated password would
- * show which users exist. */
+/* Derives a fixed salt for a name that cannot log in. Otherwise the response time to a repeated
+ * password would reveal which users exist. */
 static struct password_salt salt_of_name(const struct password_hasher *hasher, struct bytes name)
 {
     struct password_salt salt = hasher->new_salt(hasher->context);
@@ -206,7 +207,7 @@ static struct password_salt salt_of_name(const struct password_hasher *hasher, s
     return salt;
 }
 
-/* `user` is NULL where no password will do: that takes as long as a wrong one. */
+/* `user` is NULL if the name cannot log in. Such an attempt takes as long as a wrong password. */
 static struct login_attempt *attempt_new(struct session *session,
                                          const struct user *user,
                                          struct bytes name,
@@ -252,7 +253,7 @@ bool login_prepare(struct session *session, struct bytes name, struct bytes pass
     struct login_attempt *attempt = attempt_new(session, user, name, password);
     login->attempt = attempt;
     if (password_hash_equal(&attempt->fingerprint, &login->fingerprint)) {
-        attempt->job.hash = login->proof; /* No guess: this session has shown that it knows it. */
+        attempt->job.hash = login->proof; /* The session has already proved this password. */
         finish_attempt(attempt);
     } else if (is_turn_taken(attempt)) {
         list_append(&attempt->directory->attempts_waiting, &attempt->link);

@@ -1,16 +1,17 @@
-/* Who a session is, and how it proves that.
+/* Authenticates sessions by password, with caching and protection against guessing.
  *
  * DESIGN
  *
- * A hash takes a good part of a second, so a session holds its command until the hasher is done and
- * then serves it again. Passwords that were right are remembered by a fingerprint: a pool of
- * connections, or HTTP with its password in every request, pays once. Recent wrong ones are
- * remembered too, so a client that repeats an old password holds up nobody.
+ * Hashing a password takes a good part of a second, so a session holds its command until the hasher
+ * is done, and then serves it again. Correct passwords are cached by a fast fingerprint, so a
+ * connection pool, or HTTP with a password in every request, pays for one hash only. Recent wrong
+ * passwords are cached too, so a client that repeats an old password delays nobody.
  *
- * That memory must not make guessing cheap: "no answer at once" means "wrong" to whoever hangs up
- * and tries the next one. So attempts for one user take turns, also those that would be recognised,
- * and a hash is finished though its client has gone. Each new guess costs a whole hash before the
- * next is looked at. Other users, and connections that have logged in, do not wait for that.
+ * The cache must not make guessing cheap: an attacker could take the lack of an immediate answer to
+ * mean "wrong", disconnect, and try the next password. So the attempts for one user are serialized,
+ * even those that would hit the cache, and a hash is finished even if its client has gone. Each new
+ * guess thus costs a whole hash before the next is examined. Other users, and connections that are
+ * already logged in, do not wait.
  */
 #ifndef Q_FRONT_ACL_LOGIN_H
 #define Q_FRONT_ACL_LOGIN_H
@@ -21,25 +22,26 @@
 struct directory;
 struct session;
 
-/* Part of a session. All zero: it has not logged in. */
+/* A session's login state. All zero = not logged in. */
 struct login {
-    const struct user *user;          /* Borrowed from the directory, which keeps it up to date. */
-    struct password_hash proof;       /* Of its password: the login lasts while the user has it. */
-    struct password_hash fingerprint; /* Likewise. */
+    const struct user *user;    /* Borrowed from the directory, which keeps it up to date. */
+    struct password_hash proof; /* Hash of the password; the login lasts while the user has it. */
+    struct password_hash fingerprint; /* Fast fingerprint of that password. */
     struct login_attempt *attempt;    /* Owned; NULL = none. */
-    struct user_change *change;       /* Borrowed: that it waits for; NULL = none. */
-    uint64_t map_until_ms;            /* So long it waits for a first map; 0 = it never did. */
-    bool is_waiting;                  /* For a hash or the map; it will be woken. */
+    struct user_change *change; /* The user change that the session waits for; borrowed, or NULL. */
+    uint64_t map_until_ms;      /* Deadline of the wait for the first map; 0 = it never waited. */
+    bool is_waiting;            /* Waits for a hash or for the map, and will be woken. */
     struct buf audited; /* Owned: the fields of an HTTP request that is logged when it ends. */
     enum audit_event audited_as;
 };
 
-/* False: hold the command, and call again with the same when the session is woken. True:
- * login_finish or login_cancel is next. */
+/* Starts checking a password. Returns false if the caller must hold the command, and call again
+ * with the same arguments when the session is woken. After true, call login_finish or
+ * login_cancel. */
 bool login_prepare(struct session *session, struct bytes name, struct bytes password);
-/* Q_OK: the session is that user's now. Else it stays whose it was: Q_ENOTFOUND, no such user with
- * that password; Q_EBUSY, not looked at. Without login_prepare only a user that takes any password
- * gets in. */
+/* Returns Q_OK if the session is now logged in as that user. Otherwise the session keeps its user,
+ * and the result is Q_ENOTFOUND (wrong user or password) or Q_EBUSY (throttled, so not checked).
+ * Without login_prepare, only a user that accepts any password can log in. */
 int login_finish(struct session *session, struct bytes name);
 #define LOGIN_BUSY_TEXT "a login from this address has just failed; this one was not looked at"
 /* Forgets the attempt, if there is one. */

@@ -18,7 +18,7 @@ struct credentials {
     struct bytes password;
 };
 
-/* False: the command has none. */
+/* Returns false if the command carries no credentials. */
 Q_NOINLINE static bool find_credentials(const struct call *call, struct credentials *out)
 {
     const struct bytes *args = call->args;
@@ -94,8 +94,8 @@ Q_NOINLINE static enum access_verdict refuse_anonymous(struct call *call)
     return refuse_call(call);
 }
 
-/* A node without a map has no keys and no users. Of itself it tells anybody, unless it has an
- * initial administrator. */
+/* A node without a map has no keys and no users. Anybody may query the node itself, unless it has
+ * an initial administrator. */
 Q_NOINLINE static enum access_verdict judge_without_map(struct call *call, bool logs_in)
 {
     const struct command *command = call->command;
@@ -143,14 +143,14 @@ static enum access_verdict check_access(struct call *call)
         return ACCESS_HELD;
     }
     if (call->command == NULL) {
-        return ACCESS_GRANTED; /* It is told that there is no such command. */
+        return ACCESS_GRANTED; /* The dispatcher reports the unknown command. */
     }
     struct credentials credentials = {0};
     if (!session->front->directory->has_map) {
         return judge_without_map(call, find_credentials(call, &credentials));
     }
     if ((call->command->flags & COMMAND_NO_AUTH) != 0) {
-        /* What is in flight stays with the user that has begun it. */
+        /* Wait for commands in flight, so that they finish under the user that began them. */
         const bool is_held = resp->in_flight > 0 ||
                              (find_credentials(call, &credentials) &&
                               !login_prepare(session, credentials.name, credentials.password));
@@ -213,7 +213,8 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
     const bool was_subscribed = subscriptions_are_there(resp) || monitor_is_on(resp);
     subscriptions_end(resp);
     monitor_end(resp);
-    tracking_flush_client(resp); /* It may not hear of changes to all that it has cached. */
+    /* The client may no longer hear of changes to keys that it has cached. */
+    tracking_flush_client(resp);
     resp->transaction.is_aborted |= resp->transaction.queued_count > 0;
     (void)resp_blocking_refuse(resp, "NOPERM",
                                "this user has lost permissions while the command was waiting");

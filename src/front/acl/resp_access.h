@@ -1,8 +1,9 @@
-/* Whether the user of a RESP session may do what it asks for. Only while front->checks_access.
+/* Checks the permissions of RESP sessions. Unless noted, call these only while front->checks_access
+ * is set.
  *
- * Every command passes resp_access_check. Which arguments are keys is known when the options are
- * taken off: so whatever becomes a request, is queued or explained passes resp_access_has_keys,
- * too.
+ * Every command passes resp_access_check. Which arguments are keys is known only after the options
+ * have been removed, so a command that becomes a request, is queued or is explained also passes
+ * resp_access_has_keys.
  */
 #ifndef Q_FRONT_ACL_RESP_ACCESS_H
 #define Q_FRONT_ACL_RESP_ACCESS_H
@@ -20,15 +21,17 @@ enum access_verdict resp_access_check(struct call *call);
 bool resp_access_has_keys(struct call *call);
 /* Prints OK if that user could run the command in this session, else why not. */
 void resp_access_dry_run(struct call *call, const struct user *user);
-/* Whether it may publish there. This one whether access is checked or not. */
+/* Returns whether the session may publish to the channel. Safe to call whether or not access is
+ * checked. */
 bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel);
-/* Closes a connection that sends much before it has logged in. */
+/* Closes a connection that sends too much input before it has logged in. */
 void resp_access_limit_input(struct resp_session *resp);
-/* Its user has lost rights, or the login is void: ends what was begun with them. */
+/* Call when the session's user has lost permissions or its login has become invalid. Ends the
+ * subscriptions, waits and transaction that the session has begun. */
 void resp_access_revoke(struct resp_session *resp, bool is_logged_out);
 
-/* Serves the credentials of AUTH or HELLO, which may have none. False after printing an error.
- * This one whether access is checked or not. */
+/* Logs in with the credentials of AUTH or HELLO; HELLO may have none. Returns false after printing
+ * an error. Safe to call whether or not access is checked. */
 bool resp_access_log_in(struct call *call);
 
 #endif

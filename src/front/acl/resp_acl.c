@@ -1,4 +1,4 @@
-/* ACL and its subcommands. */
+/* Handlers of the RESP command ACL and its subcommands. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "front/acl/resp_access.h"
@@ -19,7 +19,7 @@ static const struct directory *directory_of(const struct call *call)
     return directory;
 }
 
-/* Takes over `text`. */
+/* Prints `text` as a bulk string, and frees it. */
 static void print_buf(struct buf *out, struct buf *text)
 {
     resp_print_bulk(out, buf_bytes(text));
@@ -28,7 +28,8 @@ static void print_buf(struct buf *out, struct buf *text)
 
 /* ---- showing ---- */
 
-/* It tells passwords apart; without the salt, which is shown nowhere, it tells nothing of them. */
+/* The hash tells a user's passwords apart. Without the salt, which is not shown, it reveals nothing
+ * about them. */
 static void append_hash(struct buf *out, const struct password_hash *hash)
 {
     for (size_t i = 0; i < sizeof hash->bytes; i++) {

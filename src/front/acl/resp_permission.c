@@ -23,7 +23,8 @@ static bool may_run(const struct call *call, const struct user *user)
 {
     const struct command *parent = NULL;
     const struct command *command = row_of(call, &parent);
-    /* Tokens are a part of the reads and writes that they are about, and so are options. */
+    /* Commands for tokens and options are always allowed: they only modify other reads and
+     * writes. */
     return command_set_has(&user->commands, parent, command) || command->id == CMD_Q_TOKEN ||
            command->id == CMD_Q_AFTER || command->id == CMD_Q_WITH ||
            command->id == CMD_Q_IDENTITY || command->id == CMD_CLIENT_MAX_IDLE ||
@@ -46,12 +47,13 @@ Q_NOINLINE static bool has_selected_keyspace(const struct call *call, const stru
     const struct resp_session *resp = call->resp;
     const struct node_context *ctx = resp->session->front->node->ctx;
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, resp->keyspace);
-    /* One that is gone may be replaced by whatever has its number. */
+    /* If the selected keyspace was dropped, another one may take its number, so check the
+     * number. */
     return keyspace != NULL ? user_has_keyspace(user, keyspace)
                             : has_database(ctx, user, resp->keyspace_number);
 }
 
-/* What Q.EXPLAIN asks about is checked when it is prepared. */
+/* The command inside Q.EXPLAIN is checked later, when it is prepared. */
 static bool uses_keyspace(const struct command *command)
 {
     return strcmp(command->group, "pubsub") != 0 &&
@@ -73,7 +75,7 @@ Q_NOINLINE static bool has_keyspace(const struct call *call, const struct user *
                : user_has_keyspace(user, node_keyspace_by_name(ctx, call->args[1]));
 }
 
-/* Of MOVE and COPY to another database. */
+/* Checks the destination database of MOVE and COPY. */
 Q_NOINLINE static bool has_destination(const struct call *call, const struct user *user)
 {
     int64_t number = 0;
@@ -100,14 +102,15 @@ Q_NOINLINE static bool has_channel(const struct session *session,
                                    struct bytes channel,
                                    bool is_pattern)
 {
-    /* Sentinel's events tell no more than the command SENTINEL. */
+    /* Sentinel's events reveal no more than the command SENTINEL. */
     if (session->listener->mode == LISTENER_SENTINEL || sentinel_reserves(channel)) {
         return true;
     }
     if (!user_has_channel(user, channel, is_pattern)) {
         return false;
     }
-    /* A pattern for any keyspace gets the notifications of the user's own. */
+    /* A pattern that matches any database is allowed, and gets only the notifications of the user's
+     * keyspaces. */
     const int64_t number = notification_database(channel, is_pattern);
     return !is_notification_channel(channel) ||
            ((reads_all_keys(user) || has_notified_keys(user, channel, is_pattern)) &&
@@ -130,7 +133,7 @@ static size_t find_denied_channel(const struct call *call, const struct user *us
 
 /* ---- keys ---- */
 
-/* Of a command without key positions. */
+/* Checks a command without key positions, which may still reveal keys. */
 Q_NOINLINE static bool has_unnamed_keys(const struct call *call, const struct user *user)
 {
     const struct command *command = call->command;
@@ -140,7 +143,7 @@ Q_NOINLINE static bool has_unnamed_keys(const struct call *call, const struct us
     if (command->id == CMD_MONITOR) {
         return reads_all_keys(user);
     }
-    if (command->id == CMD_Q_WATCH) { /* Without an argument its arity is refused next. */
+    if (command->id == CMD_Q_WATCH) { /* Without an argument, the arity check fails later. */
         return call->arg_count < 2 || user_has_prefix(user, call->args[1]);
     }
     return !command_is_about_all_keys(command) ||
@@ -166,7 +169,7 @@ static struct denial check_keys(const struct call *call, const struct user *user
 
 /* ---- verdicts ---- */
 
-/* Of the user alone, or of one selector. */
+/* Checks one set of permissions: the user's own, or one selector's. */
 static struct denial check_set(const struct call *call, const struct user *user, bool checks_keys)
 {
     if (!may_run(call, user)) {
@@ -194,7 +197,7 @@ bool permission_defers_keys(const struct call *call)
     return command_takes_options(call->command) && call_start(call) == NULL;
 }
 
-/* The user's own rules have denied the command with `closest`. */
+/* Tries the selectors, after the user's own rules have denied the command with `closest`. */
 Q_NOINLINE static struct denial check_selectors(const struct call *call,
                                                 const struct user *user,
                                                 bool checks_keys,
@@ -238,7 +241,7 @@ static void append_command(struct buf *out, const struct call *call)
                       command->name);
 }
 
-/* The words behind "no permissions to". */
+/* Appends the text that follows "no permissions to". */
 static void append_cause(struct buf *out,
                          const struct call *call,
                          const struct user *user,

@@ -1,16 +1,18 @@
-/* Why a user may not run a RESP command: which command, keyspace, key or channel it lacks. */
+/* Decides whether a user may run a RESP command, and if not, which command, keyspace, key or
+ * channel it lacks. */
 #ifndef Q_FRONT_ACL_RESP_PERMISSION_H
 #define Q_FRONT_ACL_RESP_PERMISSION_H
 
 #include "front/acl/user.h"
 #include "front/resp/session.h"
 
-/* Of a user's selectors, the one with the last of these is reported: it came closest. */
+/* If all of a user's selectors deny a command, the reason latest in this list is reported, because
+ * that selector came closest. */
 enum denial_reason {
     DENIED_NOTHING,
     DENIED_COMMAND,
     DENIED_KEYSPACE,
-    DENIED_LISTING, /* The command could tell of keys that it does not name. */
+    DENIED_LISTING, /* The command could reveal keys that it does not name. */
     DENIED_KEY,
     DENIED_CHANNEL
 };
@@ -18,14 +20,17 @@ enum denial_reason {
 struct denial {
     enum denial_reason reason;
     struct bytes object; /* Borrowed from the call: the key or the channel. */
-    size_t position;     /* Of that among the arguments; of a keyspace, 1 for a destination. */
+    /* Argument index of `object`. For DENIED_KEYSPACE: 1 if it is the destination. */
+    size_t position;
 };
 
-/* The command becomes a request, whose keys are known only when its options have been taken off. */
+/* Returns whether the command becomes a request, whose keys are known only after its options have
+ * been removed. */
 bool permission_defers_keys(const struct call *call);
-/* With `checks_keys` it is a request, and that has been done. */
+/* `checks_keys` means that the command is a request whose options have been removed, so its keys
+ * are checked too. */
 struct denial permission_check(const struct call *call, const struct user *user, bool checks_keys);
-/* Whether the user of the session may publish there. */
+/* Returns whether the session's user may publish to the channel. */
 bool permission_has_channel(const struct session *session, struct bytes channel);
 
 /* Prints the NOPERM error, and adds it to the ACL log. */

@@ -37,7 +37,7 @@ static struct bytes without_sign(struct bytes rule)
     return bytes_of(rule.data + 1, rule.size - 1);
 }
 
-/* All patterns of keys count as '~'. */
+/* Returns the rule's first character, but '~' for every kind of key pattern. */
 static char sign_of(struct bytes rule)
 {
     return (char)(rule.data[0] == '%' ? '~' : rule.data[0]);
@@ -45,7 +45,7 @@ static char sign_of(struct bytes rule)
 
 /* ---- kinds of rules ---- */
 
-/* "config|get|dir". */
+/* Matches a name such as "config|get|dir". */
 static bool has_argument_of_subcommand(struct bytes name)
 {
     while (name.size > 0 && name.data[name.size - 1] != '|') {
@@ -65,7 +65,8 @@ static const char *apply_command(struct cluster_user *user, struct bytes rule)
                    ? "Allowing first-arg of a subcommand is not supported"
                    : "Unknown command or category name in ACL";
     }
-    /* What it overrules is dropped, so that the text does not grow with each change. */
+    /* Earlier rules that this one overrides are dropped, so that the text does not grow with each
+     * change. */
     char kept[USER_RULES_SIZE] = "";
     const char *rest = bytes_equal_word(name, "@ALL") ? "" : user->commands;
     struct bytes earlier;
@@ -75,7 +76,7 @@ static const char *apply_command(struct cluster_user *user, struct bytes rule)
             covered.size = name.size; /* A command's rule overrules those of its subcommands. */
         }
         if (!glob_matches(name, covered, GLOB_IGNORE_CASE)) {
-            (void)append(kept, earlier); /* It did fit. */
+            (void)append(kept, earlier); /* It fitted before, so it cannot fail. */
         }
     }
     const bool adds_nothing = rule.data[0] == '+' && strcmp(kept, "+@all") == 0;
@@ -95,7 +96,7 @@ static void remove_patterns(struct cluster_user *user, char sign)
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
         if (sign_of(rule) != sign) {
-            (void)append(kept, rule); /* It did fit. */
+            (void)append(kept, rule); /* It fitted before, so it cannot fail. */
         }
     }
     memcpy(user->keys, kept, sizeof kept);
@@ -111,8 +112,8 @@ static const char *add_pattern(struct cluster_user *user, struct bytes rule)
     return rules_have(user->keys, rule) ? NULL : append(user->keys, rule);
 }
 
-/* Removes the rule with that pattern of keys, unless it gives all of `access`. Returns what the
- * pattern is to give from now on. */
+/* Removes the existing rule for this key pattern, unless it already grants all of `access`. Returns
+ * the old and new access combined. */
 static enum key_access merge_pattern(struct cluster_user *user,
                                      struct bytes pattern,
                                      enum key_access access)
@@ -127,7 +128,7 @@ static enum key_access merge_pattern(struct cluster_user *user,
         const bool is_same = access_parse_key_rule(rule, &given, &own) && bytes_equal(own, pattern);
         merged |= is_same ? given : 0;
         if (!is_same || (given & access) == access) {
-            (void)append(kept, rule); /* It did fit. */
+            (void)append(kept, rule); /* It fitted before, so it cannot fail. */
         }
     }
     memcpy(user->keys, kept, sizeof kept);
@@ -162,7 +163,8 @@ static const char *apply_pattern(struct cluster_user *user, struct bytes rule)
     return add_pattern(user, bytes_of(stored, writer_size(&w)));
 }
 
-/* No rule stands for all channels, as in release 0.1.0, and a lone `&` for none. */
+/* A record without channel rules allows all channels, as in release 0.1.0, and a lone `&` allows
+ * none. */
 static const char *apply_channel(struct cluster_user *user, struct bytes rule)
 {
     const bool is_all = bytes_equal(rule, bytes_of_text("&*"));
@@ -212,7 +214,7 @@ static bool remove_password(struct cluster_user *user, const struct password_has
 
 static const char *add_password(struct cluster_user *user, const struct password_hash *hash)
 {
-    (void)remove_password(user, hash); /* Not twice. */
+    (void)remove_password(user, hash); /* Avoids a duplicate. */
     if (user->password_count == USER_PASSWORDS_MAX) {
         return "A user may have 4 passwords; remove one first";
     }
@@ -272,7 +274,7 @@ static const char *add_selector(struct cluster_user *user, const struct cluster_
                                                  : "A user may have 64 selectors";
 }
 
-/* "(+get ~a:*)". A selector begins without commands, keys and channels. */
+/* Applies a rule such as "(+get ~a:*)". A selector begins without commands, keys and channels. */
 static const char *apply_selector(struct cluster_user *user, struct bytes rule)
 {
     char words[2 * USER_RULES_SIZE] = "";
@@ -304,7 +306,7 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         user->takes_any_password = bytes_equal_word(rule, "NOPASS");
         user->password_count = 0;
     } else if (bytes_equal_word(rule, "RESET")) {
-        /* The salt stays: who is given the same password again is not logged out. */
+        /* The salt stays, so that sessions remain logged in if the same password is set again. */
         const struct password_salt salt = user->salt;
         *user = rules_new_user(bytes_of_text(user->name));
         user->salt = salt;
@@ -467,7 +469,8 @@ bool rules_take_selector(const struct cluster_user *user,
     const char *rest = words;
     struct bytes word;
     while (rules_take(&rest, &word)) {
-        /* They fit, because they did in the user's. A restored record may have other words. */
+        /* The words fit, because they fitted in the user's record. Unknown words, which a restored
+         * record may have, are skipped. */
         if (word.data[0] == '+' || word.data[0] == '-') {
             (void)append(out_selector->commands, word);
         } else if (sign_of(word) == '~' || word.data[0] == '&') {
@@ -484,7 +487,7 @@ void rules_print_patterns(const struct cluster_user *user, char sign, char out[U
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
         if (sign_of(rule) == sign && !bytes_equal(rule, bytes_of_text("&"))) {
-            (void)append(out, rule); /* It did fit. */
+            (void)append(out, rule); /* It fitted before, so it cannot fail. */
         }
     }
 }

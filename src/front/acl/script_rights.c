@@ -43,7 +43,8 @@ static size_t name_commands(const struct user *user, struct named_command out[CM
     return count;
 }
 
-/* The only database that a keyspace rule can grant: by its name, as "7" or as "db7". */
+/* Finds the one database that a keyspace rule can grant. The rule is a keyspace's name, a number
+ * such as "7", or "db7". */
 static bool find_database(const struct cluster_map *map, struct bytes rule, uint16_t *out_number)
 {
     const struct cluster_keyspace *named = cluster_map_keyspace_by_name(map, rule);
@@ -55,7 +56,8 @@ static bool find_database(const struct cluster_map *map, struct bytes rule, uint
     return is_found && number >= 0 && number <= CLUSTER_NUMBER_MAX;
 }
 
-/* Cluster version 4. These words go with the commands, and sort before all of them. */
+/* Needs cluster version 4. These words are part of the command list, and sort before all
+ * commands. */
 static void write_databases(const struct user *user, const struct cluster_map *map, struct buf *out)
 {
     buf_append_text(out, "= ");
@@ -95,7 +97,8 @@ static void write_commands(const struct user *user, const struct cluster_map *ma
     heap_free(commands);
 }
 
-/* The patterns of keys ('~') or channels ('&'), and a space, which alone allows nothing. */
+/* Writes the patterns of keys ('~') or channels ('&') and a space. A lone space allows nothing, and
+ * an empty text everything. */
 static void write_patterns(const struct user *user, char sign, struct buf *out)
 {
     if (!(sign == '~' ? user->has_all_keys : user->has_all_channels)) {

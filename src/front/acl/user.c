@@ -11,20 +11,20 @@ static bool take_pattern(const char **keys, struct bytes *out_pattern)
     return rules_take_pattern(keys, '~', out_pattern);
 }
 
-/* Administration is about the whole cluster, and so are FLUSHALL, SWAPDB and the functions that
- * other users call. MONITOR is filtered instead, and FUNCTION FLUSH is refused only if there are
- * libraries. */
+/* Removes the commands that affect the whole cluster: @admin, FLUSHALL, SWAPDB, and changes to the
+ * functions that other users call. MONITOR stays and is filtered instead. FUNCTION FLUSH stays, and
+ * is refused only if libraries exist. */
 static void remove_cluster_commands(struct command_set *commands)
 {
     struct command_set removed = {0};
-    (void)command_set_of_category(bytes_of_text("admin"), &removed); /* It exists. */
+    (void)command_set_of_category(bytes_of_text("admin"), &removed); /* Cannot fail. */
     removed.rows[CMD_FLUSHALL] = UINT32_MAX;
     removed.rows[CMD_SWAPDB] = UINT32_MAX;
     removed.rows[CMD_MONITOR] = 0;
     static const char *const CHANGES[] = {"function|load", "function|delete", "function|restore"};
     for (size_t i = 0; i < sizeof CHANGES / sizeof CHANGES[0]; i++) {
         struct command_set named = {0};
-        (void)command_set_named(bytes_of_text(CHANGES[i]), &named); /* It exists. */
+        (void)command_set_named(bytes_of_text(CHANGES[i]), &named); /* Cannot fail. */
         removed.rows[CMD_FUNCTION] |= named.rows[CMD_FUNCTION];
     }
     for (size_t i = 0; i < COMMAND_SET_ROWS; i++) {
@@ -32,8 +32,9 @@ static void remove_cluster_commands(struct command_set *commands)
     }
 }
 
-/* Backups are part of @admin and @dangerous too, and the last rule that covers them decides. Those
- * two grant them only to a user that keeps all commands of @admin. */
+/* Returns whether the rules grant backups. The last rule that covers them decides. @admin,
+ * @dangerous and @all cover them too, but grant them only to a user that ends up with all commands
+ * of @admin. */
 static bool grants_backups(const char *rules, bool is_admin)
 {
     bool is_granted = is_admin;
@@ -62,7 +63,7 @@ void user_init(struct user *user, const struct cluster_user *record)
     while (rules_take(&rest, &rule)) {
         struct command_set named;
         if (bytes_equal_word(rule, "-@BACKUP")) {
-            continue; /* +@backup adds INFO only because the tool needs it. */
+            continue; /* Keep INFO, which +@backup adds only for the backup tool. */
         }
         if (!command_set_named(bytes_of(rule.data + 1, rule.size - 1), &named)) {
             continue; /* A command of a newer version. */

@@ -1,4 +1,4 @@
-/* What a user may do: its record of the cluster map, compiled for being asked. */
+/* A user's permissions, compiled from its record in the cluster map for fast checks. */
 #ifndef Q_FRONT_ACL_USER_H
 #define Q_FRONT_ACL_USER_H
 
@@ -13,38 +13,44 @@ struct user {
     bool has_all_keys;
     bool has_all_channels;
     bool has_all_keyspaces;
-    /* Without it, `commands` lacks those that reach beyond a keyspace, whatever the rules say. */
+    /* If false, `commands` omits the commands that reach beyond a keyspace, whatever the rules
+     * say. */
     bool has_cluster_commands;
     bool is_admin;    /* Has all commands of @admin. */
-    bool may_back_up; /* Its keyspaces: by +@backup, or all commands of @admin. */
-    /* Borrowed; NULL = none. The next further set of permissions (selectors.h). The functions
-     * of this file look at one set only. */
+    bool may_back_up; /* May back up its keyspaces: granted by +@backup, or all of @admin. */
+    /* The user's next selector, an additional set of permissions (selectors.h). Borrowed; NULL =
+     * none. The functions in this file check one set only. */
     const struct user *selector;
 };
 
 void user_init(struct user *user, const struct cluster_user *record);
 
-/* It is on, and that is the hash of one of its passwords, or it takes any. */
+/* Returns whether the user is enabled, and either accepts any password or has one with this
+ * hash. */
 bool user_accepts(const struct user *user, const struct password_hash *hash);
-/* A command of the table by its name: "get", "acl|setuser". */
+/* `name` is a command's name, such as "get" or "acl|setuser". */
 bool user_may_run(const struct user *user, const char *name);
 bool user_has_key(const struct user *user, struct bytes key);
-/* Has every key that begins so. Only patterns like `~text*` count for that. */
+/* Returns whether the user may access every key with this prefix. Only patterns like `~text*`
+ * count. */
 bool user_has_prefix(const struct user *user, struct bytes prefix);
-/* Has every key that a glob pattern can match: it is one of its own, or begins with its prefix. */
+/* Returns whether the user may access every key that the glob pattern can match: the pattern is one
+ * of the user's, or begins with an allowed prefix. */
 bool user_has_matches(const struct user *user, struct bytes pattern);
-/* By its channel rules alone. A pattern of PSUBSCRIBE must be one of its own, as in Redis. */
+/* Checks only the channel rules. As in Redis, a PSUBSCRIBE pattern must equal one of the user's
+ * patterns. */
 bool user_has_channel(const struct user *user, struct bytes name, bool is_pattern);
-/* By its name or its number. NULL, one that is not there, is only for who has all. */
+/* Matches the keyspace by name or number. For NULL, a missing keyspace, only a user with all
+ * keyspaces passes. */
 bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *keyspace);
-/* `keyspace` has that number. NULL stands for the one that SELECT would create. */
+/* `keyspace` is the keyspace with that number, or NULL for the one that SELECT would create. */
 bool user_has_database(const struct user *user,
                        uint16_t number,
                        const struct cluster_keyspace *keyspace);
-/* May surely do all that `other` may. */
+/* Returns true only if `user` certainly has all permissions of `other`. */
 bool user_includes(const struct user *user, const struct user *other);
 
-/* It can log in and run ACL SETUSER. */
+/* Returns whether the user can log in and run ACL SETUSER. */
 bool user_can_change_users(const struct user *user);
 
 #endif

@@ -11,37 +11,37 @@
 
 /* Enough to replace all passwords one by one; logins wait while they are hashed. */
 #define HASHES_MAX ((size_t)2 * USER_PASSWORDS_MAX)
-/* Each time somebody else has come through. */
+/* Limit on retries after another change came first. */
 #define TRIES_MAX 64
 
 enum stage {
     STAGE_DECIDING,
     STAGE_HASHING,
     STAGE_PROPOSED,
-    STAGE_STALE,    /* Waits for the users that it should have known. */
-    STAGE_COMMITTED /* Waits for the map that has it. */
+    STAGE_STALE,    /* The proposal was stale; waits for the newer users. */
+    STAGE_COMMITTED /* Waits for the map that has the change. */
 };
 
 struct user_change {
     struct list link; /* In directory->changes. */
     struct directory *directory;
-    struct session *session; /* NULL: gone, while it is hashing. */
+    struct session *session; /* NULL if the client left during hashing. */
     user_change_done_fn done;
     void *owner;
     enum stage stage;
-    const char *refusal; /* Known before it starts; NULL = none. */
+    const char *refusal; /* An error found before the start; NULL = none. */
 
     bool deletes;
     bool adds;
     bool is_kept;
     struct cluster_user added;
     struct buf actor;         /* For the audit log: the change may log its own author out. */
-    struct cluster_name name; /* Of the user to be set. */
-    struct buf memory;        /* Of the words. */
+    struct cluster_name name; /* Name of the user to be set. */
+    struct buf memory;        /* Holds the bytes of `words`. */
     struct bytes words[USER_CHANGE_WORDS_MAX]; /* Rules, or the names to be deleted. */
     size_t word_count;
     size_t next_name;
-    bool was_there; /* The user whose deletion is proposed. */
+    bool was_there; /* The user whose deletion is proposed existed. */
     size_t deleted_count;
 
     struct password_salt new_salt; /* For a new user, and for one that gets its first #hash. */
@@ -53,7 +53,7 @@ struct user_change {
     bool was_proposed;
     uint64_t made_for;
     unsigned stale_count;
-    uint64_t until_ms; /* Of waiting for a map. */
+    uint64_t until_ms; /* Deadline of the wait for a map. */
 };
 
 static void decide_change(struct user_change *change);
@@ -66,7 +66,7 @@ static void release(struct user_change *change)
     heap_free(change);
 }
 
-/* Rules are shown only once all of them were understood: a wrong one may be a password. */
+/* Rules are logged only if all of them were valid: an invalid one may be a password. */
 static void log_change(const struct user_change *change, const char *result)
 {
     const bool shows_words = change->deletes || change->was_proposed;
@@ -128,7 +128,8 @@ static void on_proposed(struct map_change *proposal)
     change->until_ms = directory_now_ms(change->directory) + MAP_CHANGE_MS_MAX;
 }
 
-/* Users outlive every restart: without one who can change them they would stay so. */
+/* Returns whether the change would leave no user who can change users. That would be permanent,
+ * since users survive restarts. */
 static bool locks_out(const struct directory *directory, const struct cluster_user *record)
 {
     struct user changed;
@@ -244,7 +245,7 @@ static void hash_password(struct user_change *change, struct bytes rule)
     }
 }
 
-/* The user's stored hash that the rule names, as ACL LIST shows it; NULL if it names none. */
+/* Returns the user's stored hash that the rule quotes, in the form that ACL LIST shows, or NULL. */
 static const struct password_hash *find_stored(const struct cluster_user *user, struct bytes rule)
 {
     struct password_hash hash;
@@ -256,7 +257,8 @@ static const struct password_hash *find_stored(const struct cluster_user *user, 
     return NULL;
 }
 
-/* All passwords of a user are hashed alike. A hash from Redis needs them to be prehashed. */
+/* All passwords of a user share one salt and scheme. A #hash from Redis needs the scheme that first
+ * hashes a password with SHA-256 (is_prehashed). */
 static struct password_salt choose_salt(const struct user_change *change,
                                         const struct cluster_user *old)
 {
@@ -281,7 +283,8 @@ static bool share_a_password(const struct cluster_user *a, const struct cluster_
     return false;
 }
 
-/* From the first rule each time: the user may have changed while a password was hashed. */
+/* Applies all rules from the first on each call, because the user may have changed while a password
+ * was hashed. */
 static void decide_set(struct user_change *change)
 {
     const struct bytes name = cluster_name_bytes(&change->name);
@@ -330,7 +333,7 @@ static void decide_add(struct user_change *change)
     }
 }
 
-/* Also of a user that is not known here: the map of this node may be late. */
+/* Proposes the deletion even if the user is unknown here, because this node's map may be behind. */
 static void decide_delete(struct user_change *change)
 {
     const struct bytes name = change->words[change->next_name];
@@ -341,7 +344,7 @@ static void decide_delete(struct user_change *change)
 
 static void decide_change(struct user_change *change)
 {
-    /* Asked anew, because the newer map may be the one that takes this right away. */
+    /* Check the permission again: the newer map may have revoked it. */
     const struct user *asking = session_user(change->session);
     change->stage = STAGE_DECIDING;
     if (asking == NULL ||
@@ -385,7 +388,7 @@ static void advance_change(struct user_change *change)
     }
 }
 
-/* ---- life ---- */
+/* ---- creating, starting and cancelling ---- */
 
 static struct user_change *change_new(struct session *session,
                                       const struct bytes *words,
@@ -413,8 +416,8 @@ static struct user_change *change_new(struct session *session,
     return change;
 }
 
-/* A selector may come as several words, which lie in `memory` with spaces between them. One that
- * is never closed stays apart, so that its error shows no password behind it. */
+/* Joins the words of a selector, which lie in `memory` separated by spaces. An unclosed selector is
+ * not joined, so that its error message cannot show a password that follows it. */
 static void join_selectors(struct user_change *change)
 {
     struct bytes *words = change->words;
@@ -492,7 +495,7 @@ void user_change_start(struct user_change *change, user_change_done_fn done, voi
         return;
     }
     list_append(&change->directory->changes, &change->link);
-    /* What its session has sent behind it waits, even if this is the first user. */
+    /* The session's later commands must wait for the change, even if it creates the first user. */
     change->session->login.change = change;
     change->session->front->checks_access = true;
     decide_change(change);

@@ -32,7 +32,7 @@ bool http_accept_prefers(const struct http_request *request, const char *upper_t
     struct bytes list = {0};
     decimal best = 0;
     bool is_preferred = false;
-    (void)http_header_find(request, "ACCEPT", &list); /* Else it stays empty. */
+    (void)http_header_find(request, "ACCEPT", &list); /* If absent, `list` stays empty. */
     while (list.size > 0) {
         struct bytes entry = take_part(&list, ',');
         const struct bytes type = take_part(&entry, ';');

@@ -1,4 +1,5 @@
-/* The header Accept (RFC 9110, 12.5.1), for routes that answer with JSON or one other type. */
+/* Parses the header Accept (RFC 9110, 12.5.1), for routes that answer with JSON or one other
+ * type. */
 #ifndef Q_FRONT_HTTP_ACCEPT_H
 #define Q_FRONT_HTTP_ACCEPT_H
 

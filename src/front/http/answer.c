@@ -46,7 +46,7 @@ void http_stream_add(struct http_session *http, struct bytes piece)
 {
     struct buf *out = &http->output;
     if (http->is_head || piece.size == 0) {
-        return; /* A chunk of no size would be the end. */
+        return; /* An empty chunk would end the stream. */
     }
     if (http->stream == HTTP_FRAMING_CHUNKED) {
         buf_append_format(out, "%zx\r\n", piece.size);

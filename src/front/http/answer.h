@@ -1,4 +1,4 @@
-/* Answers of the HTTP pages: a head, and a body of JSON in one line. */
+/* Writes HTTP answers: the head, and a body that is usually one line of JSON. */
 #ifndef Q_FRONT_HTTP_ANSWER_H
 #define Q_FRONT_HTTP_ANSWER_H
 
@@ -8,38 +8,39 @@
 
 #define HTTP_EVENT_STREAM "text/event-stream"
 
-/* Each of these answers the request that is being served; call one, once. */
+/* Each of these answers the current request. Call exactly one of them, once. */
 void http_answer(struct http_session *http, int status, struct bytes body);
-/* 200, with a value as it is. */
+/* Answers 200 with a raw value. */
 void http_answer_value(struct http_session *http, struct bytes value);
-/* Takes over `json`. */
+/* Takes ownership of `json`. */
 void http_answer_json(struct http_session *http, int status, json_t *json);
-/* {error, message, detail}: `error` is a stable word of docs/reference/errors.md, `message` a
- * sentence, `detail` what it is about. An EventSource gives up for good on any status but 200, so
- * in place of a 503 or 504 it is told when to come again. */
+/* Answers with {error, message, detail}: `error` is a stable code from docs/reference/errors.md,
+ * `message` is a sentence, and `detail` is the thing concerned. An EventSource client never
+ * reconnects after a status other than 200, so instead of a 503 or 504 it gets a 200 with a retry
+ * delay. */
 void http_answer_error(struct http_session *http,
                        int status,
                        const char *error,
                        const char *message,
                        struct bytes detail);
-/* Of a dialect: what `type` says, or nothing at all when it is NULL. */
+/* Answers with the Content-Type `type`, or without one if that is NULL. */
 void http_answer_as(struct http_session *http, int status, const char *type, struct bytes body);
 /* 405; `allow` lists the methods that are possible: "GET, HEAD". */
 void http_answer_method(struct http_session *http, const char *allow);
 
-/* A body of unknown length: http_stream_begin answers 200 in place of the above, http_stream_add
- * any number of times, http_stream_end at last. A client that hears no end knows that something is
- * missing, but in HTTP/1.0. Nothing of a body goes to whoever asked with HEAD. */
+/* Streams a body of unknown length. http_stream_begin answers 200 in place of the functions above;
+ * then call http_stream_add any number of times, and finally http_stream_end. A client can detect a
+ * truncated stream, except in HTTP/1.0. A HEAD request gets no body. */
 void http_stream_begin(struct http_session *http, const char *type);
 void http_stream_add(struct http_session *http, struct bytes piece);
 void http_stream_end(struct http_session *http);
 
-/* For names and messages: control characters and bytes that are not UTF-8 become '?', and at most
- * 1,024 bytes are kept. Stored data takes json_text_of. */
+/* Makes a JSON string for a name or message: control characters and invalid UTF-8 become '?', and
+ * at most 1,024 bytes are kept. For stored data use json_text_of. */
 json_t *http_json_of_bytes(struct bytes bytes);
-/* A number; 64 bits, of which JSON's other readers may keep 53. The caller owns the result. */
+/* Makes a JSON integer, which the caller owns. Some JSON readers keep only 53 of its 64 bits. */
 json_t *http_json_of_count(uint64_t value);
-/* Appends the document in one line. Takes over `json`. */
+/* Appends the document as one line. Takes ownership of `json`. */
 void http_print_json(struct buf *out, json_t *json);
 
 #endif

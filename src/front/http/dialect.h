@@ -1,15 +1,15 @@
-/* An interface that is spoken over HTTP: what a listener's requests are given to.
+/* A dialect is an API spoken over HTTP: the handler to which a listener's requests are passed.
  *
  * DESIGN
  *
- * The session reads requests, one at a time, and writes answers; it does not know what any of them
- * mean. The native interface is one dialect, each older system's is another (src/compat).
- * Whatever the dialect, keys are read and written by requests to the node, as from every other
- * front: a dialect has words of its own, never data.
+ * The session reads requests one at a time and writes answers, without interpreting them. The
+ * native API is one dialect, and each older system's API is another (src/compat). Every dialect
+ * reads and writes keys by requests to the node, as the other front ends do, and stores no data
+ * itself.
  *
- * `serve` finds the request in http->request. It either answers (front/http/answer.h), once,
- * or gives http->node_request to the node with http_ask_node and answers when that has ended. The
- * request's slices are gone by then: what is needed of them is put into http->kept before.
+ * `serve` finds the request in http->request. It either answers once (front/http/answer.h), or
+ * submits http->node_request with http_ask_node and answers when that completes. The request's
+ * slices are invalid by then, so whatever is needed from them must first be copied to http->kept.
  */
 #ifndef Q_FRONT_HTTP_DIALECT_H
 #define Q_FRONT_HTTP_DIALECT_H
@@ -18,14 +18,14 @@ struct http_session;
 
 struct http_dialect {
     const char *name;
-    const char *keyspace; /* Of an older system: the name of its own; NULL = that of number 0. */
+    const char *keyspace; /* Name of an older system's own keyspace; NULL = keyspace 0. */
     void (*serve)(struct http_session *http);
-    /* Answers bytes that are no request; the connection is closed after it. `reason` is a sentence
-     * without its period. */
+    /* Answers malformed input, after which the connection is closed. `reason` is a sentence without
+     * its period. */
     void (*refuse)(struct http_session *http, int status, const char *reason);
 };
 
-/* The pages and keys of docs/reference/http.md. */
+/* Quorate's own HTTP API (docs/reference/http.md). */
 extern const struct http_dialect http_native;
 
 #endif

@@ -10,7 +10,7 @@ static struct bytes slice(struct bytes text, size_t begin, size_t end)
     return begin < end ? bytes_of(text.data + begin, end - begin) : bytes_of_text("");
 }
 
-/* The place of `c` from `at` on; the size of the text when there is none. */
+/* Returns the index of the first `c` from `at` on, or the size of the text. */
 static size_t place_of(struct bytes text, size_t at, uint8_t c)
 {
     const uint8_t *found = at < text.size ? memchr(text.data + at, c, text.size - at) : NULL;
@@ -37,7 +37,8 @@ static struct bytes trim(struct bytes text)
 
 /* --- Text ------------------------------------------------------------------------------------- */
 
-/* The bytes that one U+FFFD stands for: the longest beginning of a character, or one byte. */
+/* Returns how many invalid bytes one U+FFFD replaces: the longest valid prefix of a character, or
+ * one byte. */
 static size_t damaged_size(struct bytes text)
 {
     for (size_t size = text.size < 3 ? text.size : 3; size > 1; size--) {
@@ -193,16 +194,16 @@ static size_t line_end(struct bytes text, size_t at)
 /* --- Multipart -------------------------------------------------------------------------------- */
 
 struct part {
-    struct bytes disposition; /* The values of two headers; empty when it lacks one. */
+    struct bytes disposition; /* Values of Content-Disposition and Content-Type; empty if absent. */
     struct bytes type;
     struct bytes content;
 };
 
-/* Where the parts of a form are read. */
+/* The position while reading the parts of a form. */
 struct part_reader {
     const struct form *form;
     size_t at;    /* After a boundary line. */
-    bool is_last; /* That was the closing one. */
+    bool is_last; /* That line was the closing boundary. */
 };
 
 /* Moves past the boundary line that begins at `at`, if one does. */
@@ -311,7 +312,8 @@ struct form form_of(struct bytes content_type, struct bytes text)
     }
     if (bytes_equal_word(type, "MULTIPART/FORM-DATA")) {
         form.kind = FORM_MULTIPART;
-        (void)find_parameter(content_type, "BOUNDARY", &form.boundary); /* See form_problem. */
+        /* form_problem checks it. */
+        (void)find_parameter(content_type, "BOUNDARY", &form.boundary);
     } else if (content.data[0] == '{' || content.data[0] == '[' || content.data[0] == '"') {
         const bool is_labelled = bytes_equal_word(type, "APPLICATION/X-WWW-FORM-URLENCODED");
         form.kind = is_labelled ? FORM_URLENCODED : FORM_JSON;

@@ -1,8 +1,8 @@
 /* Fields of HTML forms, read as Werkzeug (Flask) reads them: urlencoded or multipart/form-data.
  *
- * Of several fields with one name the first counts. A '%' that begins no escape is itself, a name
- * without '=' has an empty value, uploaded files are no fields, and a line of a multipart body may
- * end in CR, LF or both. Values are text: what is not UTF-8 becomes U+FFFD.
+ * If several fields have the same name, the first counts. A '%' that begins no escape is literal, a
+ * name without '=' has an empty value, uploaded files are not fields, and a line of a multipart
+ * body may end in CR, LF or both. Values are text: what is not UTF-8 becomes U+FFFD.
  *
  * Unlike Werkzeug, this reads a body of any other type as urlencoded unless it is JSON, because
  * many clients send forms unlabelled; and a malformed multipart body is an error, not an empty

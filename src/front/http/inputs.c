@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
-/* Quorate-Ignored has at most so many names, each cut to that size. */
+/* Most names listed in the header Quorate-Ignored, and the size to which each is truncated. */
 #define IGNORED_COUNT_MAX 8
 #define IGNORED_SIZE_MAX  40
-/* Of a known name as it may be sent, every byte percent-encoded. */
+/* Longest possible encoding of a known name, with every byte percent-encoded. */
 #define NAME_SIZE_MAX 96
 
 #define TEXT(literal)                                                                              \
@@ -22,7 +22,7 @@ static const struct http_input inputs[HTTP_INPUT_COUNT] = {
 };
 
 /* Headers that any request may have: the session reads them, or they describe the client and the
- * way. A final '-' stands for any ending. */
+ * proxies. A final '-' matches any ending. */
 static const struct bytes general_headers[] = {
     TEXT("Host"),
     TEXT("Content-Length"),
@@ -67,7 +67,7 @@ struct check {
     struct http_session *http;
     uint64_t declared;
     uint64_t found;
-    struct bytes values[HTTP_INPUT_COUNT]; /* Of those that were found. */
+    struct bytes values[HTTP_INPUT_COUNT]; /* Values of the inputs in `found`. */
     size_t ignored_count;
     struct bytes ignored[IGNORED_COUNT_MAX];
 };
@@ -103,7 +103,8 @@ static bool is_general_header(struct bytes name)
     return false;
 }
 
-/* The row of that name, a declared one if there is one; HTTP_INPUT_COUNT when it is unknown. */
+/* Returns the row with that name, preferring a declared one; HTTP_INPUT_COUNT if the name is
+ * unknown. */
 static size_t find_input(const struct check *check, const struct sent *sent)
 {
     uint8_t decoded[NAME_SIZE_MAX];
@@ -142,7 +143,7 @@ static void append_declared(struct buf *out, uint64_t declared)
     }
 }
 
-/* NULL when a declared input is sent as its handler reads it. */
+/* Returns why a declared input was sent wrongly, or NULL if it is fine. */
 static const char *why_not(const struct check *check, const struct sent *sent, size_t id)
 {
     if (sent->is_header != inputs[id].is_header) {
@@ -161,7 +162,7 @@ static const char *why_not(const struct check *check, const struct sent *sent, s
                : NULL;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool check_sent(struct check *check, const struct sent *sent)
 {
     const size_t id = find_input(check, sent);
@@ -225,7 +226,7 @@ static bool check_headers(struct check *check)
     return is_fine;
 }
 
-/* A body is taken as it is and as a whole (RFC 9110, 8.4 and 14.5). False: answered. */
+/* Refuses an encoded or partial body (RFC 9110, 8.4 and 14.5). Returns false after answering. */
 static bool check_body(const struct check *check)
 {
     struct http_session *http = check->http;
@@ -256,7 +257,8 @@ static bool check_body(const struct check *check)
 
 /* ---- unknown names ---- */
 
-/* A name is the client's text: all but letters, digits and "-._%" is percent-encoded. */
+/* The name comes from the client, so everything but letters, digits and "-._%" is
+ * percent-encoded. */
 static void append_ignored(struct buf *out, struct bytes name)
 {
     for (size_t i = 0; i < name.size && i < IGNORED_SIZE_MAX; i++) {

@@ -3,18 +3,19 @@
  *
  * DESIGN
  *
- * Each route declares a set of inputs (routes.h). A name that is known here, in any letter
- * case, is refused unless the route has it and it is written as its handler looks it up. So no
- * handler can drop a TTL or a condition in silence. Any other name is accepted, as it was in 0.1.0,
- * and reported in the response header Quorate-Ignored.
+ * Each route declares a set of inputs (routes.h). A name that is known here, in any letter case, is
+ * refused unless the route declares it and it is spelled exactly as the handler looks it up. So no
+ * handler can silently ignore a TTL or a condition. An unknown name is accepted, as in release
+ * 0.1.0, and reported in the response header Quorate-Ignored.
  */
 #ifndef Q_FRONT_HTTP_INPUTS_H
 #define Q_FRONT_HTTP_INPUTS_H
 
 #include "front/http/session.h"
 
-/* X(constant, is a header, name, component in the OpenAPI file). One name may have several rows,
- * where it means different things. No route has the rows without a component. */
+/* X(constant, is a header, name, component in the OpenAPI file). A name with several meanings has a
+ * row for each. No route accepts the rows without a component, so those names are always refused.
+ * The CUT_ rows belong to backup snapshots. */
 #define HTTP_INPUT_ROWS(X)                                                                         \
     X(LEVEL, false, "level", "level")                                                              \
     X(MAXSTALE, false, "maxstale", "maxstale")                                                     \
@@ -63,7 +64,7 @@ enum http_input_id {
         HTTP_INPUT_COUNT
 };
 
-/* A set of inputs is a sum of these. */
+/* A set of inputs is the bitwise OR of these. */
 #define HTTP_TAKES(constant) (UINT64_C(1) << HTTP_INPUT_##constant)
 
 _Static_assert(HTTP_INPUT_COUNT <= 64, "a set of inputs is one word");
@@ -74,10 +75,11 @@ struct http_input {
     const char *component;
 };
 
-/* Static. */
+/* The result is statically allocated. */
 const struct http_input *http_input(enum http_input_id id);
 
-/* Checks the request against the set that its route declares. False: it has been answered. */
+/* Checks the request against the inputs that its route declares. Returns false after answering with
+ * an error. */
 bool http_inputs_admit(struct http_session *http, uint64_t declared);
 
 #endif

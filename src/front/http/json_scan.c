@@ -89,7 +89,7 @@ static void append_utf8(struct buf *out, uint32_t code)
     buf_append(out, bytes_of(bytes, size));
 }
 
-/* `written` is the inside of a valid string. */
+/* Returns whether `written`, the inside of a valid JSON string, decodes to `name`. */
 static bool is_name(struct bytes written, const char *name)
 {
     size_t at = 0;
@@ -130,7 +130,7 @@ static bool fail(struct scanner *s, const char *error)
     return false;
 }
 
-/* After the opening quote. */
+/* Scans a string, starting after its opening quote. */
 static bool scan_string(struct scanner *s)
 {
     const uint8_t *data = s->text.data;
@@ -211,7 +211,7 @@ static bool is_in_object(const struct scanner *s)
     return ((s->is_object[level / 8] >> (level % 8)) & 1) != 0;
 }
 
-/* Moves to the next value of the innermost array or object, past the name that it has there. */
+/* Moves to the next value of the innermost array or object, skipping its member name. */
 static bool begin_item(struct scanner *s)
 {
     skip_space(s);
@@ -244,7 +244,7 @@ static void end_top_level_item(struct scanner *s)
     }
 }
 
-/* Opens arrays and objects up to the end of the first scalar or empty one. */
+/* Enters nested arrays and objects until it has consumed a scalar, or an empty array or object. */
 static bool descend(struct scanner *s)
 {
     while (peek(s) == '[' || peek(s) == '{') {

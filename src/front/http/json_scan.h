@@ -12,24 +12,27 @@
 
 #include "base/os/buf.h"
 
-/* Nested arrays and objects; the same as jansson's, so both readers take the same texts. */
+/* Deepest nesting of arrays and objects. It equals jansson's limit, so both accept the same
+ * texts. */
 #define JSON_DEPTH_MAX 2048
 
 /* Why a text was refused. */
 struct json_fault {
     bool is_limit;  /* It may be JSON, but exceeds a limit. Otherwise it is not JSON. */
     char text[128]; /* ASCII, without any of the input: "expected ':' at byte 7". */
-    size_t at;      /* That byte. */
+    size_t at;      /* Offset of the offending byte. */
 };
 
 struct json_member {
-    const char *name;   /* In: ASCII. */
-    struct bytes value; /* Out: borrowed from the text, without white space around it. Size 0 when
-                           it is absent; of duplicates the last one. */
+    const char *name; /* In: ASCII. */
+    /* Out: borrowed from the text, without surrounding white space. Size 0 if absent; the last one
+     * if repeated. */
+    struct bytes value;
 };
 
-/* True when `text` is one JSON value of any type. If it is an object, `members` (NULL with a count
- * of 0) get their values; otherwise all are absent. False fills `out_fault`. */
+/* Returns true if `text` is one JSON value of any type. If it is an object, fills in the values of
+ * `members`, which may be NULL with a count of 0; otherwise all members are absent. On false, fills
+ * in `out_fault`. */
 bool json_scan(struct bytes text,
                struct json_member *members,
                size_t member_count,
@@ -44,8 +47,8 @@ size_t json_scan_array_size(struct bytes value);
  * for a string with an unpaired surrogate. */
 bool json_scan_string(struct bytes value, struct buf *out);
 
-/* Appends the value as it is if it has at most `size_max` bytes, or else without white space and
- * needless escapes if that is enough. False, with nothing appended, when it is not. */
+/* Appends the value unchanged if it has at most `size_max` bytes, or else without white space and
+ * needless escapes if that makes it fit. Otherwise appends nothing and returns false. */
 bool json_scan_fit(struct bytes value, size_t size_max, struct buf *out);
 
 #endif

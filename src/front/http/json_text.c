@@ -7,7 +7,8 @@
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD. */
 
-/* Each value but the first stands behind one of these, unless that is in a string. */
+/* Returns an upper bound on the number of values: each but the first follows a ',', '[' or '{'
+ * outside a string. */
 static size_t count_values(struct bytes text)
 {
     size_t count = 1;
@@ -97,7 +98,7 @@ static bool is_plain(uint8_t c)
     return c >= ' ' && c < 0x7f && c != '"' && c != '\\';
 }
 
-/* One character that cannot stand as it is, or is more than a byte. Returns its size. */
+/* Prints one character that needs an escape or has several bytes. Returns its size in `text`. */
 static size_t print_other(struct buf *out, struct bytes text)
 {
     const uint8_t c = text.data[0];

@@ -1,8 +1,6 @@
-/* The native interface: its table of routes, and the pages that say how the node is.
- *
- * GET or HEAD of /livez (the process and its loop run), /status (the cluster as this node sees it),
- * /metrics and /version.
- */
+/* Quorate's own HTTP API: the table of routes, request dispatch, and the simple status pages. These
+ * are /livez (the process and its loop run), /status (the cluster as this node sees it), /metrics
+ * and /version. */
 #include "front/acl/directory.h"
 #include "front/acl/http_access.h"
 #include "front/acl/http_users.h"
@@ -70,8 +68,10 @@ static void serve_openapi(struct http_session *http, const struct http_words *wo
 
 /* --- Routes --- */
 
-/* Clients send a token and an id with every request. An answer without keys satisfies any token,
- * and a read is safe to repeat. A cut has keys, but cannot wait for a token. */
+/* Sets of accepted parameters and headers (inputs.h). Clients send a causal token and a request id
+ * with every request, so most routes accept both: an answer without keys satisfies any token, and a
+ * read is safe to repeat. A backup snapshot ("cut" in the routes) has keys but cannot wait for a
+ * token. */
 #define NO_KEYS HTTP_TAKES(TOKEN)
 #define PAGE    (NO_KEYS | HTTP_TAKES(ID))
 #define BODY    (HTTP_TAKES(ENCODING) | HTTP_TAKES(RANGE))
@@ -88,7 +88,7 @@ static void serve_openapi(struct http_session *http, const struct http_words *wo
     (HTTP_TAKES(CUT_PAGE) | HTTP_TAKES(CUT_FROM) | HTTP_TAKES(CUT_TO) | HTTP_TAKES(CUT_ALIVE) |    \
      HTTP_TAKES(CUT_FORMAT))
 
-/* The first one that fits counts: what has words of its own stands above what takes any. */
+/* The first matching path wins, so literal paths come before patterns that would also match. */
 static const struct http_route routes[] = {
     {HTTP_METHOD_GET, HTTP_NEED_NOTHING, "/health", http_readiness_of_node,
      PAGE | HTTP_TAKES(READY_LEVEL)},
@@ -215,8 +215,8 @@ const struct http_route *http_routes(size_t *out_count)
     return routes;
 }
 
-/* Takes what a {word} stands for off the front of a path. Administration has its own words, and no
- * keyspace is called `cluster`. */
+/* Takes the text for a {placeholder} off the front of the path. {keyspace} never matches `cluster`,
+ * which is reserved for administration. */
 static bool take_word(const char *name, struct bytes *path, struct http_words *words)
 {
     const bool is_key = strncmp(name, "{key}", 5) == 0;

@@ -1,11 +1,11 @@
-/* The native interface in the words of OpenAPI 3: docs/reference/openapi/native.json, as it was
- * when this was built. */
+/* Provides the OpenAPI 3 description of the native API: docs/reference/openapi/native.json,
+ * embedded at build time. */
 #ifndef Q_FRONT_HTTP_OPENAPI_H
 #define Q_FRONT_HTTP_OPENAPI_H
 
 #include "base/bytes.h"
 
-/* JSON; lasts. */
+/* Returns the JSON text, which is statically allocated. */
 struct bytes http_openapi(void);
 
 #endif

@@ -6,8 +6,8 @@
 
 #include <stdio.h>
 
-/* "scheme://host:port" without scheme, brackets and port; `null`, of a page without a home, stays
- * as it is. */
+/* Returns the host of "scheme://host:port", without brackets. The opaque origin `null` is returned
+ * unchanged. */
 static struct bytes host_of(struct bytes origin)
 {
     const uint8_t *end = origin.data + origin.size;
@@ -24,7 +24,8 @@ static struct bytes host_of(struct bytes origin)
     return bytes_of(host, (size_t)((last != NULL ? last : end) - host));
 }
 
-/* v6, or what browsers take for v4: no name has a last part of digits. */
+/* Returns whether the host is an IPv6 address, or only digits and dots, which browsers take as
+ * IPv4. */
 static bool is_number(struct bytes host)
 {
     size_t digits = 0;
@@ -72,7 +73,7 @@ static bool is_origin(struct bytes origin, const char *host, uint16_t port)
 {
     static const struct {
         const char *name;
-        uint16_t port; /* Browsers leave it out. */
+        uint16_t port; /* The default port, which browsers omit. */
     } schemes[] = {{"http", 80}, {"https", 443}};
     const bool is_v6 = strchr(host, ':') != NULL;
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
@@ -130,13 +131,13 @@ static bool is_member(const struct node *node, struct bytes origin)
     return false;
 }
 
-/* A number cannot be rebound: the page is from where the request goes. */
+/* A numeric address cannot be rebound, so the page really comes from this host. */
 static bool is_same_number(const struct http_request *request, struct bytes host)
 {
     return is_number(host) && request->host.size > 0 && is_same_host(host, host_of(request->host));
 }
 
-/* A rebound name gets no further than the certificate. */
+/* With https, a rebound name would fail the certificate check. */
 static bool is_same_secure_origin(const struct http_request *request, struct bytes origin)
 {
     const struct bytes scheme = bytes_of_text("https://");
@@ -166,7 +167,7 @@ bool http_origin_allow(struct http_session *http, struct bytes origin)
 bool http_origin_share(struct http_session *http)
 {
     struct bytes origin = {0};
-    /* A request that was held has its headers from the first time. */
+    /* A request that was held got its CORS headers when it was first served. */
     if (http->held.data != NULL || !http_header_find(&http->request, "ORIGIN", &origin) ||
         !is_member(http->session->front->node, origin)) {
         return true;

@@ -1,29 +1,33 @@
-/* Requests that a web page sends, as browsers say in the header Origin.
+/* Checks the header Origin of requests from browsers: protection against DNS rebinding, and CORS
+ * for the web console.
  *
- * A page may not read from other addresses without their permission, but a name of its own can be
- * made to lead to this node (DNS rebinding): then the browser takes the node for the page's home.
- * The name it was called by gives that away. Programs that are no browser send no Origin.
+ * A browser stops a page from reading other origins without their permission. But an attacker can
+ * point the page's own host name at this node (DNS rebinding), and the browser then treats the node
+ * as the page's origin. The host name in the request reveals that. Clients other than browsers send
+ * no Origin.
  *
- * The console that one member serves talks to all the others, so pages at a member's HTTP address,
- * and no others, get that permission (CORS).
+ * The console that one member serves talks to all the others, so CORS permission goes to pages at a
+ * member's HTTP address, and to no others.
  */
 #ifndef Q_FRONT_HTTP_ORIGIN_H
 #define Q_FRONT_HTTP_ORIGIN_H
 
 #include "front/http/session.h"
 
-/* The request may change something: it has no Origin, or one at loopback, at the numeric address
- * that the request is sent to, at a host that this node tells clients as its own, at a member's
- * HTTP address, or it is the https:// origin that the request is sent to. False: answered. */
+/* Returns whether the request may change anything, and otherwise answers 403. It may if it has no
+ * Origin, or if the origin is loopback, the numeric address that the request was sent to, a host
+ * that this node advertises, a member's HTTP address, or the https:// origin that the request was
+ * sent to. */
 bool http_origin_may_change(struct http_session *http);
 
-/* First, for every request: lets a page of a member read the answer. False: it was a preflight
- * request of such a page, and is answered. */
+/* Call first, for every request. Adds CORS headers if the origin is a member. Returns false if the
+ * request was a CORS preflight, which this function has answered. */
 bool http_origin_share(struct http_session *http);
-/* The same for an `origin` that the caller has accepted. */
+/* Adds CORS headers for an `origin` that the caller has accepted. Returns false after answering a
+ * preflight. */
 bool http_origin_allow(struct http_session *http, struct bytes origin);
 
-/* The address of a member's native HTTP interface. False: it has announced none. */
+/* Gets the address of a member's native HTTP listener. Returns false if it has advertised none. */
 bool http_origin_of_member(const struct control *control,
                            node_id id,
                            struct client_address *out_address);

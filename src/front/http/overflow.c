@@ -6,7 +6,7 @@
 #define REQUESTS_MAX   (HTTP_OVERFLOW_MAX / 2)
 #define LONG_POLLS_MAX (HTTP_OVERFLOW_MAX / 4)
 
-/* These are answered within a second, whatever the cluster does. */
+/* These paths are answered within a second, whatever the state of the cluster. */
 static bool is_probe(struct bytes path)
 {
     static const char *const paths[] = {"/livez",   "/readyz",  "/health",

@@ -15,13 +15,13 @@
 
 #include <jansson.h>
 
-/* Clients of HTTP/1.1 pass over it wherever an answer may begin (RFC 9110, 15.2). */
+/* HTTP/1.1 clients skip this interim response before any answer (RFC 9110, 15.2). */
 static const char advance[] = "HTTP/1.1 100 Continue\r\n\r\n";
 
 struct http_session *http_session_new(struct session *session)
 {
-    /* Else a page would lack, without a word, what there was no memory for. A process with several
-     * cells has set it before their threads began. */
+    /* Make jansson use the allocator that aborts on failure, or a page could silently lack parts.
+     * With --cells, the process has set this before starting its threads. */
     json_malloc_t allocate = NULL;
     json_get_alloc_funcs(&allocate, NULL);
     if (allocate != heap_alloc_raw) {
@@ -88,7 +88,7 @@ uint64_t http_note_time(const struct http_session *http,
     const struct front *front = http->session->front;
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, request->keyspace);
     if (keyspace == NULL) {
-        return 0; /* It was dropped meanwhile. */
+        return 0; /* The keyspace was dropped meanwhile. */
     }
     return metrics_answered(front->metrics, request->op,
                             request_level_named(keyspace, request->level), began_us);
@@ -145,7 +145,7 @@ void http_task_ended(struct http_session *http)
 
 void http_begin_early_answer(struct http_session *http)
 {
-    http->request.header_count = 0; /* They are those of the request before. */
+    http->request.header_count = 0; /* These belong to the previous request. */
     http->is_head = false;
     http->is_event_source = false;
     http->close_after = true;
@@ -164,8 +164,8 @@ static bool has_room(const struct http_session *http)
            buf_size(&http->output) < session_output_limit(http->session);
 }
 
-/* The request's slices point into the input, which moves when more arrives: that memory is set
- * aside, and what follows the request becomes the input. */
+/* The request's slices point into the input buffer, which may move when more arrives. So that
+ * buffer is set aside, and the bytes after the request become the new input. */
 static void hold_request(struct http_session *http, size_t size)
 {
     struct buf *input = &http->session->input;
@@ -257,7 +257,7 @@ void http_session_process(struct http_session *http)
 
 bool http_session_probe(struct http_session *http)
 {
-    /* A task that goes on may be in the middle of its answer, and writes by itself. */
+    /* A streaming task may be in the middle of its answer, and writes regularly anyway. */
     const bool has_begun = http->task != NULL && http->task->advance != NULL;
     if (!http->is_waiting || has_begun || http->request.minor == 0) {
         return false;

@@ -8,10 +8,10 @@
 #include "node/links/broadcast.h"
 #include "node/links/peers.h"
 
-/* A topic as one node has announced it. */
+/* One node's subscriber count for one topic. */
 struct share {
     struct hash_entry entry;
-    struct list link; /* Among those of its kind. */
+    struct list link; /* In audience.shares[kind]. */
     const struct source *source;
     uint32_t count;
     enum topic_kind kind;
@@ -30,18 +30,18 @@ struct audience {
     struct list sources;                  /* Owned. */
     struct list shares[TOPIC_KIND_COUNT]; /* Owned. */
     struct hash_table table;
-    uint64_t seed; /* Clients choose the names, so they must not know the hashes. */
+    uint64_t seed; /* Secret hash seed, since clients choose the names. */
     struct broadcast broadcast;
     struct buf changes;
-    uint64_t sequence;   /* Of the next announcement. */
-    uint64_t peers_hash; /* Of the connected peers when all topics were announced last. */
+    uint64_t sequence;   /* Sequence number of the next announcement. */
+    uint64_t peers_hash; /* Hash of the connected peers at the last full announcement. */
     uint64_t peers_checked_ms;
     bool sends_all;
     bool has_announced;
     bool is_in_flight;
 };
 
-/* ---- the copy ---- */
+/* ---- the local copy of all nodes' counts ---- */
 
 static struct share *share_at(struct list *link)
 {
@@ -53,7 +53,7 @@ static struct bytes name_of(const struct share *share)
     return bytes_of(share->name, share->size);
 }
 
-/* The next share with that kind and name behind `after`, or the first for NULL. */
+/* Returns the next share with that kind and name after `after`, or the first if that is NULL. */
 static struct share *next_share(const struct audience *audience,
                                 enum topic_kind kind,
                                 struct bytes name,
@@ -78,7 +78,7 @@ static void remove_share(struct audience *audience, struct share *share)
     heap_free(share);
 }
 
-/* NULL = of all sources. */
+/* Removes the shares of one node, or of all nodes if `source` is NULL. */
 static void remove_shares(struct audience *audience, const struct source *source)
 {
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
@@ -229,7 +229,7 @@ void audience_turn(struct front *front, uint64_t now_ms)
         return;
     }
     audience->peers_checked_ms = now_ms;
-    /* A peer that has started or come back may lack anything. */
+    /* A peer that has started or reconnected needs all topics. */
     const uint64_t peers_hash = hash_of_peers(front->node->links);
     audience->sends_all |= peers_hash != audience->peers_hash;
     audience->peers_hash = peers_hash;
@@ -277,7 +277,7 @@ void audience_stop(struct front *front)
 
 /* ---- answers ---- */
 
-/* Those of a node that is gone or has restarted count no more. */
+/* The subscribers of a node that is disconnected or has restarted do not count. */
 static uint32_t live_count(const struct front *front, const struct share *share)
 {
     const struct peer *peer = links_peer(front->node->links, share->source->id);

@@ -14,7 +14,7 @@
 /* A channel or pattern that has subscribers. */
 struct topic {
     struct hash_entry entry;
-    struct list link; /* Among those of its kind. */
+    struct list link; /* In channels.topics[kind]. */
     struct list subscriptions;
     size_t count;
     size_t size;
@@ -37,7 +37,7 @@ struct channels {
     size_t topic_counts[TOPIC_KIND_COUNT];
     struct list subscribers;
     uint64_t map_version;
-    uint64_t seed; /* Clients choose the names, so they must not know the hashes. */
+    uint64_t seed; /* Secret hash seed, since clients choose the names. */
 };
 
 /* ---- topics ---- */
@@ -299,7 +299,7 @@ uint64_t channels_count_receivers(const struct front *front, const struct public
 
 void channels_disconnect_receivers(const struct front *front, const struct publication *publication)
 {
-    (void)deliver_publication(front->channels, publication, disconnect); /* None counts. */
+    (void)deliver_publication(front->channels, publication, disconnect); /* Always 0. */
 }
 
 /* ---- answers to other nodes ---- */

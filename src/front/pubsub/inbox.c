@@ -9,21 +9,23 @@
 #include "front/resp/session.h"
 #include "node/links/broadcast.h"
 
-/* The feed outlives the last subscriber by so long: locks and RPC libraries subscribe briefly. */
+/* How long the feed outlives the last subscriber. Lock and RPC libraries subscribe briefly and
+ * often. */
 #define LINGER_MS  10000
 #define QUEUE_KEEP ((size_t)4096)
 
 struct inbox {
-    struct message_feed *feed; /* Owned. NULL = there is none, and the queue is empty. */
-    struct buf queue;    /* Each item: a position, and a sized publication that replaces it. */
-    struct buf deferred; /* Each item: when it joins the queue u64, and a position. */
+    struct message_feed *feed; /* Owned. If NULL, the queue is empty. */
+    /* Items: a log position, and a sized publication that, if not empty, is used instead. */
+    struct buf queue;
+    struct buf deferred; /* Items: the time to join the queue u64, and a position. */
     struct send_order order;
     uint64_t added_count;
     uint64_t taken_count;
-    uint64_t moved_ms; /* When the first item became the first. */
+    uint64_t moved_ms; /* When the head of the queue last changed. */
     uint64_t used_ms;
-    uint64_t start_by_ms; /* Subscriptions wait until then; 0 = they do not. */
-    struct list held;     /* Sessions. */
+    uint64_t start_by_ms; /* Subscriptions wait for the feed until then; 0 = no wait. */
+    struct list held;     /* Sessions whose command waits. */
 };
 
 static uint64_t clock_ms(const struct front *front)
@@ -69,7 +71,8 @@ static void add_position(struct front *front, struct log_position position)
     add_item(front, position, bytes_of(NULL, 0));
 }
 
-/* An early position is left to its announcement, while the writer's node keeps broadcasts. */
+/* A position that may be ahead of its writer's earlier broadcasts is deferred for as long as those
+ * can still arrive. Its announcement normally delivers it sooner. */
 static void on_found(struct front *front, struct log_position position, bool is_early)
 {
     if (is_early) {
@@ -104,7 +107,7 @@ static void deliver_items(struct front *front, uint64_t now_ms)
         const struct log_position position = log_position_read(&r);
         struct publication publication;
         if (publication_decode(read_sized(&r), &publication)) {
-            (void)deliver_publication(front, &publication); /* They were counted on arrival. */
+            (void)deliver_publication(front, &publication); /* Receivers were counted on arrival. */
         } else if (inbox->feed != NULL && !message_feed_deliver(inbox->feed, position)) {
             return;
         }
@@ -147,7 +150,7 @@ void inbox_receive(struct front *front, struct bytes message, struct buf *answer
 
 /* ---- subscribers ---- */
 
-/* False for the channels that no client's message can reach. */
+/* Returns false for Sentinel's channels, which no client's message can reach. */
 static bool needs_feed(const struct resp_session *resp, struct bytes name)
 {
     return resp->session->listener->mode != LISTENER_SENTINEL && !sentinel_reserves(name);

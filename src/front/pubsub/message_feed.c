@@ -8,9 +8,9 @@
 
 #define POLL_MS  500
 #define RETRY_MS 100
-/* A shard that is removed after so long a silence may have had unread messages. */
+/* If a shard is removed after this long without an answer, it may have had unread messages. */
 #define SILENCE_MS_MAX 3000
-/* A removed shard is remembered until no announcement of it can be under way. */
+/* A removed shard is remembered until no announcement for it can still be in flight. */
 #define REMOVED_KEEP_MS 60000
 
 #define REMOVED_TEXT   "a shard was removed before they were read"
@@ -23,7 +23,7 @@ struct shard_read {
 };
 
 enum shard_presence {
-    SHARD_EXPECTED /* The node's map is too old. */,
+    SHARD_EXPECTED /* Not yet in this node's map. */,
     SHARD_PRESENT,
     SHARD_REMOVED
 };
@@ -32,14 +32,15 @@ struct followed_shard {
     struct list link;
     struct hash_entry entry;
     struct message_feed *feed;
-    struct buf records; /* Read, and not delivered. */
+    struct buf records; /* Read, but not delivered yet. */
     hlc_time reached;
     hlc_time wanted;
-    hlc_time floor; /* Some replica had applied this stamp before the first subscription; or 0. */
-    hlc_time doubtful_to; /* A record up to this stamp may be older than that subscription. */
+    /* A log timestamp that a replica had applied before the first subscription; or 0. */
+    hlc_time floor;
+    hlc_time doubtful_to; /* Records up to this timestamp may predate the first subscription. */
     uint64_t heard_ms;
     struct shard_read poll;
-    struct shard_read fetch; /* From the leader. */
+    struct shard_read fetch; /* The read from the leader. */
     group_id group;
     enum shard_presence presence;
     bool has_position;
@@ -52,12 +53,12 @@ struct message_feed {
     struct message_feed_events events;
     struct list shards; /* Owned. */
     struct hash_table by_group;
-    size_t starting_count; /* Shards without a position. */
+    size_t starting_count; /* Shards without a starting position. */
     size_t bytes;
     uint64_t due_ms;
-    uint64_t promised_ms; /* The first time; UINT64_MAX = never. */
+    uint64_t promised_ms; /* Time of the first confirmed subscription; UINT64_MAX = none. */
     uint64_t map_version;
-    group_id next_group; /* Of that map; 0 = it has seen none. */
+    group_id next_group; /* The next group id of that map; 0 = no map seen yet. */
     const char *gap;
 };
 
@@ -122,8 +123,9 @@ static void free_shard(struct followed_shard *shard)
     heap_free(shard);
 }
 
-/* Skips the messages up to `reached`. None of them is younger than `quiet_ms`. If one may be
- * younger than a subscription, the shard is read from its floor, to see whether there is any. */
+/* Sets the shard's starting position to `reached`. The skipped messages are all at least `quiet_ms`
+ * old. If one of them could be newer than the first subscription, the shard is read from `floor`
+ * instead, to find out whether such a message exists. */
 static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t quiet_ms)
 {
     struct message_feed *feed = shard->feed;
@@ -140,7 +142,8 @@ static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t qu
     feed->starting_count--;
 }
 
-/* After a reshard, the shards that took its keys name the position up to which it must be read. */
+/* Marks a shard as removed. After a reshard, the shards that took its keys name the position up to
+ * which it must have been read. */
 static void note_removed(struct followed_shard *shard, uint64_t now_ms)
 {
     if (!shard->has_position) {
@@ -184,11 +187,12 @@ void message_feed_want(struct message_feed *feed, struct log_position position)
         feed->due_ms = 0;
     }
     if (shard->presence == SHARD_EXPECTED) {
-        feed->map_version = 0; /* It may have been removed long ago. */
+        feed->map_version = 0; /* Recheck the map: the shard may be long gone. */
     }
 }
 
-/* The record of a group commit has the messages of several senders. */
+/* Returns whether any message in the record follows an unconfirmed broadcast of its sender. With
+ * group commit, a record has messages of several senders. */
 static bool follows_unconfirmed(const struct message_record *record)
 {
     struct reader r = reader_of(record->messages);
@@ -312,7 +316,8 @@ static void advance_shard(struct followed_shard *shard,
         shard->has_asked_floor = true;
         submit_read(shard, map, &shard->poll);
     }
-    /* A poll may have failed because its page is large and the link slow. More would add copies. */
+    /* No polls after a failed one: it may have timed out on a large page and a slow link, and more
+     * polls would only send more copies. */
     if (shard->has_position && !shard->needs_leader && may_ask(shard->feed, &shard->poll, now_ms)) {
         submit_read(shard, map, &shard->poll);
     }
@@ -352,7 +357,7 @@ void message_feed_turn(struct message_feed *feed, uint64_t now_ms)
 
 /* ---- delivering ---- */
 
-/* Returns the size of the shard's first record if that lies within `stamp`; else 0. */
+/* Returns the size of the shard's first record if its timestamp is at most `stamp`; else 0. */
 static size_t peek_record(const struct followed_shard *shard,
                           hlc_time stamp,
                           struct message_record *out_record)
@@ -393,7 +398,7 @@ static void deliver_record(struct followed_shard *shard,
     for (struct reader r = reader_of(record->messages); !r.failed && reader_left(&r) > 0;) {
         struct publication publication;
         if (publication_decode(read_sized(&r), &publication)) {
-            /* Its announcement counts the receivers. */
+            /* The receivers are counted when the message's announcement arrives. */
             (void)shard->feed->events.deliver(shard->feed->front, &publication);
         }
     }
@@ -404,8 +409,8 @@ static void deliver_record(struct followed_shard *shard,
     }
 }
 
-/* Delivers one record on the way to the position. A predecessor was committed before the entry that
- * names it, so the walk meets no shard twice. */
+/* Delivers one record that is needed to reach `position`, following predecessors to other shards. A
+ * predecessor was committed before the entry that names it, so no shard is visited twice. */
 static bool deliver_next(struct message_feed *feed, struct log_position position)
 {
     for (size_t steps = 0; steps < feed->by_group.count; steps++) {

@@ -13,18 +13,18 @@
 
 #include <stdio.h>
 
-/* Unread output past which no more messages are made. */
+/* No more messages are produced while the unread output exceeds this. */
 #define OUTPUT_MAX ((size_t)16 * 1024)
 #define PAGE_COUNT 200
-/* Then the feed is begun anew, and that is all. */
+/* Wait of one read of a feed. After it, the read is simply repeated. */
 #define WAIT_MS (UINT64_C(10) * 60 * 1000)
 
-/* The subscriptions that can match notifications of the same keyspaces, summed up. */
+/* A summary of all subscriptions that can match notifications of the same keyspaces. */
 struct candidate {
-    int64_t number;   /* Of the keyspace that they name, or NOTIFICATION_DATABASE_ANY. */
-    bool is_explicit; /* They begin with "__key". */
+    int64_t number;   /* The keyspace number that they name, or NOTIFICATION_DATABASE_ANY. */
+    bool is_explicit; /* Their names begin with "__key". */
     size_t count;
-    struct buf prefix; /* Owned. All their keys begin with it; a removal does not lengthen it. */
+    struct buf prefix; /* Owned. A common prefix of their keys; not lengthened after a removal. */
 };
 
 /* A keyspace that a candidate can match. */
@@ -33,10 +33,10 @@ struct followed {
     struct feed feed;
     struct subscriber *subscriber;
     uint16_t number;
-    bool is_named;  /* By its number, not by a wildcard. */
-    bool is_paused; /* The client has to read first. */
-    bool is_going;  /* Who calls meanwhile ... */
-    bool goes_on;   /* ... has it go on. */
+    bool is_named;  /* A subscription names it by number, not by a wildcard. */
+    bool is_paused; /* Waits for the client to read its output. */
+    bool is_going;  /* advance_feed is on the stack. */
+    bool goes_on;   /* advance_feed should start another read. */
 };
 
 struct notifier {
@@ -63,8 +63,8 @@ static int64_t number_of(const struct subscription *subscription)
                : notification_database(subscription_name(subscription), kind == TOPIC_PATTERN);
 }
 
-/* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after they
- * were asked for by CONFIG SET, and only if its user may see all keys. */
+/* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after
+ * CONFIG SET has enabled them explicitly, and only if its user may read all keys. */
 static bool is_active(const struct subscriber *subscriber, bool is_explicit)
 {
     const struct session *session = subscriber->resp->session;
@@ -92,7 +92,7 @@ static bool is_about(const struct subscriber *subscriber,
 
 /* ---- messages ---- */
 
-/* `kind`: "keyspace" or "keyevent". */
+/* `kind` is "keyspace" or "keyevent". */
 static void publish(const struct followed *followed,
                     const char *kind,
                     struct bytes about,
@@ -160,7 +160,7 @@ static void on_done(struct feed *feed, struct bytes error)
     struct followed *followed = feed->owner;
     if (error.size > 0 && !followed->is_named &&
         node_keyspace(feed->front->node->ctx, feed->keyspace) == NULL) {
-        return; /* It was dropped. */
+        return; /* The keyspace was dropped. */
     }
     struct resp_session *resp = followed->subscriber->resp;
     if (error.size > 0) {
@@ -215,7 +215,7 @@ static size_t common_size(struct bytes a, struct bytes b)
 
 /* What the candidates want of one keyspace. */
 struct interest {
-    struct bytes prefix; /* The fewer keys a feed is about, the less it costs. */
+    struct bytes prefix; /* The fewer keys a feed covers, the less it costs. */
     bool is_any;
     bool is_named;
 };
@@ -270,7 +270,8 @@ void notifier_update(struct subscriber *subscriber)
     const struct node_context *ctx = subscriber->resp->session->front->node->ctx;
     const struct list *end = &notifier->followed;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
-        /* Of a dropped keyspace that was named, the feed tells the client. */
+        /* A dropped keyspace that was named by number keeps its feed, whose error informs the
+         * client. */
         if (!followed_at(at)->is_named &&
             node_keyspace(ctx, followed_at(at)->feed.keyspace) == NULL) {
             unfollow(followed_at(at));

@@ -3,12 +3,13 @@
 #include "base/os/heap.h"
 
 struct last_delivery {
-    struct hash_entry entry; /* Its hash is its key. */
+    struct hash_entry entry; /* The entry's hash is also its key. */
     struct list link;
     uint64_t sequence;
 };
 
-/* The low half chooses the bucket, and all processes count their connections from 1. */
+/* The low half selects the hash bucket. The process is mixed into it, because every process numbers
+ * its connections from 1. */
 static uint64_t connection_key(const struct message_sender *sender)
 {
     return (uint64_t)sender->process << 32 | (sender->connection ^ sender->process);

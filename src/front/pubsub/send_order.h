@@ -1,9 +1,9 @@
-/* Detects a message that a later one of its connection has overtaken.
+/* Detects a pub/sub message that arrives after a later message from the same connection.
  *
  * A connection's messages reach a node on several paths: by broadcast, and through the log of each
- * shard. This table has the last delivered sequence of each recent connection. For older
- * connections it has one bound for each process, so it may take a very late message for overtaken,
- * but never the reverse.
+ * shard. This table has the last delivered sequence number of each recent connection. Evicted
+ * connections share one upper bound per process. So a very late message may be wrongly reported as
+ * overtaken, but an overtaken one is never missed.
  */
 #ifndef Q_FRONT_PUBSUB_SEND_ORDER_H
 #define Q_FRONT_PUBSUB_SEND_ORDER_H
@@ -20,13 +20,15 @@ struct send_order {
     struct hash_table by_process;
     struct list connections; /* The least recently used first. */
     struct list processes;
-    bool has_passed_unnumbered; /* A message from before cluster version 4 may be overtaken. */
+    /* A delivered message may have overtaken one without a sequence number, from before cluster
+     * version 4. */
+    bool has_passed_unnumbered;
 };
 
 void send_order_init(struct send_order *order);
 void send_order_deinit(struct send_order *order);
 bool send_order_is_overtaken(const struct send_order *order, const struct message_sender *sender);
-/* A message that was not overtaken has been delivered. */
+/* Records the delivery of a message that was not overtaken. */
 void send_order_note(struct send_order *order, const struct message_sender *sender);
 
 #endif

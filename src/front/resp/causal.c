@@ -101,7 +101,7 @@ void answer_client_level(struct call *call)
     resp_print_status(call->out, bytes_of_text("OK"));
 }
 
-/* "app;level=quorum" says both who the client is and what it wants. */
+/* A level may also be set through the client's name, as in "app;level=quorum". */
 enum cluster_level resp_session_level(const struct resp_session *resp)
 {
     static const char SUFFIX[] = ";level=";

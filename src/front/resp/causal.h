@@ -1,22 +1,22 @@
-/* What a connection depends on: in leaderless keyspaces each connection is a causal session. It
- * reads nothing older than what it has read and written, nor than what that rests on. A client that
- * goes on elsewhere takes its token along: Q.TOKEN here, Q.AFTER there.
- */
+/* Tracks a RESP connection's causal dependencies in a token. In leaderless keyspaces each
+ * connection is a causal session: it never reads anything older than what it has read or written,
+ * or than what those values depend on. A client carries its token to another connection by calling
+ * Q.TOKEN on the old one and Q.AFTER on the new one. */
 #ifndef Q_FRONT_RESP_CAUSAL_H
 #define Q_FRONT_RESP_CAUSAL_H
 
 #include "front/resp/session.h"
 
-/* The connection's token, made when it is needed first. */
+/* Returns the connection's token, allocating it on first use. */
 struct token *resp_causal_token(struct resp_session *resp);
 
-/* AFTER token, behind a command. False after printing an error. */
+/* Handles a command's option AFTER. Returns false after printing an error. */
 bool resp_causal_after(struct call *call, struct bytes text);
 /* Does the command support WITHMETA in its keyspace? */
 bool resp_causal_has_meta(const struct call *call);
-/* WITHMETA. False after printing an error. */
+/* Checks the option WITHMETA. Returns false after printing an error. */
 bool resp_causal_may_have_meta(struct call *call);
-/* What WITHMETA returns behind the value: version, token, level, age in ms. */
+/* Prints what WITHMETA adds after the value: version, token, level and age in ms. */
 void resp_causal_print_meta(const struct slot *slot, struct buf *out);
 
 #endif

@@ -12,15 +12,16 @@
 
 struct deferred {
     struct resp_task base;
-    struct resp_task *task; /* Of the command that is running; NULL = none. */
-    /* Owned: those still to run. Each is place u32 | count u32 | arguments, each after a size u32.
-     */
+    struct resp_task *task; /* The task of the running command; NULL = none. */
+    /* Owned: the commands still to run. Each is index u32, argument count u32, and each argument as
+     * size u32, bytes. */
     struct buf lines;
-    struct buf committed; /* Owned: the reply to EXEC; empty until it is there. */
-    size_t place;         /* Of the command that is running. */
+    struct buf committed; /* Owned: the node's reply to EXEC; empty until it arrives. */
+    size_t place;         /* Index of the running command. */
     size_t printed_size;
     size_t count;
-    struct buf replies[]; /* Owned, printed; empty for the other commands. */
+    /* Owned: printed replies by index; empty for commands that are not deferred. */
+    struct buf replies[];
 };
 
 bool command_is_deferred(const struct command *command)
@@ -41,7 +42,8 @@ void deferred_add(struct buf *lines, size_t place, const struct call *call)
     }
 }
 
-/* Rights may have been taken away since it was queued. False after printing why not. */
+/* Checks the permissions again, since they may have been revoked after the command was queued.
+ * Returns false after printing an error. */
 static bool may_run(const struct deferred *deferred, struct call *call)
 {
     if (deferred->printed_size > PRINTED_SIZE_MAX) {
@@ -61,7 +63,7 @@ static bool may_run(const struct deferred *deferred, struct call *call)
     return verdict == ACCESS_GRANTED;
 }
 
-/* Prints the reply of the first line, or returns the task that will. */
+/* Runs the first remaining command: prints its reply, or returns the task that will. */
 static struct resp_task *start_line(struct deferred *deferred)
 {
     const struct slot *slot = deferred->base.slot;
@@ -94,7 +96,7 @@ static struct resp_task *start_line(struct deferred *deferred)
     return task;
 }
 
-/* One command at a time, and never from within a callback of the node. */
+/* Runs one command per call, and never from within a callback of the node. */
 static void run(struct resp_task *base)
 {
     struct deferred *deferred = LIST_ITEM(base, struct deferred, base);
@@ -113,7 +115,7 @@ static void run(struct resp_task *base)
     deferred->task->run(deferred->task);
 }
 
-/* The session frees it. */
+/* Does not free `deferred`; the session does. */
 static void abandon(struct resp_task *base)
 {
     struct deferred *deferred = LIST_ITEM(base, struct deferred, base);

@@ -1,10 +1,11 @@
-/* Commands inside MULTI that are about the node or the connection: CONFIG, INFO, CLIENT and so on.
+/* Runs the commands inside MULTI that concern the node or the connection: CONFIG, INFO, CLIENT and
+ * so on.
  *
- * No shard can run them, so each has a placeholder in the transaction. Once that has committed, the
- * node runs them in order, and their replies take the placeholders' places. They do not run if it
- * is discarded or refused. Nothing behind EXEC is served until they have run.
+ * No shard can run them, so each has a placeholder in the transaction. Once the transaction has
+ * committed, the front end runs them in order, and their replies replace the placeholders. They do
+ * not run if the transaction is discarded or refused. Commands after EXEC wait until they have run.
  *
- * FLUSHALL is queued as FLUSHDB, and what it does to the other databases is deferred.
+ * FLUSHALL is queued as FLUSHDB, and its effect on the other databases is deferred.
  */
 #ifndef Q_FRONT_RESP_DEFERRED_H
 #define Q_FRONT_RESP_DEFERRED_H
@@ -14,23 +15,25 @@
 struct deferred;
 struct slot;
 
-/* Of the row of a command, or of its subcommand if it has one. */
+/* `command` is the subcommand's row if the command has one. */
 bool command_is_deferred(const struct command *command);
-/* Appends the command, which is number `place` of its transaction, to `lines`. */
+/* Appends the command, which has index `place` in its transaction, to `lines`. */
 void deferred_add(struct buf *lines, size_t place, const struct call *call);
 
-/* For the EXEC in `slot`, with `count` commands. The caller owns the result; NULL without lines. */
+/* Creates the state for the EXEC in `slot`, which has `count` commands. The caller owns the result,
+ * which is NULL if `lines` is empty. */
 struct deferred *deferred_new(struct slot *slot, struct bytes lines, size_t count);
 void deferred_free(struct deferred *deferred);
 
-/* Takes the node's reply to a slot. True: commands are to run first, and the slot's request is
- * answered once more afterwards. */
+/* Call with the node's reply to a slot. Returns true if deferred commands must run first; the
+ * request's `done` is then called again afterwards. */
 bool deferred_begin(struct slot *slot, struct bytes reply);
-/* True if the task was that of a deferred command, which has its reply now. */
+/* Returns true, after storing the reply, if the task belonged to a deferred command. */
 bool deferred_task_ended(const struct resp_task *task, struct bytes printed);
-/* For resp_print_exec; NULL if the slot has no deferred commands. Borrowed until deferred_end. */
+/* Returns the printed replies for resp_print_exec, or NULL if the slot has no deferred commands.
+ * Valid until deferred_end. */
 const struct buf *deferred_replies(const struct slot *slot);
-/* The slot is answered. */
+/* Call when the slot has been answered. */
 void deferred_end(struct slot *slot);
 
 #endif

@@ -44,7 +44,8 @@ static void end_large_write(struct slot *slot)
     }
 }
 
-/* A large reply counts at once, and is forgotten over some tens of small ones. */
+/* Updates the expected reply size. A large reply raises it at once, and it decays over some tens of
+ * small replies. */
 static void expect_replies_like(struct resp_session *resp, enum run run, size_t size)
 {
     struct expectation *replies = &resp->replies[run];
@@ -77,8 +78,8 @@ bool front_call_waiting(struct front *front)
     return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
 }
 
-/* A large reply that nobody expected, and no memory to keep it until it is read. What is asked next
- * waits for memory: now it is known to be large. */
+/* Returns whether to refuse an unexpectedly large reply, because there is no memory to keep it
+ * until the client reads it. The next request then expects a large reply, and waits for memory. */
 static bool is_too_much(const struct resp_session *resp, enum op op, struct bytes reply)
 {
     const struct budget *memory = resp->session->front->share.memory;
@@ -86,7 +87,8 @@ static bool is_too_much(const struct resp_session *resp, enum op op, struct byte
            !op_writes(op) && budget_is_too_small(memory, reply.size);
 }
 
-/* A blocking command takes no share of what may be in flight, and counts as taking no time. */
+/* A blocking command does not count against the limits on requests in flight, and its waiting time
+ * is not measured. */
 static void begin_request(struct slot *slot, const struct call *call, struct dispatch_batch *batch)
 {
     struct resp_session *resp = slot->resp;
@@ -113,7 +115,7 @@ static void end_request(struct slot *slot)
     }
 }
 
-/* The node's reply to a slot's request. May come from within router_submit. */
+/* Handles the node's reply to a slot's request. May be called from within router_submit. */
 Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct slot *slot = request->owner;
@@ -184,9 +186,9 @@ void dispatch_cancel_all(struct resp_session *resp)
     fair_share_call(share, wake_waiter);
 }
 
-/* --- Answers of the front itself --- */
+/* --- Replies of the front end itself --- */
 
-/* By CLIENT REPLY, for the command that is being served. */
+/* Returns whether CLIENT REPLY suppresses the reply to the current command. */
 static bool is_silent(const struct resp_session *resp)
 {
     return resp->replies_off || resp->skip_this;
@@ -223,7 +225,8 @@ void dispatch_refuse_input(struct resp_session *resp, struct bytes printed)
 
 /* --- Commands --- */
 
-/* In RESP2 a client could not tell a reply from a message. */
+/* Returns whether the command is forbidden because the client is subscribed. In RESP2 it could not
+ * tell a reply from a message. */
 static bool is_only_listening(const struct call *call)
 {
     return call->command != NULL && call->protocol == RESP2 &&
@@ -255,7 +258,7 @@ Q_NOINLINE static void serve_here(struct call *call)
     reply_queue_end(call->resp, reply, is_silent(call->resp) && !call->is_push);
 }
 
-/* A command between MULTI and EXEC. */
+/* Serves a command between MULTI and EXEC. */
 Q_NOINLINE static void serve_queued(struct call *call)
 {
     struct resp_session *resp = call->resp;
@@ -286,10 +289,11 @@ static enum run run_of(const struct command *command)
     return command->op == OP_VERSIONS ? RUN_WATCHES : RUN_READS;
 }
 
-/* Storing an element takes about as long as storing so many bytes of one value. */
+/* Storing one element costs about as much as storing this many bytes of a value. */
 #define WRITE_WORD_WEIGHT 256
 
-/* What it counts for among large writes. One that may block would keep the others waiting. */
+/* Returns the command's weight for the limit on large writes. A blocking command counts as 0, or it
+ * would keep other writes waiting. */
 static size_t write_size_of(const struct call *call, enum run run)
 {
     const bool counts = run == RUN_WRITES && (call->command->flags & COMMAND_BLOCKING) == 0;
@@ -306,7 +310,8 @@ static bool has_its_turn(const struct call *call, enum run run)
            fair_share_admits(share, &resp->place, &resp->replies[run]);
 }
 
-/* Whether it has to wait for what is in flight, because the node would not keep their order. */
+/* Returns whether the command must wait for those in flight, because the node would not keep their
+ * order. A "run" is a sequence of commands of one kind, such as reads or writes (session.h). */
 static bool is_of_other_run(const struct call *call, enum run run, bool by_task)
 {
     const struct resp_session *resp = call->resp;
@@ -329,13 +334,14 @@ static void note_in_flight(const struct call *call, enum run run)
     resp->run = run;
 }
 
-/* Leaves a write with STAMP to the node's retries. Two levels fit into REPLICAS_ASK_MS. */
+/* Lets the node retry a write with STAMP at weaker levels. Two attempts fit into the replica
+ * manager's timeout, REPLICAS_ASK_MS. */
 Q_NOINLINE static void add_retry(struct slot *slot, const struct write_copy *copy)
 {
     static const struct retry_policy POLICY = {.weakest = LEVEL_ONE, .level_ms = 800};
     write_copy_encode(copy, &slot->node_request.request);
     slot->node_request.retry = &POLICY;
-    slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not count on more. */
+    slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not assume a stronger level. */
 }
 
 static void submit_call(struct call *call, enum run run, struct dispatch_batch *batch)
@@ -383,8 +389,8 @@ static void submit_call(struct call *call, enum run run, struct dispatch_batch *
     resp->session->listener->requests++;
     begin_request(slot, call, batch);
     router_submit(resp->session->front->node->router, &slot->node_request);
-    /* A request that was answered at once has taken time, or was refused before the node read its
-     * clock. */
+    /* The next request shares this one's clock reading only if this one is still in flight. One
+     * that was answered at once has taken time, or was refused before the node read its clock. */
     batch->last = resp->in_flight == in_flight ? call->command : NULL;
     if (call->request.op == OP_EXEC) {
         transaction_reset(&resp->transaction, resp->session->front);
@@ -430,7 +436,8 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     session_wake(resp->session);
 }
 
-/* Tasks bypass the router's lanes, which enforce a halt. False after printing the error. */
+/* After an error has halted the pipeline (CLIENT ON-ERROR), the router refuses its requests. Tasks
+ * bypass the router, so they are checked here. Returns false after printing the error. */
 static bool passes_halt(struct call *call)
 {
     const struct pipeline *pipeline = &call->resp->session->pipeline;
@@ -463,7 +470,7 @@ Q_NOINLINE static void serve_by_task(struct call *call)
     slot->task = task;
     task->slot = slot;
     slot->command = call->command;
-    slot->node_request.request.keyspace = call->request.keyspace; /* For the gate of SWAPDB. */
+    slot->node_request.request.keyspace = call->request.keyspace; /* SWAPDB waits for it. */
     slot->began_us = metrics_begin(resp->session->front->metrics);
     slow_task_note(slot, call);
     resp->run = task->runs_alone ? RUN_ALONE : RUN_READS;
@@ -491,7 +498,7 @@ static bool is_late(const struct call *call)
            (row->id == CMD_RESET && resp->session->pipeline.on_error != ON_ERROR_CONTINUE);
 }
 
-/* Call it before access is checked: an entry of ACL LOG describes the client. */
+/* Call before access is checked, because an ACL LOG entry shows the client's last command. */
 static void note_command(const struct call *call)
 {
     if (call->command != NULL) {
@@ -501,7 +508,7 @@ static void note_command(const struct call *call)
     }
 }
 
-/* Whether the command may be served now; a refusal is printed to resp->scratch. */
+/* Decides whether the command may be served now. A refusal is printed to resp->scratch. */
 static enum access_verdict admit(struct call *call)
 {
     const struct session *session = call->resp->session;
@@ -524,9 +531,9 @@ static enum access_verdict admit(struct call *call)
 enum way {
     WAY_NODE,
     WAY_TASK,
-    WAY_QUEUE, /* It joins the open transaction. */
+    WAY_QUEUE, /* The command joins the open transaction. */
     WAY_HERE,
-    WAY_ERROR /* It is unknown, or not possible for a subscriber. */
+    WAY_ERROR /* The command is unknown, or not allowed for a subscriber. */
 };
 
 static enum way way_of(const struct call *call)
@@ -547,7 +554,8 @@ static enum way way_of(const struct call *call)
     return command_takes_options(call->command) ? WAY_NODE : WAY_HERE;
 }
 
-/* For a pause, for the feed that tracks its keys, for earlier messages, or for its script. */
+/* Returns whether the command must wait: for CLIENT PAUSE, for the feed that tracks its keys, for
+ * earlier pub/sub messages, or for its script. */
 static bool has_to_wait(struct call *call, enum way way)
 {
     return call->command != NULL &&
@@ -560,7 +568,7 @@ static bool has_to_wait(struct call *call, enum way way)
             (way != WAY_ERROR && resp_scripts_hold(call)));
 }
 
-/* The command is served now, whatever its reply will be. */
+/* Does the bookkeeping for a command that is now served, whatever its reply will be. */
 static void begin_command(const struct call *call)
 {
     struct resp_session *resp = call->resp;
@@ -667,7 +675,7 @@ static bool dispatch_new(struct resp_session *resp, struct dispatch_batch *batch
         serve_here(call);
     }
     if (resp->session->login.attempt != NULL) {
-        login_cancel(resp->session); /* Its command was refused for another reason. */
+        login_cancel(resp->session); /* The login command was refused for another reason. */
     }
     /* Other commands may change the connection's settings, and a script may have run long. */
     if (way != WAY_NODE || op_has(call->command->op, COMMAND_MAY_HAVE_SCRIPT)) {

@@ -7,7 +7,8 @@
 #include <inttypes.h>
 
 #define METRIC "quorate_subscribers_dropped_total"
-/* One gap drops all subscribers of a node, so each reason is logged only so often. */
+/* One gap drops all subscribers of a node, so each reason is logged at most once in this
+ * interval. */
 #define LOG_EVERY_MS 1000
 
 static const char *const REASON_NAMES[DROP_REASON_COUNT] = {

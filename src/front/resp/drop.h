@@ -1,8 +1,9 @@
 /* Drops a RESP connection that has missed a push, or may have.
  *
- * It starts no further command, and a blocked command is cancelled. It still gets its replies in
- * order, up to the first command that is cancelled or not answered within DROP_GRACE_MS. Then it is
- * closed without an error frame, so client libraries reconnect as after a restart of Redis.
+ * A dropped connection starts no further command, and its blocked command is cancelled. It still
+ * gets its replies in order, up to the first command that is cancelled or not answered within
+ * DROP_GRACE_MS. Then it is closed without an error frame, so client libraries reconnect as after a
+ * restart of Redis.
  */
 #ifndef Q_FRONT_RESP_DROP_H
 #define Q_FRONT_RESP_DROP_H
@@ -28,17 +29,17 @@ enum drop_reason {
     DROP_REASON_COUNT
 };
 
-/* The state of one connection. Zeroed = it is not dropped. */
+/* One connection's drop state. Zeroed = not dropped. */
 struct drop {
     struct list link; /* In drops.closing. */
     uint64_t close_by_ms;
     enum drop_reason reason;
 };
 
-/* The state of a node. Zeroed at first. */
+/* The node's drop state. Initially zeroed. */
 struct drops {
     struct list closing; /* Dropped connections that wait for replies, oldest first. */
-    bool has_new;        /* Some may still have a blocked command. */
+    bool has_new;        /* A newly dropped connection may still have a blocked command. */
     uint64_t counts[DROP_REASON_COUNT];
     uint64_t next_log_ms[DROP_REASON_COUNT];
 };
@@ -47,7 +48,7 @@ struct drops {
  * commands are cancelled by drops_turn. */
 void resp_drop(struct resp_session *resp, enum drop_reason reason, const char *cause);
 bool resp_is_dropped(const struct resp_session *resp);
-/* For the simulator's checkers. The session speaks RESP. */
+/* For the simulator's checkers. The session must be a RESP session. */
 bool session_was_dropped_for(const struct session *session, enum drop_reason reason);
 /* Call it before the connection is freed. */
 void resp_drop_release(struct resp_session *resp);

@@ -1,5 +1,5 @@
-/* The handlers that the SERVER rows of the command table name, and what they share. The table has
- * checked the number of arguments. */
+/* Declares the handlers that the SERVER rows of the command table name, and the helpers that they
+ * share. The number of arguments is checked before a handler runs. */
 #ifndef Q_FRONT_RESP_HANDLERS_H
 #define Q_FRONT_RESP_HANDLERS_H
 
@@ -11,15 +11,15 @@
     DECLARE_##how(function)
 #include "db/commands.def"
 
-void answer_command(struct call *call); /* Without a subcommand. */
+void answer_command(struct call *call); /* COMMAND without a subcommand. */
 
 /* Runs the `answer` handler of the command, or of its subcommand. */
 void call_answer(struct call *call);
 void call_print_unknown(const struct call *call);
-/* The part of a FLUSHALL inside MULTI that is about the databases that are not selected. */
+/* The part of a FLUSHALL inside MULTI that flushes the databases other than the selected one. */
 struct resp_task *start_flush_others(struct call *call);
 
-/* These print the error themselves and return false. */
+/* On failure, the functions below print the error and return false. */
 bool call_integer(struct call *call, struct bytes text, int64_t *out_value);
 bool call_syntax_error(struct call *call);
 bool call_arity_fits(struct call *call);
@@ -27,9 +27,9 @@ bool call_arity_fits(struct call *call);
 bool call_enter_subcommand(struct call *call);
 /* Sets call->keyspace. */
 bool call_find_keyspace(struct call *call);
-/* All keys of the command in one hash slot, else CROSSSLOT (transaction.c). */
+/* Checks that all keys of the command are in one hash slot, else CROSSSLOT (transaction.c). */
 bool call_one_slot(struct call *call);
-/* The requests of EXEC and WATCH are made of the connection's state (transaction.c). */
+/* Build the requests of EXEC and WATCH from the connection's state (transaction.c). */
 bool prepare_exec(struct call *call);
 bool prepare_watch(struct call *call);
 

@@ -37,7 +37,7 @@ void answer_monitor(struct call *call)
     resp_print_status(call->out, bytes_of_text("OK"));
 }
 
-/* As redis-cli reads it. */
+/* Appends a word, quoted and escaped as redis-cli reads it. */
 static void append_quoted(struct buf *line, struct bytes word)
 {
     static const char SPECIAL[] = "\\\"\n\r\t\a\b";
@@ -60,8 +60,8 @@ static void append_quoted(struct buf *line, struct bytes word)
     buf_append_text(line, "\"");
 }
 
-/* Administration may hold passwords, and so may a command that is not understood, or one that is
- * only the argument of another. */
+/* Hides commands that may contain passwords: administrative commands, unknown commands, and
+ * commands that take another command as their arguments. */
 static bool is_shown(const struct call *call)
 {
     const struct command *command = call->command;
@@ -109,7 +109,7 @@ Q_NOINLINE static void send_lines(const struct resp_session *resp,
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, id);
     for (struct list *at = front->monitors.next; at != &front->monitors; at = at->next) {
         struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
-        /* Its own commands would look like their replies. */
+        /* A monitor does not see its own commands, which it would mistake for their replies. */
         if (monitor != resp && session_has_keyspace(monitor->session, keyspace)) {
             reply_queue_push_lines(monitor, lines);
         }
@@ -175,7 +175,7 @@ void resp_count_printed(const struct resp_session *resp,
     }
 }
 
-/* The text of an error, be it the node's or a script's; else empty. */
+/* Returns the text of an error from the node or from a script; empty for any other reply. */
 static struct bytes printed_error(struct bytes reply)
 {
     struct reader r = reader_of(reply);

@@ -1,4 +1,4 @@
-/* What is noted of each RESP command: its line for MONITOR, and its counts for INFO. */
+/* Observes each RESP command: sends its line to MONITOR clients, and counts it for INFO. */
 #ifndef Q_FRONT_RESP_OBSERVE_H
 #define Q_FRONT_RESP_OBSERVE_H
 
@@ -12,7 +12,7 @@ void monitors_show(const struct call *call);
 bool monitors_are_there(const struct front *front);
 /* Shows the calls that a request's script has made (db/pubsub/publication.h). */
 void monitors_show_trace(const struct slot *slot, struct bytes trace);
-/* The connection is no monitor any more, if it was one. */
+/* Ends MONITOR on the connection, if it is on. */
 void monitor_end(struct resp_session *resp);
 bool monitor_is_on(const struct resp_session *resp);
 
@@ -22,7 +22,7 @@ void resp_count_printed(const struct resp_session *resp,
                         const struct command *command,
                         uint64_t began_us,
                         struct bytes printed);
-/* Counts and times a command that the node has answered, in the form of db/reply.h. */
+/* Counts and times a command that the node has answered. `reply` is encoded as in db/reply.h. */
 void resp_count_answered(const struct slot *slot, struct bytes reply);
 
 #endif

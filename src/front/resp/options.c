@@ -60,8 +60,8 @@ enum level resp_options_default_level(const struct call *call)
     return level == CLUSTER_LEVEL_LINEARIZABLE ? LEVEL_DEFAULT : request_level_of(level);
 }
 
-/* In a Raft keyspace, what is queued for EXEC and what WATCH reads is as strict as a write, and
- * writes are linearizable. */
+/* Applies the default level, except in a Raft keyspace to writes, WATCH and commands inside MULTI,
+ * which are always linearizable. */
 static void take_default_level(struct call *call, enum level level)
 {
     const enum op op = call->command->op;
@@ -72,7 +72,7 @@ static void take_default_level(struct call *call, enum level level)
     }
 }
 
-/* ---- the others ---- */
+/* ---- the other options ---- */
 
 static bool take_max_stale(struct call *call, struct bytes value)
 {
@@ -157,10 +157,10 @@ static bool take_stamp(struct call *call, struct bytes value)
     return true;
 }
 
-/* ---- valid values: they tell trailing options of variadic commands from data ---- */
+/* ---- validity checks, which tell a variadic command's trailing options from its data ---- */
 
-/* A level below the floor counts, and is refused later. Raising the floor must not turn the options
- * of a running program into data. */
+/* A level below the keyspace's minimum (its floor) counts as valid here, and is refused later.
+ * Raising the floor must not turn a running program's options into data. */
 static bool is_valid_level(const struct call *call, struct bytes value)
 {
     enum cluster_level level = 0;
@@ -175,7 +175,8 @@ static bool is_valid_max_stale(const struct call *call, struct bytes value)
     return !op_writes(call->command->op) && bytes_to_int64(value, &ms) && ms > 0;
 }
 
-/* Also in leaderless keyspaces, which refuse it: `quorate del` of 0.1.0 relies on that error. */
+/* A request id counts as valid even in leaderless keyspaces, which refuse it later: `quorate del`
+ * of 0.1.0 relies on that error. */
 static bool is_valid_request_id(const struct call *call, struct bytes value)
 {
     return op_writes(call->command->op) && request_id_is_sound(value);
@@ -201,8 +202,8 @@ enum option_id {
     OPTION_REQUEST_ID,
     OPTION_AFTER,
     OPTION_META,
-    OPTION_STAMP, /* From here on, only after Q.WITH. */
-    OPTION_COUNT  /* Also: no option. */
+    OPTION_STAMP, /* This and later options are only allowed after Q.WITH. */
+    OPTION_COUNT  /* Also means "no option". */
 };
 
 static const struct option {
@@ -222,7 +223,7 @@ static const struct option {
 /* The options of one command line. */
 struct found {
     bool has[OPTION_COUNT];
-    struct bytes values[OPTION_COUNT]; /* The last word of each. */
+    struct bytes values[OPTION_COUNT]; /* The last word of each option. */
     size_t own_count;                  /* Arguments that are left for the command. */
 };
 
@@ -292,7 +293,8 @@ static bool reads_trailing(const struct call *call)
            may_end_with_option(call);
 }
 
-/* Takes a list of arbitrary words, which may end like an option. */
+/* Returns whether the command takes a list of arbitrary words, which may happen to end like an
+ * option. */
 static bool is_variadic(const struct command *command)
 {
     return (command->flags & COMMAND_GUESSES) != 0 || command->keys.last < 0;
@@ -318,17 +320,19 @@ static size_t count_reserved(const struct call *call)
     return reserved;
 }
 
-/* For other commands a trailing WITHMETA is a key or a member. */
+/* Returns whether a trailing WITHMETA is an option. For other commands it is a key or a member. */
 static bool may_end_with_meta(enum op op, size_t count)
 {
-    /* Pairs and options leave an even count, so only an odd word is not a value. */
+    /* HSET's pairs and other options give an even count, so WITHMETA is an option only if the count
+     * is odd. */
     const bool follows_pairs = op == OP_HSET && count % 2 == 1;
     return op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_INCRBY ||
            (request_merges_as_set(op) && op != OP_SSCAN) || op == OP_HGETALL || op == OP_HDEL ||
            request_is_about_siblings(op) || follows_pairs;
 }
 
-/* Do the first `count` arguments end with this option? They have room for it. */
+/* Returns whether the first `count` arguments end with this option. `count` must be at least its
+ * width. */
 static bool ends_with(const struct call *call, size_t count, enum option_id id)
 {
     const struct option *option = &options[id];
@@ -340,12 +344,14 @@ static bool ends_with(const struct call *call, size_t count, enum option_id id)
            (!is_variadic(call->command) || option->is_valid(call, call->args[count - 1]));
 }
 
-/* Reads options from the end, until a word is none, repeats one or is `excluded`. */
+/* Reads options from the end of the line, until a word is no option, repeats one, or is
+ * `excluded`. */
 static struct found scan_trailing(const struct call *call, enum option_id excluded)
 {
     const size_t reserved = count_reserved(call);
     struct found found = {.own_count = call->arg_count};
-    /* WITHMETA is tried first: it may also be the value of what precedes it. */
+    /* WITHMETA is tried first, because the word could also be read as the value of the word before
+     * it. */
     size_t untried = found.own_count > reserved ? OPTION_STAMP : 0;
     while (untried > 0) {
         const enum option_id id = (enum option_id)(untried - 1);
@@ -378,9 +384,10 @@ static struct found find_trailing(const struct call *call)
     return has_useless_age ? scan_trailing(call, OPTION_MAX_STALE) : found;
 }
 
-/* ---- both ---- */
+/* ---- both forms ---- */
 
-/* Most subcommands are answered by their parent; one for the node takes the command's place. */
+/* Finds the command's row. Most subcommands are resolved later, through their parent; one that has
+ * no `answer` handler replaces the command here. */
 static void look_up(struct call *call)
 {
     /* A pipeline often repeats one command. A call from the HTTP route has no session. */

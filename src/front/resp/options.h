@@ -17,14 +17,14 @@
  * prefix, and moves args past a Q.WITH prefix. call->command is NULL for an unknown command. A
  * Q.WITH that wraps no command with options stays as it is; its handler reports the error. */
 void resp_options_resolve(struct call *call);
-/* The level of a request that names none: the connection's or else its user's, where the keyspace
- * has it, or the keyspace's. Needs call->keyspace. */
+/* Returns the level of a request that names none: the connection's or else its user's if the
+ * keyspace supports it, and otherwise the keyspace's. Needs call->keyspace. */
 enum level resp_options_default_level(const struct call *call);
 /* Applies the options of a resolved call to call->request, and removes trailing ones from
  * call->arg_count. Needs call->keyspace. False after printing an error to call->out. */
 bool resp_options_take(struct call *call, enum level default_level);
-/* The argument count of a resolved call without its trailing options. call->keyspace may be NULL,
- * and then nothing that depends on a keyspace is ruled out. */
+/* Returns the argument count of a resolved call without its trailing options. If call->keyspace is
+ * NULL, options count as valid whatever the keyspace. */
 size_t resp_options_begin(const struct call *call);
 
 #endif

@@ -49,7 +49,7 @@ Q_NOINLINE static void refuse_value(struct call *call, uint64_t limit, const cha
     }
 }
 
-/* Sizes a client chose. Keys are looked at first: a key's limit is the smaller one. */
+/* Checks the size of each key and value. Keys come first, because their limit is smaller. */
 Q_NOINLINE static bool large_words_fit(struct call *call, uint64_t value_size_max)
 {
     if (!command_each_key(call->command, call->args, call->arg_count, key_fits, call)) {
@@ -112,7 +112,7 @@ static bool find_scope(struct call *call, struct call_scope *out_scope)
     return true;
 }
 
-/* Only SORT asks, and the answer takes time. */
+/* Only SORT needs this, and the check is slow, so other commands skip it. */
 static bool may_read_any_key(const struct call *call)
 {
     const struct command *command = call->command;
@@ -121,7 +121,8 @@ static bool may_read_any_key(const struct call *call)
                                   bytes_of(NULL, 0));
 }
 
-/* False after printing that `maxmemory` is reached. A script finds out when it writes. */
+/* Returns false after printing that `maxmemory` is reached. A script is checked only when it
+ * writes. */
 static bool memory_admits(struct call *call)
 {
     struct front *front = call->resp->session->front;

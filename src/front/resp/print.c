@@ -136,7 +136,7 @@ void resp_print_boolean(struct buf *out, int protocol, bool value)
     }
 }
 
-/* A scalar that RESP2 has no type for. */
+/* Prints a scalar for which RESP2 has no type, and uses a bulk string instead. */
 static void print_number(struct buf *out, int protocol, char type, struct bytes text)
 {
     if (protocol == RESP3) {
@@ -205,7 +205,7 @@ Q_FLATTEN Q_NOINLINE static uint64_t print_bulks(struct buf *out, struct reader 
     return count;
 }
 
-/* The contents of REPLY_PAIRS. False when they are malformed. */
+/* Prints the contents of REPLY_PAIRS. Returns false if they are malformed. */
 Q_FLATTEN Q_NOINLINE static bool print_pairs(struct buf *out,
                                              int protocol,
                                              uint64_t item_count,
@@ -224,13 +224,13 @@ Q_FLATTEN Q_NOINLINE static bool print_pairs(struct buf *out,
     return true;
 }
 
-/* Prints one whole item: an aggregate with all that it announces. False when it is malformed. */
+/* Prints one item, including all elements of an aggregate. Returns false if it is malformed. */
 Q_FLATTEN Q_NOINLINE static bool print_whole(struct buf *out,
                                              int protocol,
                                              reply_adapter_fn adapt,
                                              struct reader *r)
 {
-    for (uint64_t expected = 1; expected > 0; adapt = NULL) { /* Items that are still to come. */
+    for (uint64_t expected = 1; expected > 0; adapt = NULL) { /* Items left. */
         struct reply_item item;
         if (!reply_read(r, &item)) {
             return false;

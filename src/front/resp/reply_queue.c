@@ -8,7 +8,7 @@
 #include "front/tracking/tracking.h"
 
 #define SLOTS_FIRST 4
-/* After a longer pipeline the rest is given back. */
+/* Slots that stay allocated after a longer pipeline has drained. */
 #define SLOTS_KEEP 32
 
 _Static_assert((SESSION_PIPELINE_MAX & (SESSION_PIPELINE_MAX - 1)) == 0,
@@ -16,7 +16,7 @@ _Static_assert((SESSION_PIPELINE_MAX & (SESSION_PIPELINE_MAX - 1)) == 0,
 
 struct reply_queue {
     struct buf output;
-    uint64_t place_count;       /* Commands that have taken their place. */
+    uint64_t place_count;       /* Commands that have taken their place in the reply order. */
     size_t push_bytes;          /* Appended to `output` since the last reply. */
     bool is_printing;           /* An immediate reply is being printed into `output`. */
     struct buf deferred_pushes; /* Pushes that came during that reply. */
@@ -85,7 +85,7 @@ struct slot *slot_open(struct resp_session *resp)
     if (resp->slot_count == resp->slot_capacity) {
         grow_slots(resp);
     } else if (resp->slot_count == 0) {
-        resp->slot_first = 0; /* The slot that was used last time may be in a cache. */
+        resp->slot_first = 0; /* Reuse the first slot, which is probably in the CPU cache. */
     }
     const size_t index = (resp->slot_first + resp->slot_count) & (resp->slot_capacity - 1);
     if (resp->slots[index] == NULL) {
@@ -130,7 +130,7 @@ static void move_to_output(struct resp_session *resp, struct buf *waiting)
     buf_recycle(waiting, SESSION_BUF_KEEP);
 }
 
-/* None is in use. */
+/* Frees the slots beyond SLOTS_KEEP. No slot may be in use. */
 Q_NOINLINE static void release_slots(struct resp_session *resp)
 {
     for (size_t i = SLOTS_KEEP; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
@@ -218,8 +218,8 @@ void reply_queue_end(struct resp_session *resp, struct immediate_reply reply, bo
 
 /* ---- pushes ---- */
 
-/* Frees the pushes behind the connection's last reply. The cut may be inside a frame that is partly
- * sent, so no reply may be pending. */
+/* Frees the unsent pushes after the connection's last reply. This may truncate a frame that is
+ * partly sent, so no reply may be pending. */
 static void discard_last_pushes(struct reply_queue *queue)
 {
     const struct bytes unsent = buf_bytes(&queue->output);

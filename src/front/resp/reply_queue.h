@@ -16,14 +16,14 @@
 #define PUSH_OUTPUT_MAX ((size_t)32 * 1024 * 1024)
 
 void reply_queue_init(struct resp_session *resp);
-/* No command may be in flight. */
+/* Call only when no command is in flight. */
 void reply_queue_deinit(struct resp_session *resp);
 /* Only for session_output: the transport trims what it has sent. */
 struct buf *reply_queue_output(struct resp_session *resp);
 
 /* ---- replies that come later ---- */
 
-/* Reserves the place of the command that is being served. */
+/* Reserves the current command's place in the reply order, as a slot that is filled later. */
 struct slot *slot_open(struct resp_session *resp);
 /* Where to print the slot's reply. Call slot_finish next. */
 struct buf *slot_reply(struct slot *slot);
@@ -45,7 +45,7 @@ struct immediate_reply {
     struct slot *slot; /* NULL if no earlier reply is pending. */
 };
 
-/* Takes the place of the command that is being served. */
+/* Takes the current command's place in the reply order. */
 struct immediate_reply reply_queue_begin(struct resp_session *resp);
 /* With `is_silent` (CLIENT REPLY), what was printed is discarded. */
 void reply_queue_end(struct resp_session *resp, struct immediate_reply reply, bool is_silent);
@@ -61,17 +61,19 @@ struct push {
 
 /* False if the connection is closing. One with too much unread output is dropped by this call. */
 bool reply_queue_takes_push(struct resp_session *resp);
-/* False if it was not queued: as above, or because a RESP2 connection has no subscription. */
+/* Returns false if the push was not queued: the connection is closing or too slow, or it uses RESP2
+ * and has no subscription. */
 bool reply_queue_push(struct resp_session *resp, const struct push *push);
 /* Status lines for a connection in MONITOR. */
 void reply_queue_push_lines(struct resp_session *resp, struct bytes lines);
 
 /* ---- closing ---- */
 
-/* No further command starts and no push is taken. The connection closes after its last reply.
- * drop.h also bounds the wait for that. */
+/* Starts no further command and accepts no more pushes. The connection closes after its last reply.
+ * resp_drop (drop.h) does this with a time limit. */
 void reply_queue_close(struct resp_session *resp);
-/* Likewise, but it closes after the replies that are complete, without waiting for others. */
+/* Like reply_queue_close, but closes after the replies that are complete, without waiting for the
+ * others. */
 void reply_queue_abort(struct resp_session *resp);
 
 #endif

@@ -17,13 +17,13 @@
 #include "front/resp/scripts/scripts.h"
 #include "front/tracking/tracking.h"
 
-/* Expected of the first replies: so many reads and writes may be in flight until one has come. A
- * client that begins with large reads would else have 64 of them in memory; that of a write is
- * small, but for LPOP, SET with GET, and transactions. */
+/* How many reads and writes may be in flight before the first reply shows their size. Reads are
+ * limited more, since they may be large. Replies to writes are small, except for commands such as
+ * LPOP, SET with GET, and transactions. */
 #define FIRST_READS  4
 #define FIRST_WRITES 64
 #define ARGS_FIRST   16
-/* A command with more arguments than this gives the room back afterwards. */
+/* An argument array larger than this is freed after its command. */
 #define ARGS_KEEP 1024
 
 struct resp_session *resp_session_new(struct session *session)
@@ -128,7 +128,8 @@ Q_NOINLINE static void refuse_input(struct resp_session *resp)
     dispatch_refuse_input(resp, buf_bytes(&resp->scratch));
 }
 
-/* Cuts the next command off the input into resp->args. False when there is none (yet). */
+/* Parses the next command of the input into resp->args. Returns false if there is no complete
+ * one. */
 static bool next_command(struct resp_session *resp)
 {
     struct buf *input = &resp->session->input;
@@ -172,7 +173,7 @@ static void drop_command(struct resp_session *resp)
     }
 }
 
-/* Room for another command, held or new? */
+/* Returns whether there is room for another command, held or new. */
 static bool has_room(const struct resp_session *resp, size_t output_limit)
 {
     const size_t each = resp->is_mixed

@@ -1,4 +1,5 @@
-/* SLOWLOG and LATENCY. */
+/* The commands SLOWLOG and LATENCY, and the recording of their data. A "note" is the description of
+ * a command that the slow log keeps. */
 #include "front/resp/slow_commands.h"
 
 #include "base/inline.h"
@@ -9,9 +10,9 @@
 #include "front/stats/slow_entries.h"
 
 #define SLOWLOG_COUNT_DEFAULT 10
-/* Of one transaction: the notes of over 4,000 commands, and usually of 12,000. */
+/* Limit on one transaction's notes: enough for at least 4,000 commands, and usually 12,000. */
 #define QUEUED_NOTES_MAX ((size_t)1024 * 1024)
-/* A transaction may have so much also while memory is short: usually the notes of 45 commands. */
+/* The limit while memory is short: usually enough for 45 commands. */
 #define QUEUED_NOTES_LEAST ((size_t)4096)
 /* The command's number and the note's size precede each note. */
 #define QUEUED_NOTE_SIZE_MAX (8 + sizeof(struct slow_command))
@@ -45,7 +46,7 @@ void slow_command_note(struct slow_command *out, const struct call *call)
     }
 }
 
-/* Without the words that it does not use. */
+/* Returns the note's size without its unused words. */
 static size_t note_size(const struct slow_command *command)
 {
     return offsetof(struct slow_command, words) + command->word_count * sizeof *command->words;
@@ -102,7 +103,7 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us)
     struct front *front = slot->resp->session->front;
     const uint64_t spike_ms = front->settings.latency_threshold_ms;
     if (spike_ms > 0 && took_us / 1000 >= spike_ms) {
-        note_spike(&front->metrics->spikes, /* Without metrics nothing is timed. */
+        note_spike(&front->metrics->spikes, /* Only reached with metrics. */
                    front->env->wall_ms(front->env->context) / 1000, took_us / 1000);
     }
     if (slow_log_takes(&front->slow_log, took_us)) {
@@ -110,7 +111,8 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us)
     }
 }
 
-/* Other tasks wait on purpose, or may have secrets among their arguments. */
+/* Only these tasks are logged. Others wait on purpose, or may have secrets among their
+ * arguments. */
 static bool is_task_on_data(enum command_id id)
 {
     return id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_FLUSHDB || id == CMD_FLUSHALL ||
@@ -135,7 +137,7 @@ void slow_task_answered(const struct slot *slot)
 
 /* ---- SLOWLOG ---- */
 
-/* Redis has the name as it was sent, which a stand-alone port follows. */
+/* Redis shows the name as the client sent it, so a stand-alone listener restores upper case. */
 static void print_name(const struct call *call, const struct slow_command *command)
 {
     char name[SLOW_NAME_SIZE];
@@ -148,7 +150,7 @@ static void print_name(const struct call *call, const struct slow_command *comma
     resp_print_text(call->out, name);
 }
 
-/* The name and the first argument. Keys follow only if that is not one. */
+/* Prints the name and the first argument. Keys follow only if the first argument is not a key. */
 static void print_command(const struct call *call, const struct slow_command *command)
 {
     const size_t count =
@@ -290,7 +292,7 @@ void answer_latency_reset(struct call *call)
 
 /* ---- LATENCY HISTOGRAM ---- */
 
-/* All levels together. */
+/* Sums the histograms of all consistency levels. */
 static struct histogram histogram_of(const struct front *front, enum op op)
 {
     struct histogram sum = {0};
@@ -304,8 +306,8 @@ static struct histogram histogram_of(const struct front *front, enum op op)
     return sum;
 }
 
-/* Several names may be the same to the node: the shortest one speaks for all, "set" and not
- * "getset". */
+/* Several commands may share one operation, and so one histogram. Only the shortest name reports
+ * it: "set", not "getset". */
 static bool is_counted(const struct command *all, size_t count, size_t i)
 {
     bool is_it = command_takes_options(&all[i]);
@@ -375,7 +377,7 @@ void answer_latency_histogram(struct call *call)
 
 /* ---- INFO latencystats ---- */
 
-/* The upper bound of the step that holds the quantile. */
+/* Returns the upper bound of the bucket that holds the quantile. */
 static double quantile_us(const struct histogram *histogram, uint64_t per_mille)
 {
     const uint64_t rank = (histogram_count(histogram) * per_mille + 999) / 1000;

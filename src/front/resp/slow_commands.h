@@ -1,4 +1,4 @@
-/* How long commands take, command by command. */
+/* Records slow RESP commands for the slow log and for LATENCY. */
 #ifndef Q_FRONT_RESP_SLOW_COMMANDS_H
 #define Q_FRONT_RESP_SLOW_COMMANDS_H
 
@@ -10,12 +10,13 @@ struct front;
 struct slot;
 
 void slow_command_note(struct slow_command *out, const struct call *call);
-/* Appends the same for command `number`, from 1, of a transaction. */
+/* Appends a description of command `number` (from 1) of a transaction to `notes`. */
 void slow_queued_note(struct buf *notes, size_t number, const struct call *call);
-/* The slot's command was answered: it is kept if it took long enough. A transaction with a heavy
- * command is kept as that command. */
+/* Call when the slot's command has been answered; logs it if it was slow. A transaction is logged
+ * as its slowest command, if the node has named one. */
 void slow_command_answered(const struct slot *slot, uint64_t took_us);
-/* The same for a command that a task serves, which adds to the times of slot->node_request. */
+/* Call these at the start and end of a command that runs as a task. The task adds its times to
+ * slot->node_request. */
 void slow_task_note(struct slot *slot, const struct call *call);
 void slow_task_answered(const struct slot *slot);
 

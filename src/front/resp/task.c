@@ -19,7 +19,7 @@ void resp_tasks_resume(struct resp_session *resp)
             task->has_yielded = false;
             resp->yielded_count--;
             task->run(task);
-            session_wake(resp->session); /* For the others. */
+            session_wake(resp->session); /* Other yielded tasks run in a later turn. */
             return;
         }
     }

@@ -1,5 +1,6 @@
-/* A command that takes more than one answer of the node: it has a slot of its session until it
- * ends, and asks as it likes. Embedded in whatever the command has begun. */
+/* A task is a RESP command that needs more than one reply from the node. It holds a reply slot of
+ * its session until it ends, and may submit any number of requests. Each such command embeds this
+ * struct in its own state. */
 #ifndef Q_FRONT_RESP_TASK_H
 #define Q_FRONT_RESP_TASK_H
 
@@ -9,18 +10,19 @@ struct resp_session;
 struct slot;
 
 struct resp_task {
-    /* Begins; resp_task_ended may come from within it. */
+    /* Starts or resumes the task. It may call resp_task_ended before returning. */
     void (*run)(struct resp_task *task);
-    /* The client is gone: cancels what is under way, and frees the task. */
+    /* Called when the client has gone. Cancels what is in flight, and frees the task. */
     void (*abandon)(struct resp_task *task);
-    struct slot *slot; /* The session's. */
-    size_t weight;     /* Bytes that it holds meanwhile, for back pressure; 0 = not known. */
+    struct slot *slot; /* Owned by the session. */
+    size_t weight;     /* Bytes that the task holds, for back pressure; 0 = unknown. */
     bool has_yielded;
-    bool runs_alone;   /* It writes: later commands wait for it. */
-    bool watches_keys; /* It tells of what is yet to happen: it ends when rights are taken away. */
+    bool runs_alone; /* The task writes, so later commands wait for it. */
+    /* The task waits for future changes, so it is ended if its user loses permissions. */
+    bool watches_keys;
 };
 
-/* The reply is there. The caller frees the task. */
+/* Delivers the task's reply. The caller frees the task. */
 void resp_task_ended(struct resp_task *task, struct bytes printed);
 /* Lets the node serve others: `run` is called again when the session is next resumed. */
 void resp_task_yield(struct resp_task *task);

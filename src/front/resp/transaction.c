@@ -37,7 +37,7 @@ void transaction_reset(struct transaction *transaction, struct front *front)
     *transaction = (struct transaction){.last_asked = transaction->last_asked};
 }
 
-/* --- One slot: one point of the keyspace's placement, whatever its kind --- */
+/* --- The one-slot rule. `slot` is a key's position in the keyspace's placement --- */
 
 struct slot_check {
     const struct call *call;
@@ -97,7 +97,8 @@ bool call_one_slot(struct call *call)
     return in_one_slot(call, &check);
 }
 
-/* The keys of a command that joins the transaction. */
+/* Checks that a command's keys may join the transaction's keys. Returns false after printing an
+ * error. */
 static bool joins_slot(struct transaction *transaction, struct call *call)
 {
     if (transaction->has_key && transaction->keyspace != call->keyspace->id) {
@@ -124,9 +125,9 @@ static bool joins_slot(struct transaction *transaction, struct call *call)
     return true;
 }
 
-/* --- Room --- */
+/* --- Size limits --- */
 
-/* Takes room for `size` more bytes as EXEC will encode them. */
+/* Reserves `size` more bytes of the encoded EXEC. Returns false after printing an error. */
 static bool take_room(struct transaction *transaction, struct call *call, size_t size)
 {
     struct front *front = call->resp->session->front;
@@ -178,7 +179,8 @@ static bool has_args_room(const struct transaction *transaction, struct call *ca
 
 /* --- WATCH --- */
 
-/* The key's cell in the index, or the free cell where it belongs. The capacity is not 0. */
+/* Returns the key's bucket in the index, or the free bucket where it belongs. The capacity must not
+ * be 0. */
 static uint32_t *find_bucket(struct transaction *transaction, struct bytes key)
 {
     const size_t mask = 2 * transaction->watch_capacity - 1;
@@ -225,7 +227,7 @@ static struct watched_key *add_watch(struct transaction *transaction, struct byt
     return watch;
 }
 
-/* Notes one key of the WATCH number `asked`; one whose version is known keeps it. */
+/* Adds one key to the current WATCH. A key whose version is already known keeps that version. */
 static bool watch_key(struct transaction *transaction, struct call *call, struct bytes key)
 {
     struct watched_key *watch = find_watch(transaction, key);
@@ -286,7 +288,7 @@ bool prepare_watch(struct call *call)
     }
     if (count == 0) {
         resp_print_status(call->out, bytes_of_text("OK"));
-        return false; /* All are watched already. */
+        return false; /* All keys are watched already. */
     }
     call->request.a = VERSIONS_SAY_ABSENT_SINCE;
     call->request.args = call->args + 1;
@@ -300,7 +302,8 @@ void transaction_watched_reply(struct transaction *transaction, uint64_t asked, 
     struct reply_item item;
     const bool has_versions = reply_read(&r, &item) && item.kind == REPLY_ARRAY;
     Q_MARK_IF(FRONT_WATCH_FAILED, !has_versions);
-    /* Keys were asked for in this order. Those of a transaction that ended meanwhile are gone. */
+    /* The versions come in the order of the watches. If the transaction has ended meanwhile, no
+     * watch matches. */
     for (size_t i = transaction->first_open; i < transaction->watch_count; i++) {
         struct watched_key *watch = &transaction->watches[i];
         if (watch->asked != asked) {
@@ -400,7 +403,8 @@ static bool queue_request(struct transaction *transaction, struct call *call)
     return true;
 }
 
-/* The reply of a command that is known before EXEC. False: it has none. */
+/* Writes the reply of a command whose result is known before EXEC. Returns false for other
+ * commands. */
 static bool reply_early(struct call *call, struct buf *out)
 {
     const enum command_id id = call->command->id;
@@ -434,7 +438,8 @@ static bool has_raft_keyspace(struct call *call)
     return false;
 }
 
-/* Of a command without keys that writes: FLUSHDB, or FLUSHALL. */
+/* Refuses a write without keys (FLUSHDB or FLUSHALL) if the transaction could not cover all
+ * shards. */
 static bool reaches_all_keys(struct call *call)
 {
     const struct command *command = call->command;
@@ -447,7 +452,7 @@ static bool reaches_all_keys(struct call *call)
     return false;
 }
 
-/* Notes that the node runs the command that was queued last. */
+/* Marks the last queued command as deferred: the front end runs it after the commit. */
 static bool defer(struct transaction *transaction, struct call *call)
 {
     const size_t before = buf_size(&transaction->deferred);
@@ -476,7 +481,7 @@ static bool queue_flushall(struct transaction *transaction, struct call *call)
            queue_request(transaction, &selected) && defer(transaction, call);
 }
 
-/* DBSIZE, KEYS, RANDOMKEY or SCAN. */
+/* Queues DBSIZE, KEYS, RANDOMKEY or SCAN. */
 static bool queue_key_walk(struct transaction *transaction, struct call *call)
 {
     const enum command_id id = call->command->id;
@@ -505,7 +510,7 @@ static bool queue_key_walk(struct transaction *transaction, struct call *call)
     return queue_request(transaction, call);
 }
 
-/* A command that names no keys. */
+/* Queues a command that names no keys. */
 static bool queue_other(struct transaction *transaction, struct call *call)
 {
     const struct command *command = call->command;
@@ -604,7 +609,8 @@ void transaction_refuse_arguments(struct call *call)
     if (call->command->op != OP_EXEC) {
         return;
     }
-    /* "-ERR text" and the end of the line: as Redis, the text without its prefix. */
+    /* call->out holds "-ERR text" and a line end. As Redis does, quote the text without its
+     * prefix. */
     struct buf why = {0};
     buf_append(&why, buf_bytes(call->out));
     const struct bytes line = buf_bytes(&why);
@@ -659,7 +665,7 @@ bool prepare_exec(struct call *call)
     }
     if (transaction->is_spread && call->request.request_id.size > 0 &&
         !keyspace_crosses_shards(front->node->ctx, call->keyspace)) {
-        /* What became of an id is remembered in one slot. */
+        /* A request id's outcome is remembered in one hash slot only. */
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "with REQID the keys of a transaction are in one hash slot: give "
                                 "them the same {hash tag}; nothing was done");

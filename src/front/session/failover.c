@@ -10,7 +10,8 @@
 
 bool failover_hears(const struct node *node, node_id id)
 {
-    /* Who allows requests more time has a slow network, or wants them to outlast an outage. */
+    /* The limit grows with the request timeout: an operator who raises that has a slow network, or
+     * wants requests to outlast an outage. */
     const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node->ctx) * 2 / 5;
     const uint64_t silence_ms = scaled_ms > FAILOVER_SILENCE_MS ? scaled_ms : FAILOVER_SILENCE_MS;
     return id != NODE_NONE && links_silent_ms(node->links, id) < silence_ms;

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 
-/* One connection may take so much of what is left. */
+/* One connection may take 1/SHARE of the remaining commands. */
 #define SHARE 8
 
 size_t fair_share_commands(const struct fair_share *share)
@@ -29,7 +29,8 @@ static bool is_short_of_memory(const struct fair_share *share)
     return share->memory != NULL && budget_is_short(share->memory);
 }
 
-/* The queue in which a command with that large reply must wait; NULL = it may go. */
+/* Returns the queue in which a command with this large reply must wait, or NULL if it may be
+ * submitted. */
 static struct list *queue_for(struct fair_share *share,
                               const struct fair_place *place,
                               const struct expectation *reply)
@@ -80,7 +81,7 @@ bool fair_share_admits_write(struct fair_share *share, struct fair_place *place,
     const bool is_next = place->is_called || list_is_empty(&share->write_ones);
     if (size < FAIR_BULK_MIN || share->writes == 0 ||
         (is_next && share->writes < FAIR_WRITES_MAX)) {
-        return true; /* fair_share_admits takes it out of the queue. */
+        return true; /* fair_share_admits removes the connection from the queue. */
     }
     if (!is_waiting(place)) {
         list_append(&share->write_ones, &place->link);
@@ -101,7 +102,7 @@ void fair_share_end_write(struct fair_share *share, size_t begun)
     share->writes -= begun;
 }
 
-/* One at a time: what it needs is known when it has tried. */
+/* Calls one connection at a time, because its needs are known only after it has retried. */
 static void call(struct list *link, void (*wake)(struct fair_place *place))
 {
     if (link != NULL) {

@@ -1,99 +1,106 @@
-/* What one Redis connection may have under way in the node, so that thousands that ask for much do
- * not keep the others waiting.
+/* Limits the work that one Redis connection may have in flight in the node, so that thousands of
+ * demanding connections do not starve the others.
  *
  * DESIGN
  *
- * Commands. The more are in flight from all connections, the fewer each of them may have there; a
- * long pipeline then goes in smaller steps. FAIR_COMMANDS_MIN are always allowed, which is more
- * than a client without a pipeline ever has.
+ * Commands. The more commands are in flight from all connections, the fewer each connection may
+ * have, so a long pipeline advances in smaller steps. FAIR_COMMANDS_MIN commands are always
+ * allowed, which is more than a client without a pipeline ever needs.
  *
- * Bytes. Replies that are expected to be large are counted for all connections together. Past
- * FAIR_BULK_MAX a command that will have one is held, and its connection stands in a queue.
- * Commands with small replies pass by: whoever reads small values meets at most FAIR_BULK_MAX of
- * large ones in front of it in the node. What to expect is learnt for each connection
- * (resp/session.h); of a new one it is not known, and its first read counts as large.
+ * Large replies. The expected sizes of large replies are summed over all connections. Above
+ * FAIR_BULK_MAX, a command that expects a large reply is held, and its connection joins a queue.
+ * Commands with small replies bypass the queue, so a reader of small values has at most
+ * FAIR_BULK_MAX of large replies ahead of it in the node. The expected size is learnt for each
+ * connection (resp/session.h). The first read of a new connection counts as large.
  *
- * Who is first in the queue is called, ahead of newcomers, when there is room, and tries its
- * command again. It may have reasons not to, for one that its client does not read. So whoever was
- * called calls the next one when it is done: as long as somebody waits, either replies are on their
- * way or somebody was called.
+ * When there is room, the first connection in the queue is "called": it is woken and retries its
+ * command ahead of newcomers. It may be unable to, for example because its client does not read. So
+ * a called connection calls the next one when it is done. The invariant is that while any
+ * connection waits, either replies are in flight or some connection has been called.
  *
- * Large writes. Past FAIR_WRITES_MAX of them in flight, the next waits in its connection, where no
- * deadline runs. In the node they would queue in front of heartbeats, and end in doubt. A write
- * with many elements is large too (resp/dispatch.c).
+ * Large writes. Above FAIR_WRITES_MAX in flight, the next large write waits in its connection,
+ * where no deadline runs. In the node such writes would queue ahead of heartbeats and end with an
+ * unknown outcome. A write with many elements also counts as large (resp/dispatch.c).
  *
- * Memory. While it is short (base/resources/budget.h) nothing is begun whose reply is known to be
- * large, but for those that have read such a reply before: others that do not read have to go for
- * them. These have a queue of their own, or newcomers would wait behind them. Nobody is told when
- * there is memory again: the owner of the front calls from time to time.
+ * Memory. While client memory is short (base/resources/budget.h), no command is started whose reply
+ * is known to be large. Connections that have read a large reply before are exempt: clients that do
+ * not read are closed to make room for them. Connections that wait for memory have a separate
+ * queue, so that newcomers do not wait behind them. Nothing signals that memory is free again, so
+ * the owner of the front end calls front_call_waiting periodically.
  */
 #ifndef Q_FRONT_SESSION_FAIR_SHARE_H
 #define Q_FRONT_SESSION_FAIR_SHARE_H
 
 #include "base/resources/budget.h"
 
-/* In flight of all connections; beyond it each has its minimum. */
+/* Commands in flight from all connections. Above this, each connection may have only
+ * FAIR_COMMANDS_MIN. */
 #define FAIR_COMMANDS_MAX ((size_t)16384)
 #define FAIR_COMMANDS_MIN ((size_t)4)
-/* Copying it takes some milliseconds. */
+/* Expected bytes of all large replies in flight. Copying this much takes a few milliseconds. */
 #define FAIR_BULK_MAX ((size_t)16 * 1024 * 1024)
-/* A few syncs of the log. */
+/* Bytes of all large writes in flight. Storing this much takes a few log syncs. */
 #define FAIR_WRITES_MAX ((size_t)8 * 1024 * 1024)
-/* A write, or a reply that is expected, with less is small. */
+/* A write or an expected reply of at least this size is large. */
 #define FAIR_BULK_MIN ((size_t)32 * 1024)
 
-/* In struct front. All zero: nothing is under way. */
+/* The totals of all connections, in struct front. All zero: nothing is in flight. */
 struct fair_share {
-    /* Borrowed: what clients make the transport and the sessions hold. NULL = nobody counts. */
+    /* Borrowed: the memory that clients hold in the transport and the sessions. NULL = not
+     * tracked. */
     const struct budget *memory;
     size_t commands;
-    size_t bulk;   /* Bytes expected of large replies. */
+    size_t bulk;   /* Expected bytes of large replies. */
     size_t writes; /* Bytes of large writes. */
-    /* Of struct fair_place. */
-    struct list write_ones;  /* Wait for large writes to end. */
-    struct list turn_ones;   /* Wait for their turn alone. */
-    struct list memory_ones; /* Wait for memory as well. */
+    /* Queues of struct fair_place. */
+    struct list write_ones;  /* Waiting for large writes to finish. */
+    struct list turn_ones;   /* Waiting for room for a large reply. */
+    struct list memory_ones; /* Waiting for room and for memory. */
 };
 
-/* What is expected of a reply. */
+/* The expected size of a reply. */
 struct expectation {
-    size_t size; /* The largest of late, fading. */
+    size_t size; /* The largest recent reply; decays over time. */
     bool is_known;
 };
 
-/* In each connection's session. All zero at first. */
+/* A connection's place in the queues; part of its session. Zero-initialise. */
 struct fair_place {
     struct list link;
     bool is_called;
-    bool has_large; /* It got a large reply ... */
-    bool is_reader; /* ... and has read one to its end. */
+    bool has_large; /* The connection has been sent a large reply. */
+    bool is_reader; /* The client has read a large reply to its end. */
 };
 
-/* So many commands may a connection have in flight now. */
+/* How many commands one connection may have in flight now. */
 size_t fair_share_commands(const struct fair_share *share);
 
 void fair_share_init(struct fair_share *share);
 
-/* May a command with such a reply go to the node? Else the connection waits, and is called later.
- */
+/* Whether a command with the expected `reply` may be submitted now. If not, the connection is
+ * queued and called later. */
 bool fair_share_admits(struct fair_share *share,
                        struct fair_place *place,
                        const struct expectation *reply);
-/* It goes. Returns what fair_share_end wants to have back. */
+/* Counts a submitted command whose reply is expected to have `size` bytes. Pass the result to
+ * fair_share_end. */
 size_t fair_share_begin(struct fair_share *share, size_t size);
-/* It was answered, or cancelled. */
+/* Call when the command was answered or cancelled. */
 void fair_share_end(struct fair_share *share, size_t begun);
-/* The same three for a write of `size` bytes, which must pass this test first. */
+/* The counterparts of the three functions above for a write of `size` bytes. A write must pass
+ * fair_share_admits_write before fair_share_admits. */
 bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t size);
 size_t fair_share_begin_write(struct fair_share *share, size_t size);
 void fair_share_end_write(struct fair_share *share, size_t begun);
-/* Calls the next one if there is room. `wake` only takes note. */
+/* Calls the next waiting connection if there is room. `wake` must only schedule the connection, not
+ * serve it. */
 void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *place));
-/* Who was called has done what it could: there may be room left for others. */
+/* Call when a called connection has done what it could. Calls the next one, because there may be
+ * room left. */
 void fair_share_served(struct fair_share *share,
                        struct fair_place *place,
                        void (*wake)(struct fair_place *place));
-/* The connection goes away. */
+/* Call when the connection closes. */
 void fair_share_leave(struct fair_share *share,
                       struct fair_place *place,
                       void (*wake)(struct fair_place *place));

@@ -21,7 +21,7 @@
 
 #include <stdio.h>
 
-/* Room for two reads; what a larger command needed is given back. */
+/* The largest spare input buffer that is kept: room for two reads. A larger one is freed. */
 #define SPARE_INPUT_MAX ((size_t)128 * 1024)
 
 const char *moved_rule_text(enum moved_rule rule)
@@ -132,7 +132,8 @@ void session_free(struct session *session)
     heap_free(session);
 }
 
-/* A session without input has no room for any: ten thousand of them would need 64 KiB each. */
+/* Borrows the shared input buffer. Idle sessions have no buffer, because ten thousand of them would
+ * need 64 KiB each. */
 static void borrow_input(struct session *session)
 {
     if (session->input.data == NULL) {
@@ -149,7 +150,7 @@ static void give_input_back(struct session *session)
         if (!is_short || size > session->input.capacity / 4) {
             return;
         }
-        /* What is held back waits in as little room as it needs. */
+        /* Move the input that is held back into a buffer of just its size. */
         buf_append(&rest, buf_bytes(&session->input));
         if (session->kind == SESSION_RESP) {
             resp_session_input_moved(session->resp, buf_bytes(&session->input).data, rest.data);

@@ -1,10 +1,10 @@
-/* A client's conversation: bytes in, bytes out. Knows RESP, HTTP and Thrift,
- * knows no socket.
+/* A session is the protocol state of one client connection: bytes in, bytes out. It speaks RESP,
+ * HTTP or Thrift, and knows nothing about sockets.
  *
- * The owner of the transport (net in the server, a simulated client in the simulator) reads into
- * session_input_reserve, says session_input_added, writes out session_output and frees the session
- * when the transport is gone. Replies leave in the order of their commands, whatever order the node
- * finishes them in.
+ * The owner of the transport (net/ in the server, a simulated client in the simulator) reads into
+ * session_input_reserve, calls session_input_added, writes out session_output, and frees the
+ * session when the transport is gone. Replies are sent in the order of their commands, whatever
+ * order the node finishes them in.
  */
 #ifndef Q_FRONT_SESSION_SESSION_H
 #define Q_FRONT_SESSION_SESSION_H
@@ -25,31 +25,31 @@
 struct session;
 struct metrics;
 
-/* Commands of one session in flight in the node; more than any client library pipelines by itself.
- */
+/* The most commands that one session may have in flight in the node. No client library pipelines
+ * this many by itself. */
 #define SESSION_PIPELINE_MAX 1024
-/* Replies not yet written out past which no further command is started; less when the memory of
- * all clients together runs out. */
+/* No further command is started while this many reply bytes are unwritten. The limit is lower when
+ * the memory for all clients runs out. */
 #define SESSION_OUTPUT_MAX ((size_t)1024 * 1024)
 
-/* The same for an anonymous session (session_is_anonymous). */
+/* The limit on unwritten replies for a session that has not logged in (session_is_anonymous). */
 #define ANONYMOUS_OUTPUT_MAX ((size_t)64 * 1024)
-/* Of an unfinished command or an HTTP body, before a login that is needed. */
+/* The largest unfinished command or HTTP body that is accepted before a required login. */
 #define ANONYMOUS_INPUT_MAX ((size_t)16 * 1024)
 
 enum session_kind { SESSION_RESP, SESSION_HTTP, SESSION_RING };
 
-/* Whether clients are answered MOVED instead of having their requests sent on. */
+/* Which clients get a MOVED redirect instead of having their requests forwarded. */
 enum moved_rule {
-    MOVED_AUTO,   /* Connections that showed that they know it, by a cluster command. */
-    MOVED_ALWAYS, /* All. */
+    MOVED_AUTO,   /* Connections that have sent a cluster command. */
+    MOVED_ALWAYS, /* All connections. */
     MOVED_NEVER
 };
 
 /* "auto", "always", "never". */
 const char *moved_rule_text(enum moved_rule rule);
 
-/* What a listener presents the cluster as. */
+/* The kind of Redis deployment that a listener presents the cluster as. */
 enum listener_mode {
     LISTENER_CLUSTER,
     LISTENER_STANDALONE,
@@ -66,40 +66,43 @@ static inline enum listener_mode listener_mode_reported(enum listener_mode mode)
     return mode == LISTENER_REDIS_CLUSTER ? LISTENER_CLUSTER : mode;
 }
 
-/* A door for RESP clients. */
+/* A listener for RESP clients. */
 struct front_listener {
     char name[LISTENER_NAME_SIZE];
     uint16_t port;
-    uint16_t shared_port; /* Of a process with cells, which deals connections out; else 0. */
+    /* With cells: the port of the process that distributes connections; else 0. */
+    uint16_t shared_port;
     enum moved_rule moved;
     enum listener_mode mode;
-    /* LISTENER_SENTINEL: the listener whose address it gives for the master; else NULL. */
+    /* For LISTENER_SENTINEL: the listener whose address is reported as the master's. Otherwise
+     * NULL. */
     const struct front_listener *master;
     bool ignores_trailing;  /* trailing-options=off. */
     bool shows_two_masters; /* See CLUSTER_LENT_SLOT. */
     bool names_redis;       /* hello=redis. */
-    uint16_t unix_mode;     /* The permissions of ... */
-    const char *unix_path;  /* ... its Unix socket. Borrowed; NULL = it has none. */
-    /* Since start. */
+    uint16_t unix_mode;     /* Permissions of the Unix socket. */
+    const char *unix_path;  /* The Unix socket. Borrowed; NULL = none. */
+    /* Counters since startup. */
     uint64_t requests;  /* Handed to the node. */
-    uint64_t forwarded; /* Of them, answered by way of another node. */
+    uint64_t forwarded; /* Requests that were forwarded to another node. */
     uint64_t moved_answers;
 };
 
 /* CLIENT PAUSE. Zeroed = none. */
 struct client_pause {
     uint64_t until_ms;
-    bool holds_all; /* Else only writes. */
+    bool holds_all; /* False: only writes are held. */
 };
 
-/* SWAPDB on this node (front/resp/commands/swap_gate.h). Zeroed at first. */
+/* The state of SWAPDB on this node, including the gate that holds requests during a swap
+ * (front/resp/commands/swap_gate.h). Zero-initialise. */
 struct swapping {
-    struct swap *own;          /* That a client of this node has begun; NULL = none. */
-    uint64_t client;           /* For which the gate is closed, ... */
-    uint64_t closed_until_ms;  /* ... at most until then; 0 = it is open. */
-    uint64_t opens_at_version; /* It opens with this map; 0 = not known yet. */
-    keyspace_id ids[2];        /* For which it is closed. */
-    uint64_t map_version;      /* Of the keyspaces below. */
+    struct swap *own;          /* The swap that a client of this node began; NULL = none. */
+    uint64_t client;           /* The client whose swap closed the gate. */
+    uint64_t closed_until_ms;  /* When the gate opens at the latest; 0 = it is open. */
+    uint64_t opens_at_version; /* The map version that opens the gate; 0 = not known yet. */
+    keyspace_id ids[2];        /* The keyspaces for which the gate is closed. */
+    uint64_t map_version;      /* The map version that `known` reflects. */
     size_t known_count;
     struct known_database {
         keyspace_id id;
@@ -108,131 +111,138 @@ struct swapping {
     } known[CLUSTER_KEYSPACES_MAX];
 };
 
-/* What all sessions of a server share. The caller owns it and fills it before the first session. */
+/* The front end: the state that all sessions of a server share. The caller owns it and fills it in
+ * before creating the first session. */
 struct front {
-    struct node *node; /* NULL: there are only HTTP sessions, of a dialect that needs none. */
+    struct node *node; /* NULL if there are only HTTP sessions whose dialect needs no node. */
     const struct env *env;
     char run_id[41];        /* 40 hex digits, for INFO and HELLO. */
     uint64_t started_at_ms; /* Monotonic. */
-    char http_date[32];     /* For the header Date; its owner keeps it current, or empty. */
+    char http_date[32];     /* For the Date header. The owner keeps it current, or empty. */
     int process_id;         /* For INFO. */
-    bool checks_access;     /* There are users, or may be: `directory` sets it. */
+    bool checks_access;     /* Users exist or may exist. Set by `directory`. */
     uint64_t value_size_max;
     uint32_t bitmap_size_max;
     /* For CONFIG GET. */
     size_t clients_max;
     uint32_t idle_timeout_ms;
-    uint64_t next_session_id; /* From 1. */
+    uint64_t next_session_id; /* Ids start at 1. */
     size_t session_count;
     size_t blocked_clients; /* Sessions that wait in a blocking command. */
     uint64_t commands_processed;
-    /* Requests on overflow connections (front/http/overflow.h): under way, and refused so far.
-     */
+    /* Requests on overflow connections (front/http/overflow.h): those in flight, and the total
+     * refused. */
     size_t overflow_requests;
     uint64_t overflow_refused;
     struct metrics *metrics; /* Borrowed; NULL = nothing is timed. */
-    struct fair_share share; /* Of what is under way in the node. */
-    size_t queued_bytes;     /* Of all open transactions: watched keys and queued commands. */
-    /* Owned: what sessions read into in turn, so that those that are idle need no room. */
+    struct fair_share share; /* Limits the work in flight in the node. */
+    size_t queued_bytes;     /* Watched keys and queued commands of all open transactions. */
+    /* Owned: an input buffer that sessions borrow in turn, so that idle sessions need none. */
     struct buf spare_input;
-    /* The first is the default one; none = that one alone. */
+    /* The first listener is the default one. A count of 0 means only the default one. */
     struct front_listener listeners[LISTENERS_MAX];
     size_t listener_count;
     struct topology *topologies; /* Owned list (front/resp/cluster/topology.h). */
     const char *data_directory;  /* For INFO and CONFIG GET dir. */
-    /* This node's place among the cluster's first ones, for dialects that number their servers. */
+    /* This node's index among the cluster's initial nodes, for dialects that number their
+     * servers. */
     unsigned place;
-    int64_t last_ring_time;      /* That the dialect `ring` gave a value. */
-    struct list held_ring_calls; /* Oldest first; all zero before the first. */
-    /* Of the dialect `partitioned`: the replicas that a partition is to have; whether this node was
-     * started to be added later; and the change of the view that it is making (its own). */
+    int64_t last_ring_time;      /* The last timestamp that the `ring` dialect gave a value. */
+    struct list held_ring_calls; /* Oldest first; zeroed until first used. */
+    /* For the `partitioned` dialect: the number of replicas in a partition, whether this node was
+     * started in order to be added later, and the view change that this node is making (owned). */
     uint8_t partition_size;
     bool awaits_invite;
     struct view_change *view_change;
-    /* Borrowed; NULL = no dialect wants it. */
+    /* Borrowed; NULL = no dialect uses it. */
     struct force_single_node *force_single_node;
-    struct list sessions;          /* The front's own: all zero before the first session. */
-    struct slow_log slow_log;      /* Its least_us is a setting. */
-    struct list feed_hubs;         /* Likewise (front/watch/feed_hub.c). */
+    struct list sessions;          /* All sessions; zeroed until the first one. */
+    struct slow_log slow_log;      /* `least_us` in it is a setting. */
+    struct list feed_hubs;         /* See front/watch/feed_hub.c; zeroed until first used. */
     struct front_scripts *scripts; /* Owned while there are sessions; NULL = none yet. */
-    struct list function_changes;  /* That wait to be acknowledged; all zero before the first. */
-    struct directory *directory;   /* Of users. Borrowed; NULL = there are none, ever. */
+    struct list function_changes;  /* Waiting to be acknowledged; zeroed until first used. */
+    struct directory *directory;   /* The users. Borrowed; NULL = users are not supported. */
     struct settings settings;
     struct front_console console;
     struct channels *channels; /* Owned (front/pubsub/channels.h); NULL = nobody is subscribed. */
-    struct list monitors;      /* Sessions in MONITOR; all zero before the first. */
+    struct list monitors;      /* Sessions in MONITOR; zeroed until first used. */
     struct hash_table clients; /* RESP sessions by id (front/resp/commands/client.h). */
     struct failover failover;
     struct drops drops;
     struct client_pause pause;
     struct swapping swapping;
-    struct list transfers;     /* MOVEs and COPYs under way; all zero before the first. */
+    struct list transfers;     /* MOVEs and COPYs in progress; zeroed until first used. */
     struct audience *audience; /* Owned (front/pubsub/audience.h); NULL before the first turn. */
     struct tracking *tracking; /* Owned (front/tracking/tracking.h); NULL = nobody tracks keys. */
     struct inbox *inbox; /* Owned (front/pubsub/inbox.h); NULL = nobody has subscribed lately. */
-    uint64_t message_sequence;     /* The last one in a struct message_sender. */
+    uint64_t message_sequence;     /* The last number used in a struct message_sender. */
     uint64_t unconfirmed_messages; /* Publications that some node had not acknowledged in time. */
 };
 
-/* `wake` is called when output appeared outside session_input_added (a reply came later); it must
- * only take note: the owner flushes at the end of its turn. `peer` = the client's address as text.
- */
+/* Creates a session. `peer` is the client's address as text. `wake` is called when output appears
+ * outside session_input_added, because a reply came later. `wake` must only take note; the owner
+ * writes the output at the end of its turn. */
 struct session *session_new(struct front *front,
                             enum session_kind kind,
                             const char *peer,
                             void (*wake)(void *context, struct session *session),
                             void *context);
-/* The client came in by that listener, of front->listeners; else it is taken for the first one's.
- */
+/* Records which of front->listeners accepted the client. The default is the first. */
 void session_set_listener(struct session *session, struct front_listener *listener);
 /* For CLIENT LIST: the address that the client connected to, as text, and its descriptor. */
 void session_set_socket(struct session *session, const char *local, int fd);
-/* An HTTP session speaks this one, from its first byte; else the native one. */
+/* Sets the dialect of an HTTP session. Call before any input. The default is the native API. */
 void session_set_dialect(struct session *session, const struct http_dialect *dialect);
-/* Sessions may wait for memory: they are called if there is some. Call this now and then. True: it
- * may be that some must wait on. */
+/* Wakes sessions that wait for memory, if memory is available. Call periodically. Returns true if
+ * some sessions may still be waiting. */
 bool front_call_waiting(struct front *front);
-/* Cancels what is in flight. NULL is fine. The last one of a front gives back what they shared. */
+/* Cancels the session's requests in flight and frees it. `session` may be NULL. Freeing the last
+ * session also frees the state that the sessions shared. */
 void session_free(struct session *session);
 
 /* Room to read into, at least `size` bytes. */
 uint8_t *session_input_reserve(struct session *session, size_t size);
-/* Bytes that arrived and are not handled yet: an unfinished command, or those held back. */
+/* The bytes that have arrived but are not handled yet: an unfinished command, or commands that are
+ * held back. */
 size_t session_input_size(const struct session *session);
-/* `size` bytes arrived: handles every whole command. */
+/* Call after reading `size` bytes into the reserved room. Handles every complete command. */
 void session_input_added(struct session *session, size_t size);
-/* The owner has discarded a RESP client's further input. `error` answers the first command of it,
- * and the session closes. */
+/* Call when the owner has discarded the rest of a RESP client's input. The first discarded command
+ * is answered with `error`, and the session closes. */
 void session_refuse_input(struct session *session, struct bytes error);
-/* What has to be written. The owner trims what it wrote, and never appends. */
+/* The bytes to write to the client. The owner trims what it has written, and never appends. */
 struct buf *session_output(struct session *session);
-/* The memory that input and replies take now; what waits in the node not counted. */
+/* The memory used by the session's input and replies, excluding requests that wait in the node. */
 size_t session_memory(const struct session *session);
-/* True: stop reading until output is written or replies come (too much in flight). */
+/* Whether too much is in flight. If so, stop reading until output has been written or replies
+ * arrive. */
 bool session_is_full(const struct session *session);
-/* After output was trimmed or a wake: goes on with input held back while full. */
+/* Continues with input that was held back while the session was full. Call after trimming the
+ * output, and after a wake. */
 void session_resume(struct session *session);
-/* True: close the transport once the output is written (QUIT, protocol error, HTTP close). */
+/* Whether to close the transport once the output is written (QUIT, protocol error, HTTP close). */
 bool session_wants_close(const struct session *session);
-/* True when a command is only partly there: the owner may time out silent clients. */
+/* Whether only part of a command has arrived. The owner may then time out a silent client. */
 bool session_is_mid_command(const struct session *session);
-/* The client sends no more. If it waits for an answer, and there are words that mean nothing to it,
- * they are in the output now: sent to one that has gone they bring a reset. Where there are no such
- * words, its long polls are answered, and its blocking command ends without an error. */
+/* Call when the client has stopped sending, which may or may not mean that it has gone. If the
+ * client waits for a reply and the protocol has bytes that clients ignore, these are added to the
+ * output: sending them to a client that has gone causes a TCP reset. Otherwise the session's long
+ * polls are answered, and its blocking command ends without an error. */
 void session_probe(struct session *session);
-/* No reply can reach the client any more, so commands that only read are skipped. */
+/* Records that no reply can reach the client any more. Read-only commands are then skipped. */
 void session_note_gone(struct session *session);
-/* The transport is to end soon. Long polls are answered, subscriptions are not waited for, and HTTP
- * answers the last request that it has read with `Connection: close`. */
+/* Prepares for closing the transport soon. Long polls are answered, subscriptions no longer keep
+ * the session busy, and HTTP answers the last request that it has read with `Connection: close`. */
 void session_finish(struct session *session);
-/* An HTTP session came past the limit of connections (front/http/overflow.h). */
+/* Marks an HTTP session that was accepted above the connection limit (front/http/overflow.h). */
 void session_set_overflow(struct session *session);
-/* True: it has to log in and has not, at a node with an initial administrator. Other nodes keep
- * the limits of release 0.1.0, whose clients may connect long before they log in. */
+/* Whether the session must log in and has not done so, on a node with an initial administrator.
+ * Other nodes keep the limits of release 0.1.0, whose clients may connect long before they log
+ * in. */
 bool session_is_anonymous(const struct session *session);
-/* True: it waits in a long poll. */
+/* Whether the session waits in a long poll. */
 bool session_is_polling(const struct session *session);
-/* True: commands were read whose replies are not in the output yet. */
+/* Whether commands have been read whose replies are not in the output yet. */
 bool session_is_busy(const struct session *session);
 
 #endif

@@ -1,4 +1,4 @@
-/* What the parts of a session share: the transport side (session.c) and the two conversations. */
+/* The session struct, shared by session.c (the transport side) and the protocol implementations. */
 #ifndef Q_FRONT_SESSION_SESSION_PRIVATE_H
 #define Q_FRONT_SESSION_SESSION_PRIVATE_H
 
@@ -19,17 +19,18 @@ struct session {
     enum session_kind kind;
     uint64_t id;
     uint64_t started_at_ms;
-    uint64_t heard_at_ms; /* When its last input came. */
+    uint64_t heard_at_ms; /* When the last input arrived. */
     char peer[SESSION_PEER_SIZE];
-    char local[SESSION_PEER_SIZE]; /* Empty, ... */
-    int fd;                        /* ... and -1, without session_set_socket. */
+    char local[SESSION_PEER_SIZE]; /* Empty until session_set_socket. */
+    int fd;                        /* -1 until session_set_socket. */
     void (*wake)(void *context, struct session *session);
     void *context;
-    bool is_reading;   /* Inside session_input_added: the owner looks at the output by itself. */
+    /* Inside session_input_added, after which the owner checks the output anyway. */
+    bool is_reading;
     bool is_killed;    /* Close at once, whatever is in flight. */
     bool is_finishing; /* session_finish was called. */
     bool has_ended;    /* The client has closed its side. */
-    bool is_gone;      /* Its socket has broken, so replies are discarded. */
+    bool is_gone;      /* The socket is broken, so replies are discarded. */
     bool ends_long_polls;
     struct list long_polls;   /* Feeds; borrowed (front/http/long_poll.h). */
     const struct buf *output; /* Owned and written by the protocol: see reply_queue.h for RESP. */
@@ -37,24 +38,25 @@ struct session {
     struct login login;
     struct pipeline pipeline;
     struct buf input;
-    struct resp_session *resp; /* The one of `kind`. */
+    struct resp_session *resp; /* Only the pointer that matches `kind` is set. */
     struct http_session *http;
     struct ring_session *ring;
 };
 
-/* Output appeared, or input that was held back may go on: tells the owner unless it knows. */
+/* Tells the owner that output has appeared or that held input can continue. Does nothing inside
+ * session_input_added. */
 void session_wake(struct session *session);
 
-/* The cluster that tokens are of; 0 while it is not known. */
+/* The cluster id that causal tokens carry; 0 while it is not known. */
 uint64_t session_cluster(const struct session *session);
-/* As causal_take, of what clients of a dialect have from this cluster, or from the one that this
- * node went on from. */
+/* Like causal_take, for a token from a dialect's client. Accepts tokens of this cluster and of the
+ * former cluster that this node continued from (node_former_cluster). */
 bool session_take_token(const struct session *session, struct bytes text, struct token *token);
 
-/* As many replies as may wait to be written before no further command is started. */
+/* The unwritten reply bytes at which no further command is started. */
 size_t session_output_limit(const struct session *session);
 
-/* A session's memory that grew past this is given back when it falls idle. */
+/* A session buffer that has grown beyond this is freed when the session becomes idle. */
 #define SESSION_BUF_KEEP ((size_t)64 * 1024)
 
 #endif

@@ -1,5 +1,5 @@
-/* What INFO commandstats and errorstats, and LATENCY LATEST, tell of the RESP commands that a node
- * has served. CONFIG RESETSTAT zeroes it. */
+/* Statistics of the RESP commands that a node has served, for INFO commandstats, INFO errorstats
+ * and LATENCY LATEST. CONFIG RESETSTAT zeroes them. */
 #ifndef Q_FRONT_STATS_COMMAND_STATS_H
 #define Q_FRONT_STATS_COMMAND_STATS_H
 
@@ -9,13 +9,14 @@
 struct command;
 
 #define COMMAND_STATS_ROWS 512
-/* Scripts can make up prefixes: errors with further ones count only in the total. */
+/* Scripts can invent error prefixes, so the table is bounded. Further prefixes count only in the
+ * total. */
 #define ERROR_STATS_ROWS  128
 #define ERROR_PREFIX_SIZE 32
 
 struct command_counts {
     uint64_t calls;
-    uint64_t total_us; /* Until the reply, with what it waited for. */
+    uint64_t total_us; /* Time until the reply, including waiting. */
     uint64_t rejected; /* Refused before they ran; not in `calls`. */
     uint64_t failed;
 };
@@ -25,7 +26,7 @@ struct error_count {
     uint64_t count;
 };
 
-/* Of the RESP listeners, since the start. */
+/* The traffic of the RESP listeners since startup. */
 struct client_traffic {
     uint64_t input_bytes;
     uint64_t output_bytes;
@@ -40,21 +41,21 @@ struct command_rate {
 };
 
 struct command_stats {
-    struct command_counts commands[COMMAND_STATS_ROWS]; /* By id. */
+    struct command_counts commands[COMMAND_STATS_ROWS]; /* Indexed by command id. */
     struct error_count errors[ERROR_STATS_ROWS];
     size_t error_count;
     uint64_t error_total;
-    uint64_t hits; /* Of reads, by their replies. */
+    uint64_t hits; /* Hits and misses of reads, judged by their replies. */
     uint64_t misses;
     struct command_rate rate;
     struct command_rate input_rate;
     struct command_rate output_rate;
-    /* Refusals of access control, by the reason in ACL LOG. */
+    /* Access control refusals, by the reason that ACL LOG shows. */
     uint64_t denied_logins;
     uint64_t denied_commands;
     uint64_t denied_keys;
     uint64_t denied_channels;
-    /* Counters that are kept elsewhere, as they were at the last reset. */
+    /* The values, at the last reset, of counters that are kept elsewhere. */
     uint64_t connections_before;
     uint64_t expired_before;
     struct client_traffic traffic_before;
@@ -69,14 +70,15 @@ struct latency_sample {
     uint64_t took_ms;
 };
 
-/* Commands that took at least latency-monitor-threshold. Zeroed = none. */
+/* Commands that took at least latency-monitor-threshold. Zero-initialise. */
 struct latency_spikes {
-    struct latency_sample samples[LATENCY_SAMPLES_MAX]; /* A ring. */
-    uint64_t count;                                     /* Ever. */
+    struct latency_sample samples[LATENCY_SAMPLES_MAX]; /* A ring buffer. */
+    uint64_t count;                                     /* Samples ever added. */
     uint64_t longest_ms;
 };
 
-/* `error` is the text of its reply if that is an error, else empty. `command` may be NULL. */
+/* Counts a command that has run. `error` is the text of its error reply, or empty. `command` may be
+ * NULL. */
 void command_stats_add(struct command_stats *stats,
                        const struct command *command,
                        uint64_t took_us,
@@ -91,7 +93,7 @@ void command_stats_count_read(struct command_stats *stats,
                               struct bytes reply);
 /* Takes a sample if the last one is a second old. */
 void command_rate_sample(struct command_rate *rate, uint64_t total, uint64_t now_ms);
-/* The lines of the two sections. */
+/* These print the lines of INFO commandstats and INFO errorstats. */
 void command_stats_print(const struct command_stats *stats, struct buf *out);
 void command_stats_print_errors(const struct command_stats *stats, struct buf *out);
 

@@ -4,13 +4,14 @@
 
 #include <inttypes.h>
 
-/* A timer that fires a little early must not put a sample off until its next tick. */
+/* Tolerance for a timer that fires a little early, which would otherwise delay a sample by a whole
+ * timer period. */
 #define SAMPLE_SLACK_MS 100
 
 #define CHECKPOINT_MS 60000
 #define CHECKPOINTS   6
 
-/* Some totals as they were after `uptime_ms`. All zero stands for the start. */
+/* Some totals as they were at `uptime_ms`. All zero stands for startup. */
 struct checkpoint {
     uint64_t uptime_ms;
     struct histogram syncs;
@@ -82,7 +83,7 @@ static uint64_t tick_at(const struct front_history *history, uint64_t monotonic_
 
 void front_history_tick(struct front_history *history, uint64_t monotonic_ms)
 {
-    /* A reader may have been given the last tick as its cursor. */
+    /* Always advance, because a reader may hold the last tick as its cursor. */
     const uint64_t tick = tick_at(history, monotonic_ms);
     history->tick = tick > history->tick ? tick : history->tick + 1;
 }
@@ -94,7 +95,8 @@ bool front_history_wants_sample(const struct front_history *history)
     return history->tick - history->sample_tick >= HISTORY_SAMPLE_MS - SAMPLE_SLACK_MS;
 }
 
-/* Of what was counted in between, interpolated within its bucket as Prometheus does; 0 if none. */
+/* The 99th percentile of the values counted between `before` and `now`, interpolated within its
+ * bucket as Prometheus does. 0 if there are none. */
 static uint32_t p99_us(const struct histogram *now, const struct histogram *before)
 {
     const double rank = 0.99 * (double)(histogram_count(now) - histogram_count(before));
@@ -163,7 +165,7 @@ struct history_page {
     struct buf *out;
     const struct front_history *history;
     uint64_t cursor;
-    uint64_t shift_ms; /* From a tick to the wall clock, modulo 2^64. */
+    uint64_t shift_ms; /* Add to a tick to get the wall clock, modulo 2^64. */
 };
 
 static void print_unless_zero(struct buf *out, const char *name, uint32_t value)

@@ -1,10 +1,11 @@
-/* A node's recent past: an hour of load samples, and the lost members and elections it has seen.
+/* A node's recent history: an hour of load samples, and the member losses and elections that it has
+ * seen.
  *
- * Each kind has a ring of its own, so a storm of elections does not push out the loss that caused
+ * Each kind has its own ring buffer, so a storm of elections does not push out the loss that caused
  * it. server/stats/history_recorder.c fills them from a timer; GET /v1/cluster/history prints them.
  *
- * Times are ticks: the wall clock at the start plus the monotonic time since then, in ms. Ticks
- * never go back while the process runs, and normally grow across a restart, so one serves as a
+ * Times are ticks: the wall clock at startup plus the monotonic time since then, in ms. Ticks never
+ * go back while the process runs, and normally grow across a restart, so a tick can serve as a
  * cursor.
  */
 #ifndef Q_FRONT_STATS_HISTORY_H
@@ -19,25 +20,25 @@
 #define HISTORY_CHANGES_MAX   256
 #define HISTORY_ELECTIONS_MAX 2048
 
-/* Counters since the start, and one gauge. */
+/* Counters since startup, except `disk_bytes`, which is a gauge. */
 struct history_totals {
     struct histogram requests;
     struct histogram syncs;
-    uint64_t busy_us; /* Of the event loop. */
+    uint64_t busy_us; /* Time that the event loop worked. */
     uint64_t errors;
     uint64_t cross_shard;
     uint64_t disk_bytes;
 };
 
-/* The `span_ms` before its tick. */
+/* The load during the `span_ms` before the sample's tick. */
 struct history_sample {
     uint64_t span_ms;
     uint64_t requests;
     uint64_t errors;
     uint64_t cross_shard;
     uint64_t disk_bytes;
-    uint32_t request_p99_us; /* 0: there was none. */
-    uint32_t sync_p99_us;    /* Likewise. */
+    uint32_t request_p99_us; /* 0 = no requests. */
+    uint32_t sync_p99_us;    /* 0 = no syncs. */
 };
 
 /* A member was lost, or came back. */
@@ -53,9 +54,9 @@ struct history_election {
     node_id previous; /* NODE_NONE: not known. */
 };
 
-/* Of the last five to six minutes, or since the start if that is later. */
+/* The load of the last five to six minutes, or since startup if that is shorter. */
 struct history_recent {
-    uint32_t sync_p99_us; /* 0: there was none. */
+    uint32_t sync_p99_us; /* 0 = no syncs. */
     double busy_share;
 };
 
@@ -65,21 +66,21 @@ struct front_history;
 struct front_history *front_history_new(uint64_t wall_ms, uint64_t monotonic_ms);
 void front_history_free(struct front_history *history);
 
-/* Begins a tick: what is added next has this time. */
+/* Begins a new tick. Entries that are added next get its time. */
 void front_history_tick(struct front_history *history, uint64_t monotonic_ms);
 bool front_history_wants_sample(const struct front_history *history);
-/* Keeps the difference from the totals of the last call. */
+/* Adds a sample: the difference between `totals` and the totals of the previous call. */
 void front_history_add_sample(struct front_history *history, const struct history_totals *totals);
 void front_history_add_change(struct front_history *history, struct history_change change);
 void front_history_add_election(struct front_history *history, struct history_election election);
 
-/* `syncs` and `busy_us` are the present values of those totals. */
+/* `syncs` and `busy_us` are the current values of those fields of struct history_totals. */
 struct history_recent front_history_recent(const struct front_history *history,
                                            const struct histogram *syncs,
                                            uint64_t busy_us);
 
-/* Appends JSON with what was added after the tick `cursor`; with everything if that is ahead of the
- * last tick. Its times follow the wall clock as it is now. */
+/* Appends, as JSON, the entries added after the tick `cursor`, or all entries if `cursor` is ahead
+ * of the last tick. Times are converted using the current wall clock. */
 void front_history_print(struct buf *out,
                          const struct front_history *history,
                          uint64_t cursor,

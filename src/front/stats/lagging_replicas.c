@@ -8,7 +8,7 @@
 static const struct {
     const char *name;
     const char *phrase;
-    const char *unit; /* Of its progress; NULL = it has none. */
+    const char *unit; /* The unit of progress; NULL = progress is not measured. */
 } STATES[] = {
     [REPLICA_CURRENT] = {"current", "is current", NULL},
     [REPLICA_WAITING] = {"waiting", "waits for a leader or another replica", NULL},
@@ -24,13 +24,13 @@ static const struct {
 
 struct lagging_replica {
     struct replica_health health;
-    bool is_new; /* The target of a move, so the shard does not count on it yet. */
+    bool is_new; /* The target of a move, which the shard does not rely on yet. */
 };
 
 struct lagging_replicas {
     struct lagging_replica all[LAGGING_REPLICAS_LISTED_MAX];
     size_t count;
-    size_t active_count; /* They are at the front. */
+    size_t active_count; /* Replicas with progress or a failure; first in `all`. */
 };
 
 static void add_replica(struct lagging_replicas *refills, struct lagging_replica refill)

@@ -19,8 +19,8 @@
 
 #define US_PER_S 1e6
 
-/* First words of errors that say something of the cluster, or of how it is used. The last one
- * stands for all others. */
+/* The error prefixes that are counted separately, because they say something about the cluster or
+ * its use. The last entry stands for all others. */
 static const char *const ERRORS[METRICS_ERRORS] = {
     "BUSY",       "TOOBIG", "CLUSTERDOWN", "TRYAGAIN",     "OUTCOMEUNKNOWN",
     "NOREPLICAS", "CAUSAL", "WRONGTYPE",   "REQIDEXPIRED", "CROSSSLOT",
@@ -70,7 +70,7 @@ void metrics_number(
     buf_append_format(out, "%s %.15g\n", name, value);
 }
 
-/* `labels` without braces; may be empty. */
+/* `labels` has no braces, and may be empty. */
 static void print_histogram(struct buf *out,
                             const char *name,
                             const char *labels,
@@ -94,7 +94,8 @@ static void print_histogram(struct buf *out,
 
 /* ---- requests ---- */
 
-/* For readers that see one page and cannot take rates, such as `quorate doctor`. */
+/* Prints recent averages for readers that fetch the page once and so cannot compute rates, such as
+ * `quorate doctor`. */
 static void print_recent(struct buf *out, const struct metrics *metrics)
 {
     if (metrics->history == NULL) {
@@ -149,7 +150,7 @@ static void print_requests(struct buf *out, const struct metrics *metrics)
     }
 }
 
-/* One row for each plain number of the node, or of its clients. */
+/* A metric with one value and no labels. */
 struct number {
     const char *name;
     const char *type;
@@ -261,7 +262,7 @@ static void print_node(struct buf *out, const struct front *front)
     drops_print_metrics(front, out);
 }
 
-/* ---- others ---- */
+/* ---- peers and shards ---- */
 
 static void print_peers(struct buf *out, const struct front *front)
 {
@@ -274,8 +275,8 @@ static void print_peers(struct buf *out, const struct front *front)
     }
 }
 
-/* How far a member is behind in what is led here, by its worst shard. False: it has no part in it.
- */
+/* Finds the largest lag of `member` among the shards that this node leads. Returns false if
+ * `member` replicates none of them. */
 static bool find_lag(const struct node *node,
                      node_id member,
                      uint64_t *out_entries,
@@ -318,7 +319,8 @@ static void print_lags(struct buf *out, const struct front *front)
     buf_deinit(&seconds);
 }
 
-/* Of each replica of a raft shard that is here. Group 0 has the cluster map. */
+/* Prints the metrics of each Raft replica on this node, including group 0, which holds the cluster
+ * map. */
 static void print_shards(struct buf *out, const struct front *front)
 {
     static const struct {

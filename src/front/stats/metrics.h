@@ -1,6 +1,5 @@
-/* What the front counts, and the page that shows all there is to count: Prometheus' text form.
- *
- * docs/reference/metrics.md has every name; a test holds it against the page. */
+/* The front end's counters, and the /metrics page in Prometheus text format.
+ * docs/reference/metrics.md lists every metric; a test compares that list with the page. */
 #ifndef Q_FRONT_STATS_METRICS_H
 #define Q_FRONT_STATS_METRICS_H
 
@@ -18,14 +17,14 @@
 struct front;
 struct front_history;
 
-/* For INFO; of the whole process. */
+/* Resource usage of the whole process, for INFO. */
 struct process_usage {
     uint64_t allocated_bytes;
     uint64_t resident_bytes;
     uint64_t resident_peak_bytes;
     uint64_t user_us;
     uint64_t system_us;
-    uint64_t thread_user_us; /* Of the calling thread. */
+    uint64_t thread_user_us; /* For the calling thread. */
     uint64_t thread_system_us;
     uint64_t machine_bytes; /* Physical memory. */
 };
@@ -33,46 +32,47 @@ struct process_usage {
 struct metrics {
     uint64_t (*now_us)(void); /* Monotonic. */
     struct histogram requests[METRICS_OPS][METRICS_LEVELS];
-    uint64_t errors[METRICS_ERRORS]; /* Answers that are one, by its first word. */
-    struct histogram log_writes;     /* By whoever writes the log. */
-    struct histogram turns;          /* By whoever drives the node. */
-    struct histogram applies;        /* By the node (node/context/apply_timer.h). */
+    uint64_t errors[METRICS_ERRORS]; /* Error replies, by their first word. */
+    struct histogram log_writes;     /* Updated by the log writer. */
+    struct histogram turns;          /* Updated by the loop that drives the node. */
+    struct histogram applies;        /* Updated by the node (node/context/apply_timer.h). */
     struct command_stats commands;
     struct latency_spikes spikes;
-    uint64_t backup_lacked_functions_ms; /* Since 1970: see http/admin/outdated_backup.h. */
+    uint64_t backup_lacked_functions_ms; /* Unix time; see http/admin/outdated_backup.h. */
     uint64_t backup_lacked_users_ms;
     struct front_history *history;               /* Owned by the server; NULL = none is kept. */
     struct process_usage (*process_usage)(void); /* NULL = not known. */
-    struct client_traffic (*client_traffic)(void *context); /* Likewise. */
+    struct client_traffic (*client_traffic)(void *context); /* NULL = not known. */
     void (*release_memory)(void);                           /* For MEMORY PURGE. May be NULL. */
     /* Bytes of `allocated_bytes` that caches give back under maxmemory. May be NULL. */
     uint64_t (*shrinkable_memory)(void *context);
-    /* Appends what only the process knows. */
+    /* Appends the metrics that only the server process has. */
     void (*print_process)(void *context, struct buf *out);
     void *context;
 };
 
-/* When a request is handed to the node. With `metrics` NULL nothing is timed: the simulator's time
- * stands still meanwhile. */
+/* Call when a request is submitted to the node; returns the start time. If `metrics` is NULL
+ * nothing is timed, as in the simulator, whose clock stands still during a call. */
 uint64_t metrics_begin(const struct metrics *metrics);
-/* ... and when it is answered, whatever the answer. Returns how long it took; 0 = nobody knows. */
+/* Call when the request is answered, whatever the answer. Returns its duration in microseconds, or
+ * 0 if `metrics` is NULL. */
 uint64_t metrics_answered(struct metrics *metrics,
                           enum op op,
                           enum cluster_level level,
                           uint64_t began_us);
 
-/* What the node answered, in the form of db/reply.h: counted when it is an error. */
+/* Counts the node's reply (in the format of db/reply.h) if it is an error. */
 void metrics_check(struct metrics *metrics, struct bytes reply);
 
 void metrics_print(struct buf *out, const struct front *front);
 /* Replicas on this node whose keys are still being converted after an upgrade. */
 size_t metrics_converting_count(const struct groups *groups);
 
-/* ---- for those who print more of them ---- */
+/* ---- helpers for other modules that print metrics ---- */
 
-/* The two lines before a family. `type`: counter, gauge, histogram. */
+/* Prints the HELP and TYPE lines of a metric family. `type` is counter, gauge or histogram. */
 void metrics_family(struct buf *out, const char *name, const char *type, const char *help);
-/* A family of one number without labels. */
+/* Prints a family that has one value and no labels. */
 void metrics_number(
     struct buf *out, const char *name, const char *type, const char *help, double value);
 

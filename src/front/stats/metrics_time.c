@@ -19,7 +19,7 @@ static const struct {
                        "Since 1970: the end of those request ids."},
 };
 
-/* A shard has a line only where the value is not 0, which is after a clock was wrong. */
+/* A shard gets a line only if its value is not 0, which happens only after a clock was wrong. */
 static void print_shards(struct buf *out, const struct groups *groups, uint64_t now_ms)
 {
     for (size_t family = 0; family < FAMILY_COUNT; family++) {

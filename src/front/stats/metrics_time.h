@@ -1,4 +1,4 @@
-/* The metrics of cluster time, and of shards whose time is, or was, ahead of it. */
+/* Prints the metrics of cluster time, and of shards whose time is or was ahead of cluster time. */
 #ifndef Q_FRONT_STATS_METRICS_TIME_H
 #define Q_FRONT_STATS_METRICS_TIME_H
 

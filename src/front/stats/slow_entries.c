@@ -34,11 +34,12 @@ void slow_command_of_request(struct slow_command *out, const struct request *req
     if (request->op == OP_EXEC) {
         slow_command_keep_transaction(out, request);
     } else if (op_infos[request->op].keys.first != 0) {
-        (void)request_all_keys(request, NULL, 0, slow_command_keep_key, out); /* The first ones. */
+        /* Stops after the first keys. */
+        (void)request_all_keys(request, NULL, 0, slow_command_keep_key, out);
     }
 }
 
-/* Not snprintf: under overload every request is slow, and would be a tenth slower still. */
+/* Avoids snprintf, which would cost another 10% under overload, when every request is slow. */
 static void copy_name(char out[SLOW_NAME_SIZE], const char *name)
 {
     const size_t whole = strlen(name);
@@ -78,7 +79,7 @@ Q_NOINLINE void slow_entry_add(const struct session *session,
 
 /* ---- readers ---- */
 
-/* A dropped keyspace is open only to users who have all keyspaces. */
+/* A dropped keyspace is visible only to users who may access all keyspaces. */
 static bool has_keyspace(const struct session *reader, keyspace_id id)
 {
     const struct cluster_keyspace *keyspace = node_keyspace(reader->front->node->ctx, id);
@@ -94,7 +95,8 @@ bool slow_may_show_key(const struct session *reader, keyspace_id keyspace, struc
             selectors_allow_key(session_user(reader), "get", key, KEY_ACCESS_READ));
 }
 
-/* Of a long key only the start is known, so the user must have every key that starts so. */
+/* Only the start of a long key is stored, so the user must be allowed to read every key with that
+ * prefix. */
 static bool may_show_word(const struct session *reader,
                           keyspace_id keyspace,
                           const struct slow_word *word)

@@ -1,12 +1,12 @@
-/* Puts the requests of RESP and HTTP sessions into the slow log, and hides keys from its readers.
- */
+/* Adds the requests of RESP and HTTP sessions to the slow log, and hides keys from readers who may
+ * not see them. */
 #ifndef Q_FRONT_STATS_SLOW_ENTRIES_H
 #define Q_FRONT_STATS_SLOW_ENTRIES_H
 
 #include "base/short_bytes.h"
 #include "front/stats/slow_log.h"
 
-/* Stands for the name of a key that the reader may not read. */
+/* Replaces the name of a key that the reader may not read. */
 #define SLOW_KEY_HIDDEN "(hidden)"
 
 struct node_request;
@@ -23,12 +23,12 @@ static inline void slow_word_keep(struct slow_word *out, struct bytes word)
 bool slow_command_keep_key(void *context, struct bytes key);
 /* Adds the keys of the first commands, or else the key by which the transaction is routed. */
 void slow_command_keep_transaction(struct slow_command *out, const struct request *exec);
-/* Describes a request that no Redis command stands behind, before it is submitted. */
+/* Describes a request that does not come from a Redis command. Call before submitting it. */
 void slow_command_of_request(struct slow_command *out, const struct request *request);
-/* In lower case. */
+/* Writes the command's name in lower case. */
 void slow_command_name(const struct slow_command *command, char out[SLOW_NAME_SIZE]);
 
-/* Logs an answered request for which slow_log_takes holds. */
+/* Logs an answered request. Call only if slow_log_takes is true for it. */
 void slow_entry_add(const struct session *session,
                     const struct slow_command *command,
                     const struct node_request *request,
@@ -37,7 +37,7 @@ void slow_entry_add(const struct session *session,
 
 /* Whether the session's user may GET that key. */
 bool slow_may_show_key(const struct session *reader, keyspace_id keyspace, struct bytes key);
-/* The entry's command as that session may see it. */
+/* Returns the entry's command, with the keys hidden that `reader` may not see. */
 struct slow_command slow_entry_shown(const struct session *reader, const struct slow_entry *entry);
 
 #endif

@@ -24,7 +24,7 @@ size_t slow_log_list(const struct slow_log *log, const struct slow_entry *out[SL
     return executed + waited;
 }
 
-/* One millisecond of execution may be no more than a tick of the clock. */
+/* An execution time of 1 ms does not count as slow, because it may be just a clock tick. */
 struct slow_entry *slow_log_add(struct slow_log *log, const struct request_times *times)
 {
     const uint64_t ms = times->ms[TIME_EXECUTION];

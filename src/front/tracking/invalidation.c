@@ -1,16 +1,16 @@
-/* Sends invalidations: to the tracking connection, or to the one that it redirects to, which may be
- * another node's (docs/formats/peer-messages.md). */
+/* Sends invalidation messages to a tracking connection, or to its REDIRECT target, which may be a
+ * client of another node (docs/formats/peer-messages.md). */
 #include "front/resp/reply_queue.h"
 #include "front/tracking/private.h"
 
 #define CHANNEL "__redis__:invalidate"
-/* In place of a count: all keys. */
+/* A key count that stands for all keys. */
 #define COUNT_ALL UINT32_MAX
-/* More waiting for another node become a flush. */
+/* If more bytes of keys wait for another node, they are replaced by a flush of the whole cache. */
 #define RELAY_SIZE_MAX ((size_t)4 * 1024 * 1024)
 #define RELAY_RETRY_MS 500
 
-/* Only the node that the client id belongs to answers. */
+/* Answers to a relayed invalidation. Only the node that owns the client id answers. */
 enum { ANSWER_NONE, ANSWER_DELIVERED, ANSWER_GONE };
 
 void key_list_add(struct key_list *list, struct bytes key)
@@ -54,7 +54,7 @@ static void push(struct resp_session *resp, size_t count, struct bytes keys, str
     } else if (resp->tracker != NULL) {
         frame.after = resp->tracker->last_write;
     }
-    (void)reply_queue_push(resp, &frame); /* Skipped if closing, or unsubscribed in RESP2. */
+    (void)reply_queue_push(resp, &frame); /* Skipped if closing, or not subscribed in RESP2. */
     buf_deinit(&printed);
 }
 
@@ -67,7 +67,7 @@ static void report_broken_redirect(struct tracker *tracker)
         const struct push frame = {.words = {bytes_of_text("tracking-redir-broken")},
                                    .word_count = 1,
                                    .last = buf_bytes(&id)};
-        (void)reply_queue_push(tracker->resp, &frame); /* It fails only on a closing connection. */
+        (void)reply_queue_push(tracker->resp, &frame); /* Fails only on a closing connection. */
         buf_deinit(&id);
     }
 }
@@ -120,8 +120,9 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
     }
 }
 
-/* The message may be lost, so the cache is flushed as soon as its node answers again. If that takes
- * long, only the end of the tracking connection can tell the client. */
+/* The message may have been lost, so the client's whole cache is flushed as soon as its node
+ * answers again. If that takes too long, closing the tracking connection is the only way to tell
+ * the client. */
 static void retry_with_flush(struct tracker *tracker, uint64_t now_ms)
 {
     struct relay *relay = &tracker->relay;

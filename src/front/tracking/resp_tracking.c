@@ -3,7 +3,7 @@
 #include "front/resp/handlers.h"
 #include "front/tracking/private.h"
 
-/* Of a prefix in an error. */
+/* The most bytes of a prefix that an error message shows. */
 #define SHOWN_SIZE_MAX 128
 
 struct tracking_options {
@@ -21,7 +21,8 @@ static bool refuse(struct call *call, const char *text)
     return false;
 }
 
-/* Whether another node has the client shows with the first invalidation. */
+/* Parses the REDIRECT id. Whether a client of another node exists is found out only at the first
+ * invalidation. */
 static bool take_redirect(struct call *call, struct bytes word, struct tracking_options *options)
 {
     const struct front *front = call->resp->session->front;
@@ -99,7 +100,8 @@ static int shown_size(struct bytes prefix)
     return (int)(prefix.size < SHOWN_SIZE_MAX ? prefix.size : SHOWN_SIZE_MAX);
 }
 
-/* `others` are prefixes, each after its size; `whose` describes them. */
+/* Checks that `prefix` overlaps none of `others`, a list of size-prefixed prefixes. `whose`
+ * describes them in the error. Returns false after answering with an error. */
 static bool overlaps_none(struct call *call,
                           struct bytes prefix,
                           struct reader others,
@@ -178,7 +180,7 @@ static bool switch_on(struct call *call, const struct tracking_options *options)
     buf_append(&tracker->prefixes.keys, buf_bytes(&options->prefixes.keys));
     tracker->prefixes.count += options->prefixes.count;
     if (options->is_broadcast && options->prefixes.count == 0) {
-        key_list_clear(&tracker->prefixes); /* The empty one includes them. */
+        key_list_clear(&tracker->prefixes); /* The empty prefix covers all others. */
         key_list_add(&tracker->prefixes, bytes_of_text(""));
     }
     return true;

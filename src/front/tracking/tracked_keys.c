@@ -1,4 +1,5 @@
-/* Which client may have cached which key. A registration ends with its first invalidation. */
+/* Records which client may have cached which key. Such a pair is a registration; it ends with its
+ * first invalidation. */
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "front/tracking/private.h"
@@ -11,7 +12,8 @@ struct tracked_key {
     uint8_t name[];
 };
 
-/* The feed may report a write after a read has seen it. Versions keep that from invalidating. */
+/* One client's interest in one key. The feed may report a write after a read has already seen it;
+ * comparing versions avoids an invalidation in that case. */
 struct registration {
     struct hash_entry entry;
     struct tracked_key *key;
@@ -19,9 +21,9 @@ struct registration {
     struct list key_link;
     struct list tracker_link;
     struct list age_link;
-    size_t read_count; /* In flight. */
-    uint64_t cached;   /* The version that the client may hold; 0 = it holds nothing. */
-    uint64_t changed;  /* The version that was reported during those reads; 0 = none. */
+    size_t read_count; /* Reads in flight. */
+    uint64_t cached;   /* The version that the client may have cached; 0 = none. */
+    uint64_t changed;  /* The version that the feed reported during those reads; 0 = none. */
 };
 
 static struct bytes name_of(const struct tracked_key *key)
@@ -96,7 +98,8 @@ static struct registration *need_registration(struct tracker *tracker, struct tr
     return registration;
 }
 
-/* Frees it, and its key with the last one, when the client neither holds nor reads the key. */
+/* Frees the registration if the client neither caches nor is reading the key. Frees the key
+ * together with its last registration. */
 static void drop_if_unused(struct registration *registration)
 {
     if (registration->cached != 0 || registration->read_count > 0) {
@@ -123,7 +126,8 @@ static void invalidate_registered(struct registration *registration, struct slot
     registration->cached = 0;
 }
 
-/* Stops at a key that is being read: the limits on what is in flight bound those. */
+/* Stops at a key that is being read. The limits on requests in flight bound the number of such
+ * keys. */
 void tracked_keys_trim(struct tracking *tracking)
 {
     const struct budget *budget = tracking->front->share.memory;
@@ -157,7 +161,8 @@ void registration_end_read(struct registration *registration, uint64_t version, 
 {
     const bool is_outdated = registration->changed == VERSION_UNKNOWN ||
                              (registration->changed != 0 && registration->changed != version);
-    /* With BCAST a key is registered only while it is read: a broadcast may overtake the reply. */
+    /* With BCAST a key is registered only while it is being read, to catch an invalidation that
+     * overtakes the reply. */
     const bool is_broadcast = registration->tracker->is_broadcast;
     if (version != 0 && (is_outdated || !is_cacheable)) {
         invalidate_registered(registration, NULL);

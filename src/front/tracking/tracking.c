@@ -6,7 +6,8 @@
 #include "front/tracking/private.h"
 
 #define CHECK_EVERY_MS 100
-/* Feeds are kept for so long without a tracker: another one often follows. */
+/* Feeds stay open for this long after the last tracker has gone, because another tracker often
+ * follows. */
 #define LINGER_MS 5000
 
 struct tracking *tracking_need(struct front *front)
@@ -178,7 +179,7 @@ void tracking_answered(struct slot *slot, bool is_error)
     token_merge(&followed->writes_past, slot->node_request.token);
     resp->tracker->last_write = slot;
     if (resp->tracker->is_broadcast && slot == slot_at(resp, 0)) {
-        end_reads(request, VERSION_UNKNOWN); /* Broadcasts follow this reply from now on. */
+        end_reads(request, VERSION_UNKNOWN); /* Later invalidations follow this reply. */
     }
     resp->in_flight++;
     tracking->has_work = true;
@@ -205,7 +206,7 @@ void tracked_request_release(struct tracked_request *request)
     session_wake(resp->session);
 }
 
-/* `version` as for registration_end_read. */
+/* `version` has the same meaning as in registration_end_read. */
 static void end_request(struct slot *slot, uint64_t version)
 {
     struct tracked_request *request = slot->tracked;
@@ -221,7 +222,7 @@ static void end_request(struct slot *slot, uint64_t version)
 void tracking_delivered(struct slot *slot)
 {
     const struct tracked_request *request = slot->tracked;
-    /* The node names the version of one value only. */
+    /* The node reports a version only for a single value. */
     const bool has_version = request->count == 1 && !op_writes(slot->node_request.request.op) &&
                              slot->node_request.version.hlc != 0;
     const uint64_t version = has_version ? slot->node_request.version.hlc : VERSION_UNKNOWN;
@@ -248,7 +249,7 @@ void tracking_end(struct resp_session *resp)
     list_remove(&tracker->link);
     heap_free(tracker);
     resp->tracker = NULL;
-    reply_queue_flush(resp); /* Replies that were held. */
+    reply_queue_flush(resp); /* Sends the replies that were held. */
 }
 
 void tracker_flush(struct tracker *tracker, struct slot *cause)
@@ -264,7 +265,7 @@ void tracking_flush_client(struct resp_session *resp)
     }
 }
 
-/* ---- the front ---- */
+/* ---- the front end ---- */
 
 static void run_relays(const struct list *trackers, uint64_t now_ms)
 {

@@ -2,18 +2,17 @@
  *
  * DESIGN
  *
- * A node tracks its own clients only. It learns of writes, whichever node took them, from one
+ * A node tracks only its own clients. It learns of writes, whichever node accepted them, from one
  * change feed (front/watch/feed.h) for each keyspace that its tracking clients use.
- *
  * - A key is registered before its read is submitted, and a read waits until the feed has a
- *   position. So every later write is in the feed. Only linearizable reads are surely newer than
- *   that position; the keys of other reads are invalidated with the reply.
- * - An invalidation never overtakes the reply that it is about: a change to a key with a read in
- *   flight is reported behind that reply.
- * - The reply to a tracking client's write waits until the feed has passed that write, so that the
- *   client reads its own writes as on Redis.
- * - A tracking client's PING waits for a pass that asks the leaders, so that all invalidations of
- *   acknowledged writes precede its reply.
+ *   position, so every later write appears in the feed. Only linearizable reads are sure to be
+ *   newer than that position; the keys of other reads are invalidated right after the reply.
+ * - An invalidation never overtakes the reply that it concerns: a change to a key with a read in
+ *   flight is reported after that read's reply.
+ * - The reply to a tracking client's write is held until the feed has passed that write, so that
+ *   the client reads its own writes, as on Redis.
+ * - A tracking client's PING is held until the feed has been read from the leaders, so that the
+ *   invalidations of all acknowledged writes precede its reply.
  * - When a feed has a gap, fails, or is silent for TRACKING_SILENCE_MS, all caches are flushed.
  */
 #ifndef Q_FRONT_TRACKING_TRACKING_H
@@ -26,45 +25,47 @@ struct slot;
 
 /* Longer than an election takes. */
 #define TRACKING_SILENCE_MS 3000
-/* Tracked keys may take a quarter of client-memory-max, or this if it is more. Then the oldest are
- * invalidated. */
+/* Tracked keys may use a quarter of client-memory-max, or this much if that is more. Above the
+ * limit the oldest keys are invalidated. */
 #define TRACKING_MEMORY_LEAST ((size_t)4 * 1024 * 1024)
-/* Of one connection; each is compared with each changed key. */
+/* The limit for one connection. Every prefix is compared with every changed key. */
 #define TRACKING_PREFIXES_MAX 1024
 /* The first byte of a broadcast with invalidations for a client of another node. */
 #define TRACKING_REDIRECT_TAG 'I'
 
 /* ---- for the session, in the order of a command's life ---- */
 
-/* True: the command must wait for a feed, and its session is woken. */
+/* Returns true if the command must wait for a feed. The session is woken when it can continue. */
 bool tracking_holds_command(const struct call *call);
-/* A command of a session with a tracker is served, before its arguments are parsed. */
+/* Call when a tracking session starts to serve a command, before its arguments are parsed. */
 void tracking_begin_command(const struct call *call);
-/* Its request is about to be submitted. This may set slot->tracked; the rest is for such slots. */
+/* Call just before submitting the command's request. May set slot->tracked; call the next three
+ * functions only for slots that have it set. */
 void tracking_submit(struct slot *slot, const struct call *call);
-/* Its reply is printed in the slot. */
+/* Call when the reply has been printed into the slot. */
 void tracking_answered(struct slot *slot, bool is_error);
-/* True: the reply must not leave yet. It counts as in flight meanwhile. */
+/* Whether the reply must be held back. A held reply counts as in flight. */
 bool tracking_holds_reply(const struct slot *slot);
-/* The reply has been moved to the output. */
+/* Call when the reply has been moved to the output. */
 void tracking_delivered(struct slot *slot);
 
-/* Switches tracking off. Fine if it is. */
+/* Switches tracking off. Does nothing if it is off. */
 void tracking_end(struct resp_session *resp);
-/* Tells the client to forget everything. Fine without tracking. */
+/* Tells the client to flush its whole cache. Does nothing if tracking is off. */
 void tracking_flush_client(struct resp_session *resp);
-/* For CLIENT LIST: its letters, and the id that it redirects to; 0 = none, -1 = tracking is off. */
+/* For CLIENT LIST: the tracking flags as letters, and the REDIRECT id (0 = none, -1 = tracking is
+ * off). */
 const char *tracking_flags(const struct resp_session *resp);
 int64_t tracking_redirect_id(const struct resp_session *resp);
 
-/* ---- for the front ---- */
+/* ---- for the front end ---- */
 
 void tracking_turn(struct front *front, uint64_t now_ms);
-/* UINT64_MAX = none. */
+/* When tracking_turn must run next; UINT64_MAX = no deadline. */
 uint64_t tracking_deadline(const struct front *front);
-/* No session is left. */
+/* Frees the tracking state. Call when no session is left. */
 void tracking_free(struct front *front);
-/* A broadcast with TRACKING_REDIRECT_TAG. */
+/* Handles a broadcast that begins with TRACKING_REDIRECT_TAG. */
 void tracking_receive(struct front *front, struct bytes message, struct buf *answer);
 
 struct tracking_counts {

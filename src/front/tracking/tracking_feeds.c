@@ -1,14 +1,15 @@
-/* Reads the changes of the keyspaces that tracking clients use, and notices when it cannot. */
+/* Reads the change feeds of the keyspaces that tracking clients use, and detects when a feed
+ * fails. */
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
 #include "front/tracking/private.h"
 #include "node/control/health/local_status.h"
 
-/* A pass that finds nothing ends after this, so that a feed that hangs is noticed. */
+/* A pass that finds no changes ends after this time, so that a hanging feed is noticed. */
 #define WAIT_MS  500
 #define RETRY_MS 200
-/* A page with more may have been cut short. */
+/* A page of changes that is larger than this may have been truncated. */
 #define PAGE_SIZE_WHOLE ((size_t)512 * 1024)
 
 static struct followed *followed_at(struct list *link)
@@ -23,7 +24,8 @@ static uint64_t now_of(const struct front *front)
 
 /* ---- changes ---- */
 
-/* Shards have clocks of their own, so a version names a write only together with its shard. */
+/* Whether the request in `slot` made this write. Each shard has its own clock, so a version
+ * identifies a write only together with its shard. */
 static bool has_written(const struct slot *slot, group_id shard, struct dot version)
 {
     for (struct reader r = reader_of(buf_bytes(&slot->tracked->stamps)); reader_left(&r) > 0;) {
@@ -41,7 +43,8 @@ struct slot *followed_own_write(const struct followed *followed,
                                 const struct change_event *change)
 {
     const struct resp_session *resp = tracker->resp;
-    /* What a transaction finds expired is removed under its version. */
+    /* An expiry is never the client's own write, although a transaction removes the expired keys
+     * that it finds under its own version. */
     if (resp->slot_count == 0 || bytes_equal_word(change->name, "EXPIRED") ||
         bytes_equal_word(change->name, "HEXPIRED")) {
         return NULL;
@@ -68,7 +71,8 @@ static bool is_for(const struct tracker *tracker,
             selectors_allow_key(session_user(session), NULL, change->key, KEY_ACCESS_READ));
 }
 
-/* One message for each prefix and write, which is how Redis groups them while it is not busy. */
+/* Sends one message for each prefix and write, which is how Redis groups invalidations when it is
+ * not busy. */
 static void notify_prefix(struct tracker *tracker,
                           const struct followed *followed,
                           struct bytes prefix)
@@ -132,7 +136,8 @@ static void notify_changes(struct tracking *tracking, const struct followed *fol
     }
 }
 
-/* The connection's unanswered transaction across shards, if it is being committed. */
+/* Returns the connection's cross-shard transaction that is being committed and has no reply yet, or
+ * NULL. */
 static struct slot *committing_write(const struct resp_session *resp)
 {
     for (size_t i = 0; i < resp->slot_count; i++) {
@@ -144,10 +149,13 @@ static struct slot *committing_write(const struct resp_session *resp)
     return NULL;
 }
 
-/* As Redis does after FLUSHDB of any database. A feed shows FLUSHDB only as a gap, so after a gap a
- * connection first gets the reply to the transaction that may have caused it.
- * NEEDSWORK: an unrelated transaction delays the flush too, until its reply. A feed that named the
- * version of FLUSHDB would let followed_own_write decide. */
+/* Flushes the caches of all tracking clients, as Redis does after FLUSHDB of any database. A feed
+ * shows FLUSHDB only as a gap, so after a gap a connection first gets the reply to its transaction
+ * that may have caused the gap.
+ *
+ * NEEDSWORK: an unrelated transaction also delays the flush until its reply. If the feed reported
+ * the version of FLUSHDB, followed_own_write could decide.
+ */
 static void flush_all(struct tracking *tracking, bool is_gap)
 {
     const struct list *const lists[] = {&tracking->trackers, &tracking->broadcasters};
@@ -190,7 +198,7 @@ static void release_pings(struct tracking *tracking, struct followed *followed, 
     }
 }
 
-/* Commands wait for that. */
+/* Marks the feed as started, and wakes the sessions whose commands may be waiting for that. */
 static void note_started(struct followed *followed)
 {
     const struct list *end = &followed->feed.front->sessions;
@@ -203,7 +211,8 @@ static void note_started(struct followed *followed)
     followed->is_started = true;
 }
 
-/* A BCAST client may refill its cache through other connections, whose reads are not tracked. */
+/* Repeats the flush of BCAST clients while the feed is lost. Such a client may refill its cache
+ * through other connections, whose reads are not tracked. */
 static void flush_broadcasters_again(struct tracking *tracking,
                                      struct followed *followed,
                                      uint64_t now_ms)
@@ -241,7 +250,7 @@ static void on_feed_lost(struct tracking *tracking, struct followed *followed, u
     release_waiters(tracking, followed);
 }
 
-/* May be called from within the node, so the next turn does the work. */
+/* May be called from inside the node, so the result is handled in the next turn. */
 static void on_done(struct feed *feed, struct bytes error)
 {
     struct followed *followed = feed->owner;
@@ -271,7 +280,8 @@ static void begin_pass(struct followed *followed)
     feed_start(&followed->feed);
 }
 
-/* A replica that follows no leader answers a feed all the same, and knows of no new changes. */
+/* Whether the feed's answers can be trusted to be current. A replica without a leader still answers
+ * a feed, but knows of no new changes. */
 static bool is_in_contact(const struct feed *feed)
 {
     const struct node *node = feed->front->node;
@@ -292,7 +302,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
 {
     const struct feed *feed = &followed->feed;
     followed->has_result = false;
-    /* A failed pass has moved on in the shards that answered. */
+    /* Even a failed pass has advanced in the shards that answered, so report what it found. */
     if (feed->has_missed) {
         flush_all(tracking, true);
     } else if (feed->found_count > 0) {
@@ -310,7 +320,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
         followed->confirmed_at_ms = now_ms;
         if (followed->is_lost) {
             followed->is_lost = false;
-            flush_all(tracking, false); /* Of what was cached meanwhile. */
+            flush_all(tracking, false); /* Drops what was cached while the feed was lost. */
         }
     }
 }
@@ -329,7 +339,8 @@ static void advance_feed(struct tracking *tracking, struct followed *followed, u
         (!list_is_empty(&followed->writes) || tracking->ping_count > followed->served_ping)) {
         feed_stop_waiting(&followed->feed);
     }
-    /* Twice, so that a pass which the replica here answers releases its writes in this turn. */
+    /* Loop twice, so that a pass which the local replica answers at once releases its writes in
+     * this turn. */
     for (int i = 0; i < 2 && !followed->is_reading; i++) {
         if (followed->has_result) {
             take_result(tracking, followed, now_ms);
@@ -369,7 +380,7 @@ static struct followed *follow_keyspace(struct tracking *tracking,
                                    .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
     followed->confirmed_at_ms = now_of(tracking->front);
-    /* No read of a leaderless keyspace is cached, so no PING waits for one. */
+    /* Reads of a leaderless keyspace are never cached, so no PING waits for its feed. */
     const bool is_raft =
         node_keyspace(tracking->front->node->ctx, keyspace)->engine == CLUSTER_ENGINE_RAFT;
     followed->served_ping = is_raft ? tracking->ping_count : UINT64_MAX;
@@ -385,7 +396,8 @@ struct followed *followed_need(struct tracking *tracking, const struct cluster_k
     return followed != NULL ? followed : follow_keyspace(tracking, keyspace->id, false);
 }
 
-/* A keyspace that is new to broadcasters may have been written before this node heard of it. */
+/* If BCAST clients already exist, a new keyspace is read from its first entry, because it may have
+ * been written before this node heard of it. */
 bool followed_need_all(struct tracking *tracking)
 {
     const struct node_context *ctx = tracking->front->node->ctx;

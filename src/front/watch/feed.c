@@ -24,13 +24,14 @@ static struct feed_place *find_place(struct feed_place *places, size_t count, gr
     return NULL;
 }
 
-/* Two reshards can add a shard and remove it again between two reads. The map does not keep whose
- * a removed shard was, so any counts if the keyspace has changed too. */
+/* Whether a shard may have been added and removed again between two reads, by two reshards. The map
+ * does not record which keyspace a removed shard belonged to, so any removed shard counts if the
+ * keyspace has changed too. */
 static bool may_have_missed_shard(const struct feed *feed,
                                   const struct cluster_map *map,
                                   const struct cluster_keyspace *keyspace)
 {
-    /* A leaderless reshard replaces every shard, which the places show. */
+    /* A leaderless reshard replaces every shard, which follow_map sees in `places`. */
     if (keyspace->engine != CLUSTER_ENGINE_RAFT || feed->keyspace_version == 0 ||
         keyspace->changed <= feed->keyspace_version) {
         return false;
@@ -43,14 +44,14 @@ static bool may_have_missed_shard(const struct feed *feed,
     return false;
 }
 
-/* The keyspace's shards as they are now. One that is new begins with its first entry; one that has
- * gone may have had changes that were not read. */
+/* Updates `places` to the keyspace's current shards. A new shard is read from its first entry. A
+ * removed shard may have had unread changes, so it sets `has_missed`. */
 static void follow_map(struct feed *feed)
 {
     const struct cluster_map *map = node_map(feed->front->node->ctx);
     const struct cluster_keyspace *keyspace = node_keyspace(feed->front->node->ctx, feed->keyspace);
     if (map == NULL || keyspace == NULL) {
-        return; /* Whoever is asked says so. */
+        return; /* The next read of a shard reports the error. */
     }
     struct feed_place *places = heap_alloc((map->shard_count + 1) * sizeof *places);
     size_t count = 0;
@@ -80,7 +81,7 @@ static bool take_byte(struct reader *r, uint8_t byte)
     return reader_left(r) > 0 && *r->at == byte && read_u8(r) == byte;
 }
 
-/* From 1 to `max`. */
+/* Reads a decimal number from 1 to `max`. */
 static bool take_number(struct reader *r, uint64_t max, uint64_t *out_number)
 {
     *out_number = 0;
@@ -207,7 +208,7 @@ static void finish_feed(struct feed *feed, struct bytes error)
     feed->done(feed, error);
 }
 
-/* Whether a reshard has removed the shard at hand since follow_map. */
+/* Whether a reshard has removed the current shard since follow_map. */
 static bool is_shard_removed(const struct feed *feed)
 {
     const struct node_context *ctx = feed->front->node->ctx;
@@ -215,7 +216,7 @@ static bool is_shard_removed(const struct feed *feed)
            cluster_map_shard(node_map(ctx), feed->places[feed->at].group) == NULL;
 }
 
-/* A shard's answer. False: it ended the feed. */
+/* Handles a shard's answer. Returns false if it ended the feed. */
 static bool take_answer(struct feed *feed)
 {
     struct change_page page;
@@ -228,7 +229,7 @@ static bool take_answer(struct feed *feed)
             return true;
         }
         if (!feed->asks_leader && !feed->is_confirming) {
-            feed->asks_leader = true; /* Which may make it wait, and so it is no loop. */
+            feed->asks_leader = true; /* Retry once, at the leader. */
             return true;
         }
         finish_feed(feed, error);
@@ -252,7 +253,8 @@ static bool take_answer(struct feed *feed)
 
 static void on_answer(struct node_request *request, struct bytes reply);
 
-/* A replica that does not hear its leader lacks the entries that woke the feed. */
+/* Whether to read at the leader. One reason is that a replica that does not hear from its leader
+ * lacks the entries that woke the feed. */
 static bool needs_leader(const struct feed *feed, const struct feed_place *place)
 {
     return feed->is_linearizable || feed->asks_leader || feed->is_confirming ||
@@ -288,8 +290,9 @@ static void submit_read(struct feed *feed)
     router_submit(feed->front->node->router, &feed->request);
 }
 
-/* Most shards have nothing new when one has. But what the client has written itself the hub may
- * hear of later than he asks. */
+/* Whether the current shard can be skipped because the hub knows that it has nothing new, as is
+ * true of most shards. A feed with a token skips nothing at first, because the hub may not have
+ * heard of the client's own writes yet. */
 static bool may_pass_over(const struct feed *feed)
 {
     return (feed->token == NULL || feed->woken > 0) && !feed->asks_leader &&
@@ -302,8 +305,8 @@ static bool is_time_up(const struct feed *feed)
     return feed->wait_ms == 0 || env->monotonic_ms(env->context) >= feed->until_ms;
 }
 
-/* Whether this node may be unaware of changes in the shard at hand. A feed that goes on waiting
- * leaves it to the hub to find out. */
+/* Whether the current shard's leader must be asked, because this node may be unaware of changes. A
+ * feed that goes on waiting leaves that to the hub. */
 static bool needs_confirming(const struct feed *feed)
 {
     const struct feed_place *place = &feed->places[feed->at];
@@ -313,7 +316,8 @@ static bool needs_confirming(const struct feed *feed)
     return is_time_up(feed) || feed_hub_has_lost(feed, place);
 }
 
-/* Asks one shard after the other, as long as they answer at once. True when all have. */
+/* Asks the shards one after another, as long as they answer immediately. Returns true when all have
+ * answered. */
 static bool ask_shards(struct feed *feed)
 {
     while (feed->at < feed->place_count && feed->found_count < feed->count_max) {
@@ -351,7 +355,8 @@ static void advance_feed(struct feed *feed)
     if (!ask_shards(feed)) {
         return;
     }
-    /* Keyspace notifications promise nothing about the time between two of them. */
+    /* Keyspace notifications need no confirmation: they do not promise that nothing happened
+     * between two of them. */
     if (!has_news(feed) && !feed->is_confirming && !feed->wants_events && !feed->is_linearizable) {
         feed->is_confirming = true;
         feed->at = 0;

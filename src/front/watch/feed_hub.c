@@ -1,42 +1,41 @@
-/* Feeds that wait: whoever watches a keyspace by way of this node waits for the same few
- * requests, one for each of its shards, which the node answers when something has changed there, or
- * after a while. They are asked as long as anybody waits.
- */
+/* Shares the waiting of change feeds. All feeds that wait for a keyspace on this node use one hub,
+ * which keeps one request (a poll) open for each shard. The node answers a poll when the shard has
+ * changed, or after POLL_MS. Polls are repeated as long as any feed waits. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/watch/feed.h"
 #include "node/router/read/watch_changes.h"
 
-/* How long one request may wait; feeds end when their time is up, to that precision. */
+/* How long one poll may wait. This is also the precision of the feeds' timeouts. */
 #define POLL_MS 500
 
 struct feed_hub {
     struct list link; /* In front->feed_hubs. */
     struct front *front;
     keyspace_id keyspace;
-    struct list waiting; /* Watches. */
+    struct list waiting; /* The waiting feeds. */
     struct list polls;   /* Owned. */
-    uint64_t answers;    /* So far, from 1. */
-    struct buf error;    /* Owned: why a shard cannot be asked; empty = all can. */
-    bool is_looking;     /* Who calls meanwhile ... */
-    bool looks_again;    /* ... has it look again. */
+    uint64_t answers;    /* Counts the answers to polls, starting at 1. */
+    struct buf error;    /* Owned: why a shard cannot be asked; empty = no error. */
+    bool is_looking;     /* advance_hub is running. */
+    bool looks_again;    /* advance_hub was re-entered, and must repeat. */
 };
 
-/* Of one shard, and one source of it. */
+/* The repeated request for one shard and one change source of it. */
 struct poll {
     struct list link;
     struct feed_hub *hub;
     group_id group;
     struct change_source source;
-    uint64_t next; /* There is nothing yet from that entry on; 0 = nobody knows. */
-    uint64_t from; /* That it was asked for last. */
+    uint64_t next; /* The shard has no entries from this one on yet; 0 = unknown. */
+    uint64_t from; /* The entry that the last request started from. */
     struct node_request request;
     uint64_t asked_at_ms;
     bool is_asked;
-    bool asks_leader; /* The replica here would not answer. */
-    bool is_lost;     /* Its last request found no leader, or too few replicas. */
-    bool is_gone;     /* The keyspace has other shards now, or the source is no more. */
+    bool asks_leader; /* The local replica could not answer. */
+    bool is_lost;     /* The last request found no leader, or too few replicas. */
+    bool is_gone;     /* The shard or the source no longer exists. */
 };
 
 static struct feed *feed_at(struct list *link)
@@ -81,7 +80,7 @@ static bool is_for(const struct poll *poll, const struct feed_place *place)
     return poll->group == place->group && change_source_is_same(poll->source, place->source);
 }
 
-/* NULL when there is none. */
+/* Returns NULL if there is no such poll. */
 static struct poll *find_poll(struct feed_hub *hub, const struct feed_place *place)
 {
     for (struct list *at = hub->polls.next; at != &hub->polls; at = at->next) {
@@ -107,8 +106,9 @@ static struct poll *need_poll(struct feed_hub *hub, const struct feed_place *pla
 
 /* ---- waking ---- */
 
-/* He knows less of some shard than the hub. Somebody who was woken in vain, because the shard is
- * now asked elsewhere and is behind there, has to wait for the next answer. */
+/* Whether the hub knows of entries that the feed has not read. A feed that was already woken for
+ * the hub's latest answer and found nothing, because the replica that it asked lags, must wait for
+ * the next answer. */
 static bool is_behind(struct feed_hub *hub, const struct feed *feed)
 {
     for (size_t i = 0; i < feed->place_count && feed->woken != hub->answers; i++) {
@@ -119,7 +119,8 @@ static bool is_behind(struct feed_hub *hub, const struct feed *feed)
     return false;
 }
 
-/* Groups were created since the feed followed the map: it may have shards that nobody polls. */
+/* Whether groups were created since the feed last read the map. The keyspace may then have shards
+ * that nobody polls. */
 static bool has_old_map(const struct feed *feed)
 {
     const struct node_context *ctx = feed->front->node->ctx;
@@ -128,7 +129,7 @@ static bool has_old_map(const struct feed *feed)
            node_keyspace(ctx, feed->keyspace) != NULL;
 }
 
-/* Wakes those for whom there is something, or whose time is up; with an error all of them. */
+/* Wakes the feeds that have changes or whose time is up. After an error, wakes all feeds. */
 static void wake_waiters(struct feed_hub *hub)
 {
     struct buf said = hub->error;
@@ -145,7 +146,7 @@ static void wake_waiters(struct feed_hub *hub)
             list_append(&woken, at);
         }
     }
-    /* One at a time: whoever is woken may end others. */
+    /* One at a time, because a woken feed's callback may end other feeds. */
     while (!list_is_empty(&woken)) {
         struct feed *feed = feed_at(list_first(&woken));
         list_remove(&feed->link);
@@ -160,7 +161,8 @@ static void wake_waiters(struct feed_hub *hub)
 
 static void on_answer(struct node_request *request, struct bytes reply);
 
-/* As long as nothing is known of a shard: the least that anybody who waits knows of it. */
+/* The lowest position of any waiting feed in the poll's shard. Used while the poll has no position
+ * of its own. */
 static uint64_t first_place(const struct poll *poll)
 {
     uint64_t least = UINT64_MAX;
@@ -200,7 +202,7 @@ static void submit_poll(struct poll *poll)
     router_submit(poll->hub->front->node->router, &poll->request);
 }
 
-/* Lets go of polls that are gone, and ends when nobody waits. */
+/* Frees the polls that are gone, and the hub itself once no feed waits and no poll is in flight. */
 static void release_polls(struct feed_hub *hub)
 {
     bool is_idle = true;
@@ -225,8 +227,8 @@ static void release_polls(struct feed_hub *hub)
     heap_free(hub);
 }
 
-/* Tells those who wait what is new, and asks on as long as anybody does. The hub may be gone then.
- */
+/* Wakes the feeds that have news, and repeats the polls while any feed still waits. May free the
+ * hub. */
 static void advance_hub(struct feed_hub *hub)
 {
     hub->looks_again = hub->is_looking;
@@ -260,8 +262,8 @@ static bool is_about(const struct feed *feed, struct reader changes)
     return false;
 }
 
-/* A shard has gone on from poll->from to poll->next. Whoever was there and is not concerned goes
- * along without being woken. */
+/* The shard has advanced from poll->from to poll->next. A feed that was up to date and whose keys
+ * did not change is advanced without being woken; the others get `has_news`. */
 static void notify_waiters(struct poll *poll, bool is_whole, struct reader changes)
 {
     const struct list *end = &poll->hub->waiting;
@@ -281,8 +283,8 @@ static void notify_waiters(struct poll *poll, bool is_whole, struct reader chang
     }
 }
 
-/* A feed that was woken may have found nothing, because the replica that it asked did not have the
- * entry yet. It looks again after each answer, also when the shard has not moved since. */
+/* A woken feed may have found nothing, because the replica that it asked did not have the entry
+ * yet. Such a feed reads again after each answer, even if the shard has not advanced since. */
 static void wake_lagging(const struct poll *poll)
 {
     const struct list *end = &poll->hub->waiting;
@@ -317,7 +319,8 @@ static void on_answer(struct node_request *request, struct bytes reply)
     poll->is_lost = has_waited && (reply_outcome_of(reply) == REPLY_OUTCOME_NO_LEADER ||
                                    node_shard_contact(router, poll->group) == SHARD_CUT_OFF);
     if (poll->is_gone || poll->is_lost) {
-        /* They have to look for the new shards, or wait for an election by reads of their own. */
+        /* The feeds must look for the new shards, or wait for an election with reads of their
+         * own. */
         wake_all(poll->hub);
     } else if (is_error && poll->asks_leader) {
         buf_clear(&poll->hub->error);
@@ -328,7 +331,8 @@ static void on_answer(struct node_request *request, struct bytes reply)
     poll->hub->answers++;
     if (!is_error && !poll->is_gone) {
         wake_lagging(poll);
-        /* What is forgotten is passed over: who was before it is told when he asks. */
+        /* Skip entries that the shard no longer has. A feed that needed them learns of the gap when
+         * it reads. */
         const bool is_whole = page.first <= poll->from;
         const uint64_t reached = is_whole ? page.next : page.first;
         if (reached > poll->next) {
@@ -339,7 +343,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     advance_hub(poll->hub);
 }
 
-/* NULL when nobody waits for that place. */
+/* Returns NULL if no feed waits for that place. */
 static const struct poll *poll_for(const struct feed *feed, const struct feed_place *place)
 {
     const struct list *hubs = &feed->front->feed_hubs;

@@ -1,18 +1,21 @@
-/* Which connections a listener with an overflow allowance keeps when it is at its limit.
+/* Decides which connections a listener keeps when it is at its connection limit.
  *
- * A newcomer takes the place of the connection that has been inactive longest, if that one is idle
- * or waits in a long poll. A connection that was active within `evict_after_ms` keeps its place:
- * its client may be sending a request, and could not tell whether that was carried out. Without a
- * victim the newcomer becomes an overflow connection, which is good for one request.
+ * If the listener has an overflow allowance, a new connection replaces the one that has been
+ * inactive longest, provided that one is idle or waits in a long poll. A connection that was active
+ * within `evict_after_ms` is never evicted: its client may be sending a request, and could not tell
+ * whether the request was carried out. If there is no victim, the new connection becomes an
+ * overflow connection, which may make one request.
  *
- * Without that allowance only stalled TLS handshakes and anonymous connections give way, the oldest
- * first. So clients without a certificate or a password cannot keep the others out.
+ * Without an overflow allowance, only stalled TLS handshakes and connections that have not logged
+ * in are evicted, the oldest first. So clients without a certificate or a password cannot lock the
+ * others out.
  */
 #include "base/min_max.h"
 #include "base/os/clock.h"
 #include "net/listener/listener_private.h"
 
-/* The candidates that are examined for one newcomer. Each may cost a system call. */
+/* The most eviction candidates that are examined for one new connection. Each may cost a system
+ * call. */
 #define EVICTION_TRIES_MAX 256
 
 static struct connection *connection_at(struct list *link)
@@ -52,7 +55,7 @@ void admission_touch(struct connection *connection)
     }
 }
 
-/* Nothing is owed to its client, and no request is about to be read. */
+/* Whether the connection has no pending replies and no unread input. */
 static bool is_idle(const struct connection *connection)
 {
     return !connection->listener->options.owner.is_busy(connection->session) &&
@@ -82,7 +85,7 @@ static bool evict_regular(struct listener *listener)
     return false;
 }
 
-/* The victim has had no request served, so the refusal is its answer. */
+/* The victim has had no request served, so it is sent the refusal as its answer. */
 static bool evict_overflow(struct listener *listener)
 {
     struct list *all = &listener->overflow.by_activity;
@@ -95,7 +98,8 @@ static bool evict_overflow(struct listener *listener)
     return false;
 }
 
-/* Candidates that may stay for now move to the end. Those that have logged in leave the list. */
+/* Evicts a stalled handshake or a connection that has not logged in. Candidates that may stay for
+ * now move to the end of the list; those that have logged in are removed from it. */
 static bool evict_candidate(struct listener *listener)
 {
     size_t tries_left = min_u64(listener->stats.serving, EVICTION_TRIES_MAX);

@@ -13,14 +13,14 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-/* How long a client may take to hang up after we did. */
+/* How long a client may take to close its side after we have shut down ours. */
 #define LEAVE_MS 1000
 
-/* Replies that have not moved for so long are not being read. */
+/* Replies that have made no progress for this long are not being read. */
 #define STUCK_MS 100
 
-/* Of output that the kernel takes before the client has room for it. Left alone it would take up to
- * 4 MiB for each connection, beside what we count. */
+/* The most unsent output that the kernel may buffer. By default it would take up to 4 MiB per
+ * connection, on top of the memory that we count. */
 #define UNSENT_MAX (64 * 1024)
 
 static const struct connection_owner *owner_of(const struct connection *connection)
@@ -110,7 +110,7 @@ void connection_close(struct connection *connection)
     }
     notify_closed(connection);
     if (connection->is_in_send_thread) {
-        (void)uv_read_stop((uv_stream_t *)&connection->socket); /* It closes after the write. */
+        (void)uv_read_stop((uv_stream_t *)&connection->socket); /* on_sent closes it. */
     } else {
         connection_close_socket(connection);
     }
@@ -118,7 +118,8 @@ void connection_close(struct connection *connection)
 
 /* --- Memory --- */
 
-/* The budget is used up, and this one neither reads nor has much less than the others. */
+/* Called when the budget is used up, for a connection that does not read and holds about as much
+ * memory as the others, or more. */
 static void give_up(struct budget_holder *held)
 {
     struct connection *connection = LIST_ITEM(held, struct connection, held);
@@ -194,7 +195,7 @@ static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
         *out =
             uv_buf_init((char *)connection->listener->ciphertext, (unsigned)read_size(connection));
     } else if (connection->session == NULL) {
-        /* Leaving: whatever comes is thrown away, so the old output's memory will do. */
+        /* The connection is closing and discards its input, so the old output buffer will do. */
         const size_t size = read_size(connection);
         *out = uv_buf_init((char *)buf_reserve(&connection->writing, size), (unsigned)size);
     } else {
@@ -238,7 +239,7 @@ void connection_finish(struct connection *connection)
     connection_wake(connection);
 }
 
-/* Tells the owner, once, that the client sends no more. */
+/* Tells the owner, once, that the client has stopped sending. */
 static void notify_input_end(struct connection *connection)
 {
     const struct connection_owner *owner = owner_of(connection);
@@ -280,10 +281,10 @@ static void on_read_ahead(struct connection *connection, size_t size)
     }
     if (size > 0) {
         connection->heard_ms = clock_monotonic_ms();
-        connection->moved_ms = connection->heard_ms; /* It is on its way to reading. */
+        connection->moved_ms = connection->heard_ms; /* Progress towards reading. */
         connection->has_moved = true;
     }
-    connection_stop_reading(connection); /* Until the budget has been looked at. */
+    connection_stop_reading(connection); /* Until the budget has been checked. */
     connection_wake(connection);
 }
 
@@ -313,7 +314,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
         return;
     }
     if (size == 0) {
-        /* Nothing there after all: the owner may want the room back. */
+        /* Nothing was read; the owner may want its buffer back. */
         if (connection->session != NULL) {
             owner_of(connection)->added(connection->session, 0);
         }
@@ -346,7 +347,8 @@ void connection_take_input(struct connection *connection, ssize_t size)
     owner_of(connection)->added(connection->session, (size_t)size);
     connection_wake(connection);
     if (connection_is_short_of_memory(connection)) {
-        /* Its replies leave now if they can, before anybody has to go for them. */
+        /* Send the replies now if possible, before some connection has to be closed for their
+         * memory. */
         loop_unmark(&connection->work);
         flush_connection(&connection->work);
     }
@@ -365,7 +367,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
     }
 }
 
-/* A courtesy only: as much as the socket takes at once. */
+/* A best-effort write of as much as the socket accepts immediately. */
 static void try_write(struct connection *connection, struct bytes bytes)
 {
     if (bytes.size > 0) {
@@ -403,10 +405,11 @@ static void finish_connection(struct connection *connection)
     start_reading(connection);
 }
 
-/* Lets an owner that was full go on, before the output leaves (its replies may join it) and after
- * (output that left may be what it waited for). Since the last flush it may have been full and be
- * so no more: replies can come between the command that filled it and this flush, and leave input
- * that nobody would look at again. False: the connection broke. */
+/* Writes the output, and resumes an owner that was held: once before the write, so that new replies
+ * join it, and once after, since the owner may have waited for that output to leave. An owner with
+ * partial input is resumed too: it may have become full and been freed again by replies since the
+ * last flush, leaving input that nobody else would look at. Returns false if the connection
+ * broke. */
 static bool resume_owner(struct connection *connection, void *session)
 {
     const struct connection_owner *owner = owner_of(connection);
@@ -424,13 +427,13 @@ static bool resume_owner(struct connection *connection, void *session)
         if (output != NULL && buf_size(output) > 0 && !connection->is_writing) {
             connection_wake(connection);
         }
-        /* What ran just now wants the owner's turn before the loop sleeps. */
+        /* The resumed commands need a turn of the loop's owner before the loop sleeps. */
         loop_again(connection->listener->loop);
     }
     return true;
 }
 
-/* The listener drains, and no further request of this client is expected. */
+/* Whether the listener is draining and no further request is expected from this client. */
 static bool is_drained(const struct connection *connection)
 {
     const uint32_t linger_ms = limits_of(connection)->linger_ms;
@@ -440,7 +443,8 @@ static bool is_drained(const struct connection *connection)
              !connection_has_unread_input(connection)));
 }
 
-/* All that the owner was given is answered: the error takes the place of the next reply. */
+/* After an overrun, once all input that the owner was given is answered, sends the overrun error in
+ * place of the next reply. */
 static void reply_input_overrun(struct connection *connection)
 {
     const struct connection_owner *owner = owner_of(connection);
@@ -506,8 +510,8 @@ static void flush_connection(struct loop_work *work)
     }
 }
 
-/* While nothing is read or written nobody tells that the client has gone. Its end of file alone
- * says nothing: it may still want the answers. */
+/* Checks the socket for an error. While nothing is read or written, no event reports that the
+ * client has gone. End of file alone is no sign: the client may still want its replies. */
 static bool is_broken(const struct connection *connection)
 {
     int error = 0;
@@ -524,7 +528,8 @@ bool connection_has_ended(const struct connection *connection)
     return !connection->is_reading && poll(&state, 1, 0) == 1 && (state.revents & POLLRDHUP) != 0;
 }
 
-/* A client that closed all looks like one that ended its side alone, until it is sent something. */
+/* A client that has closed completely looks like one that has only shut down its sending side,
+ * until something is sent to it. */
 static void probe(struct connection *connection)
 {
     if (owner_of(connection)->probe != NULL && !connection->is_probed &&
@@ -533,7 +538,9 @@ static void probe(struct connection *connection)
     }
 }
 
-/* Of a connection with unwritten output, whose client may be blocked in a write. */
+/* For a connection with unwritten output: detects a client that is blocked in a write and so does
+ * not read, and starts reading ahead. Ends the connection if its input does not fit into the
+ * budget. */
 static void check_stuck(struct connection *connection, uint64_t now_ms)
 {
     const struct listener_options *options = &connection->listener->options;
@@ -609,7 +616,8 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
     probe(connection);
 }
 
-/* They fail on a Unix socket, which needs none, and on a dead one, which a read reports. */
+/* Errors are ignored: these calls fail on a Unix socket, which needs no options, and on a dead
+ * socket, which the next read reports. */
 static void set_options(struct connection *connection)
 {
     const int unsent_max = UNSENT_MAX;
@@ -624,14 +632,14 @@ static void set_options(struct connection *connection)
 void connection_dismiss(struct connection *connection, struct bytes last_words)
 {
     if (connection->is_writing) {
-        connection_close(connection); /* Leaving would read into the buffer of that write. */
+        connection_close(connection); /* A graceful close would read into the write's buffer. */
         return;
     }
     if (connection->tls == NULL) {
         try_write(connection, last_words);
     } else if (connection->tls->is_established) {
         (void)tls_stream_write(connection->tls->stream,
-                               last_words); /* finish_connection() sends them. */
+                               last_words); /* finish_connection sends it. */
     }
     connection->is_leaving = true;
     finish_connection(connection);
@@ -641,7 +649,7 @@ void connection_refuse(struct connection *connection)
 {
     struct listener *listener = connection->listener;
     listener->stats.refused++;
-    /* A TLS client would take plain text for a server without TLS. */
+    /* A TLS client would conclude from plain text that the server has no TLS. */
     const bool expects_tls = connection->is_undecided && !listener->options.tls->allows_plain;
     connection_dismiss(connection, expects_tls ? bytes_of_text("") : listener->options.refusal);
 }
@@ -652,7 +660,7 @@ void connection_print_peer(const struct connection *connection, char *out)
     int size = (int)sizeof from;
     (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size);
     if (from.ss_family == AF_UNIX) {
-        connection_print_local(connection, out); /* The client has no name. */
+        connection_print_local(connection, out); /* A Unix client has no address. */
     } else {
         address_unmap(&from);
         address_print(&from, out);
@@ -671,7 +679,7 @@ void connection_print_local(const struct connection *connection, char *out)
 int connection_descriptor(const struct connection *connection)
 {
     uv_os_fd_t fd = -1;
-    (void)uv_fileno((const uv_handle_t *)&connection->socket, &fd); /* Else it stays -1. */
+    (void)uv_fileno((const uv_handle_t *)&connection->socket, &fd); /* On failure it stays -1. */
     return fd;
 }
 

@@ -5,12 +5,13 @@
 #include "base/resources/ledger.h"
 #include "net/listener/listener_private.h"
 
-/* The input, the request, the log's buffer and a message. */
+/* Copies of a request in memory: the input, the request, the log buffer and a peer message. */
 #define REQUEST_COPIES 4
-/* A reader is slow if its replies have not moved for so long, and closed after the second time. */
+/* A reader counts as slow when its replies have made no progress for SLOW_MS, and may be closed
+ * after STUCK_MS. */
 #define SLOW_MS  100
 #define STUCK_MS 2000
-/* The longest wait of a command for a large reply that does move. */
+/* The longest that a command waits for a large reply that is making progress. */
 #define DRAIN_MS 10000
 
 static struct connection *connection_at(struct list *link)
@@ -42,7 +43,7 @@ void connection_reserve_request(struct connection *connection, size_t held_size)
     if (size <= small_max) {
         connection_release_request(connection);
     } else if (size > connection->reserved_size + connection->reserved_size / 2) {
-        /* The grant is not renewed, so a slow sender holds nobody up for long. */
+        /* The grant is not renewed, so a slow sender cannot block others for long. */
         connection->awaits_memory =
             !ledger_reserve(budget->ledger, claim_for(connection), REQUEST_COPIES * size, 0);
         connection->reserved_size = connection->awaits_memory ? 0 : size;
@@ -59,7 +60,8 @@ void connection_release_request(struct connection *connection)
     }
 }
 
-/* Others may wait for the large holder, so it must also keep sending. */
+/* The budget's `large` holder also counts as stalled when it stops sending, because others may be
+ * waiting for it. */
 bool connection_is_stalled(struct budget_holder *held)
 {
     const struct connection *connection = connection_at(&held->link);
@@ -85,7 +87,8 @@ void connections_poll_claims(struct budget *budget)
             continue;
         }
         budget->has_waiters = true;
-        connection->heard_ms = clock_monotonic_ms(); /* The silence is not the client's. */
+        /* The client is not to blame for the silence. */
+        connection->heard_ms = clock_monotonic_ms();
         if (!ledger_is_waiting(budget->ledger, claim_for(connection))) {
             connection_wake(connection);
         }
@@ -107,8 +110,8 @@ static void close_for_command(struct connection *connection)
     connection_close(connection);
 }
 
-/* Closes slow readers, the longest stalled first, but spares large replies. Returns what is left of
- * `slow_size`. */
+/* Closes slow readers, the longest stalled first, except those with large replies. Returns what is
+ * left of `slow_size`. */
 static size_t close_slow_readers(struct budget *budget, size_t slow_size, uint64_t now_ms)
 {
     const struct memory_ledger *ledger = budget->ledger;
@@ -120,7 +123,7 @@ static size_t close_slow_readers(struct budget *budget, size_t slow_size, uint64
             is_slow(connection, now_ms, ledger->room_max)) {
             slow_size -= connection->held.size - BUDGET_FREE;
             close_for_command(connection);
-            link = budget->holders.next; /* Its owner may have changed the list. */
+            link = budget->holders.next; /* Closing may have changed the list. */
         }
     }
     return slow_size;

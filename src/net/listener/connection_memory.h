@@ -1,5 +1,6 @@
-/* Client connections and the memory ledger (base/resources/ledger.h). A large request reserves
- * memory while it arrives, and unread replies give way to a command that waits. */
+/* Connects client connections to the memory ledger (base/resources/ledger.h). A large request
+ * reserves memory while it arrives, and connections with unread replies are closed when a command
+ * waits for their memory. */
 #ifndef Q_NET_LISTENER_CONNECTION_MEMORY_H
 #define Q_NET_LISTENER_CONNECTION_MEMORY_H
 
@@ -7,21 +8,24 @@
 
 struct connection;
 
-/* Reserves for the copies of the request that is arriving, and sets `awaits_memory`. The connection
- * holds `held_size` bytes in all. */
+/* Reserves memory for the copies of the request that is arriving, and sets `awaits_memory` if it
+ * must wait. `held_size` is all the memory that the connection holds. */
 void connection_reserve_request(struct connection *connection, size_t held_size);
 void connection_release_request(struct connection *connection);
-/* For struct budget_holder. */
+/* The `is_stalled` callback of struct budget_holder. */
 bool connection_is_stalled(struct budget_holder *held);
 
-/* In the following, the budget has a ledger, and all its holders are connections. */
+/* The functions below require a budget that has a ledger, and whose holders are all connections. */
 
-/* Once for each tick of the ledger: wakes the connections that need wait no longer. */
+/* Call once per ledger tick. Wakes the connections whose reservation no longer waits. */
 void connections_poll_claims(struct budget *budget);
-/* For a claim that waits: closes connections whose replies stay unread. False when slow readers
- * hold no more than the clients' limit. If a client that stalled during the wait has to be closed,
- * waiting for the next ones is of no use: `flooded_drain`, which the caller keeps, then becomes the
- * ledger's drain_number, and slow readers are closed at once. */
+/* Frees memory for a waiting claim by closing connections whose replies stay unread. Returns false
+ * once slow readers hold no more than the clients' limit, or the wait has taken too long.
+ *
+ * If a client stalls during the wait and has to be closed, waiting for further ones is pointless.
+ * `flooded_drain`, which the caller keeps, is then set to the ledger's drain_number, and slow
+ * readers are closed immediately.
+ */
 bool connections_drain(struct budget *budget, uint64_t *flooded_drain);
 
 #endif

@@ -2,12 +2,12 @@
 #include "base/os/clock.h"
 #include "net/listener/listener_private.h"
 
-/* An output buffer that grew past this is given back when empty: ten thousand clients that once
- * read something large must not hold on to it. */
+/* An output buffer that has grown beyond this is freed when empty, so that ten thousand clients
+ * that once read something large do not keep the memory. */
 #define KEEP_SIZE ((size_t)16 * 1024)
-/* Output that is encrypted in one go: about as much as the kernel takes (UNSENT_MAX). */
+/* The most output that is encrypted at once: about as much as the kernel accepts (UNSENT_MAX). */
 #define SEAL_SIZE ((size_t)128 * 1024)
-/* What uv_write is given to wait with. */
+/* The size of the piece that is passed to uv_write in order to wait for room in the socket. */
 #define PIECE_SIZE ((size_t)4 * 1024)
 
 static void end_write(struct connection *connection, int status)
@@ -40,7 +40,8 @@ static void begin_write(struct connection *connection, struct buf *output, size_
     connection->is_writing = true;
 }
 
-/* The socket takes no more now. libuv tells when it does by having written something. */
+/* Call when the socket is full. Passes the `writing` buffer to uv_write, whose callback signals
+ * that there is room again. */
 static bool write_later(struct connection *connection)
 {
     const struct bytes rest = buf_bytes(&connection->writing);
@@ -65,7 +66,8 @@ static void on_sent(void *context, size_t sent)
     }
 }
 
-/* True if the send thread has taken all of `output`. It needs a copy, so large output stays. */
+/* Returns true if the send thread has taken all of `output`. That needs a copy, so large output is
+ * not handed over. */
 static bool write_in_thread(struct connection *connection, struct buf *output)
 {
     struct send_thread *thread = connection->listener->options.send_thread;
@@ -84,14 +86,14 @@ static bool write_in_thread(struct connection *connection, struct buf *output)
     return true;
 }
 
-/* False: the connection broke. */
+/* Returns false if the connection broke. */
 static bool write_output(struct connection *connection, struct buf *output)
 {
     const struct bytes all = buf_bytes(output);
     if (all.size == 0 || connection->is_writing) {
         return true;
     }
-    connection->moved_ms = clock_monotonic_ms(); /* Or begins to wait only now. */
+    connection->moved_ms = clock_monotonic_ms(); /* Or it starts to wait now. */
     admission_touch(connection);
     if (write_in_thread(connection, output)) {
         return true;
@@ -119,8 +121,8 @@ static bool write_output(struct connection *connection, struct buf *output)
     return true;
 }
 
-/* As write_output, through TLS if there is any. What the socket does not take yet stays plaintext,
- * so a slow reader costs no second copy. */
+/* Like write_output, but through TLS if the connection uses it. Output that the socket does not
+ * accept yet stays plaintext, so a slow reader costs no second copy. */
 bool connection_send_output(struct connection *connection, struct buf *output)
 {
     struct tls_channel *tls = connection->tls;
@@ -153,7 +155,7 @@ bool connection_send_output(struct connection *connection, struct buf *output)
 void connection_write_now(struct connection *connection)
 {
     struct buf *output = connection->listener->options.owner.output(connection->session);
-    (void)connection_send_output(connection, output); /* Reading finds a failure too. */
+    (void)connection_send_output(connection, output); /* The next read reports a failure. */
 }
 
 bool connection_has_timed_out(const struct connection *connection)

@@ -1,7 +1,9 @@
-/* The TLS side of an accepted connection: telling TLS from plain, the handshake and its limits.
+/* The TLS side of an accepted connection: telling TLS clients from plain ones, the handshake, and
+ * its time limits.
  *
- * The first byte decides, so one port can serve both while a cluster moves to TLS, and a plain
- * client of a port that requires TLS is told so in its own protocol.
+ * The first byte decides which kind a client is. So one port can serve both while a cluster
+ * migrates to TLS, and a plain client of a port that requires TLS gets an error in its own
+ * protocol.
  */
 #include "base/min_max.h"
 #include "base/os/clock.h"
@@ -9,15 +11,18 @@
 #include "base/os/log.h"
 #include "net/listener/listener_private.h"
 
-/* A refused peer dials again and again, and anybody may connect. */
+/* Failures are logged at most this often, because a refused peer keeps redialling, and anybody may
+ * connect. */
 #define LOG_EVERY_MS 5000
-/* A process that opens many connections works through their handshakes one by one. So the time
- * limit grows by this much for each open handshake. They still give way when the port is full. */
+/* A client process that opens many connections handles their handshakes one by one. So the time
+ * limit grows by this much for each open handshake (the "crowd" allowance). Stalled handshakes are
+ * still evicted when the port is full. */
 #define CROWD_MS_EACH 200
 #define CROWD_MS_MAX  115000
-/* Only this part of that time is given while no handshake of the port is completed. */
+/* The crowd allowance is divided by this while no handshake on the port completes. */
 #define IDLE_CROWD_PART 10
-/* While handshakes are queued, one that the node has answered keeps its place for this long. */
+/* While handshakes are queued, one that the node has answered is safe from eviction for this
+ * long. */
 #define ANSWER_MS 1000
 
 static void note_failure(struct connection *connection, const char *reason)
@@ -79,7 +84,7 @@ void connection_tls_begin(struct connection *connection)
     if (listener->ciphertext == NULL) {
         listener->ciphertext = heap_alloc_raw(listener->options.limits.read_size);
     }
-    /* Where plain clients are welcome, one of them may stay silent for as long as it likes. */
+    /* If plain clients are allowed, a client may stay silent for as long as it likes. */
     if (!listener->options.tls->allows_plain) {
         start_clock(connection);
     }
@@ -95,7 +100,7 @@ void connection_tls_end(struct connection *connection)
     }
 }
 
-/* False: it was refused. */
+/* Returns false if the client was refused. */
 static bool accept_plain(struct connection *connection)
 {
     struct listener *listener = connection->listener;
@@ -110,7 +115,7 @@ static bool accept_plain(struct connection *connection)
     return true;
 }
 
-/* The first read of a plain client went to the listener's buffer. */
+/* Copies a plain client's first input, which was read into the listener's buffer, to the owner. */
 static void pass_on(struct connection *connection, struct bytes input)
 {
     while (input.size > 0 && connection->session != NULL) {
@@ -154,7 +159,8 @@ void connection_tls_input(struct connection *connection, struct bytes input)
 
 void connection_tls_feed(struct connection *connection, struct bytes input)
 {
-    /* The first step makes the channel. For a whole crowd that would take too long for one turn. */
+    /* The channel is created in the first step, because creating one for each of many new
+     * connections would take too long for one turn. */
     if (connection->is_undecided) {
         const struct listener_options *options = &connection->listener->options;
         connection->is_undecided = false;
@@ -196,8 +202,8 @@ bool connection_tls_check(struct connection *connection, uint64_t now_ms)
     return true;
 }
 
-/* Whether the handshake waits for its client, and not for this node. A client could always have
- * one more byte under way, so the input of a trickling one does not count. */
+/* Whether the handshake waits for its client rather than for this node. Unread input does not count
+ * for a trickling client, which could always have one more byte on its way. */
 static bool is_stalled(const struct connection *connection, uint64_t now_ms)
 {
     const bool is_just_answered = connection->step.count > 0 &&

@@ -4,7 +4,8 @@
 #include "base/os/clock.h"
 #include "net/listener/listener_private.h"
 
-/* Within these bounds a slice is as long as the rest of its turn, so neither side starves. */
+/* Within these bounds, a slice lasts as long as the other work of its turn, so that neither
+ * handshakes nor requests starve. */
 #define SLICE_US_MIN 1000
 #define SLICE_US_MAX 20000
 /* Enough for one step for each TCP segment of a long certificate chain. */

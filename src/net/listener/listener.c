@@ -14,11 +14,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* Clients connecting at once before the kernel turns them away; the kernel caps it at somaxconn. */
+/* How many clients may wait to be accepted before the kernel refuses more. The kernel caps it at
+ * somaxconn. */
 #define BACKLOG 1024
 /* How often a draining listener looks for connections that have lingered long enough. */
 #define DRAIN_SWEEP_MS 50
-/* Certificates that one sweep verifies again after a reload, at some 0.2 ms each. */
+/* The most certificates that one sweep verifies again after a reload, at about 0.2 ms each. */
 #define REVALIDATIONS_MAX 128
 
 struct connection_limits connection_limits_default(void)
@@ -61,7 +62,7 @@ static void free_handle(uv_handle_t *handle)
     heap_free(handle);
 }
 
-/* A handle of libuv cannot leave its loop; a copy of its descriptor can. */
+/* Passes on a duplicate of the descriptor, because a libuv handle cannot move to another loop. */
 static void hand_over(struct listener *listener)
 {
     uv_tcp_t *client = heap_alloc(sizeof *client);
@@ -86,9 +87,9 @@ static void on_client(uv_stream_t *socket, int status)
     }
 }
 
-/* A sweep that is late follows a pause of the event loop, and the sockets have not been polled
- * since. It applies the time limits as of its due time, so that no client is closed for the pause.
- */
+/* Enforces the time limits of all connections. A late sweep follows a pause of the event loop, and
+ * the sockets have not been polled since. So the limits are applied as of the sweep's due time, and
+ * no client is closed because of the pause. */
 static void sweep(uv_timer_t *timer)
 {
     struct listener *listener = timer->data;
@@ -140,7 +141,7 @@ static int bind_and_listen(struct listener *listener, const struct sockaddr_stor
     return result;
 }
 
-/* A TCP handle of libuv takes any stream socket. */
+/* A libuv TCP handle works with any stream socket, including a Unix socket. */
 static int listen_at_path(struct listener *listener)
 {
     const int fd = unix_socket_bind(listener->options.unix_path, listener->options.unix_mode);
@@ -223,13 +224,14 @@ void listener_stop(struct listener *listener)
     if (!listener->stopped) {
         listener->stopped = true;
         if (listener->owns_file) {
-            (void)unlink(listener->options.unix_path); /* Else the next start replaces it. */
+            /* If this fails, the next start replaces the file. */
+            (void)unlink(listener->options.unix_path);
         }
         uv_close((uv_handle_t *)&listener->socket, handle_closed);
     }
 }
 
-/* Closing the socket would reset the clients that the kernel has accepted for it. */
+/* Accepts the clients that wait in the kernel's backlog. Closing the socket would reset them. */
 static void accept_backlog(struct listener *listener)
 {
     uv_os_fd_t socket = -1;

@@ -1,9 +1,11 @@
-/* Limits on connections that have to log in and have not, so that they cannot crowd out the others.
+/* Limits the connections that must log in and have not yet ("anonymous" connections), so that they
+ * cannot crowd out the others.
  *
- * They are enforced by the listener's sweep and not on accept: a pool that opens hundreds of
- * connections at once is anonymous for a moment too. A connection whose login is being checked is
- * left alone, and an open TLS handshake has limits of its own. A client in a crowd may finish all
- * its other handshakes before it logs in, and gets the time for that until its place is needed.
+ * The limits are enforced by the listener's sweep and not on accept, because a client pool that
+ * opens hundreds of connections at once is briefly anonymous too. A connection whose login is being
+ * checked is left alone, and an open TLS handshake has its own limits. A client that opens many TLS
+ * connections may finish all their handshakes before it logs in, so it gets extra time unless its
+ * place is needed.
  */
 #include "base/os/heap.h"
 #include "base/os/log.h"
@@ -11,8 +13,8 @@
 
 #include <string.h>
 
-/* Sweeps that a connection may be anonymous before it counts. They are counted and not timed,
- * because a loop that was held up has not read the logins either. */
+/* The sweeps for which a connection may be anonymous before the limits apply. This is a count and
+ * not a time, because a loop that was stalled has not read the logins either. */
 #define GRACE_SWEEPS 4
 
 struct host {
@@ -22,7 +24,7 @@ struct host {
 
 /* The connections that this sweep has kept, by host. */
 struct tally {
-    struct host *hosts; /* Owned; NULL until the first. Room for anonymous_max. */
+    struct host *hosts; /* Owned; NULL until first used. Has room for anonymous_max. */
     size_t host_count;
     size_t count;
 };
@@ -32,7 +34,8 @@ static struct in6_addr address_of(const struct connection *connection)
     struct sockaddr_storage from = {0};
     struct in6_addr address = {0};
     int size = (int)sizeof from;
-    (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size); /* Or zero. */
+    /* Or it stays zero. */
+    (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size);
     if (from.ss_family == AF_INET6) {
         address = ((const struct sockaddr_in6 *)&from)->sin6_addr;
     } else {
@@ -41,7 +44,7 @@ static struct in6_addr address_of(const struct connection *connection)
     return address;
 }
 
-/* False: it is one too many. */
+/* Counts the connection. Returns false if it exceeds the total limit or the limit per host. */
 static bool admit_anonymous(struct tally *tally, const struct connection *connection)
 {
     const struct connection_limits *limits = &connection->listener->options.limits;
@@ -75,7 +78,8 @@ bool connection_is_anonymous(const struct connection *connection)
            owner->is_anonymous(connection->session);
 }
 
-/* A login that is being checked is no protection: a client could always have one under way. */
+/* A login that is being checked does not prevent eviction, because a client could always have one
+ * in progress. */
 bool anonymous_evict(struct connection *connection)
 {
     if (connection->anonymous_sweeps < GRACE_SWEEPS) {
@@ -91,7 +95,8 @@ void anonymous_sweep(struct listener *listener, uint64_t now_ms)
     const struct listener_options *options = &listener->options;
     struct tally tally = {0};
     size_t closed = 0;
-    /* The newest first: the oldest are the ones too many. Closing leaves the list as it is. */
+    /* Go from newest to oldest, so that the oldest are the ones above the limit. Closing does not
+     * change the list. */
     for (struct list *link = listener->connections.previous; link != &listener->connections;
          link = link->previous) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);

@@ -24,7 +24,8 @@ static bool request_fits(const struct connection *connection, size_t size)
     return wanted <= most || wanted <= most + budget_stalled_size(budget);
 }
 
-/* Replies always count, and so does a pipeline that is read ahead. */
+/* Whether the connection may wait in the queue. Replies and read-ahead input must always count
+ * against the budget. */
 static bool may_wait(const struct connection *connection)
 {
     const struct connection_owner *owner = &connection->listener->options.owner;
@@ -50,7 +51,8 @@ size_t sender_queue_count(struct connection *connection, size_t size)
     }
     place->is_overdue &= !place->has_replied;
     place->has_replied = false;
-    /* It must be among the budget's holders, where the claims in the ledger are polled. */
+    /* A waiting connection must stay among the budget's holders, because only their ledger claims
+     * are polled. */
     return waits ? max_u64(connection->held.size, BUDGET_FREE + 1) : size;
 }
 
@@ -67,7 +69,7 @@ void sender_queue_check(struct connection *connection, uint64_t now_ms)
     }
     struct sender_queue *queue = &connection->listener->senders;
     if (sender_queue_holds_back(connection)) {
-        connection->heard_ms = now_ms; /* The silence is not the client's. */
+        connection->heard_ms = now_ms; /* The client is not to blame for the silence. */
     } else if (connection->awaits_memory) {
         queue->moved_ms = now_ms; /* The ledger bounds that wait. */
     }

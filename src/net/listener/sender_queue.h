@@ -1,11 +1,11 @@
-/* Back pressure on clients whose large requests do not fit into client-memory-max together.
+/* Backpressure on clients whose large requests do not fit into client-memory-max together.
  *
- * A connection whose input buffer has just grown past the limit joins its listener's queue, and the
- * growth is not counted. The first in the queue reads on; it reserves from the memory ledger as any
- * large request does. The others are not read, so the new part of their buffers stays untouched.
- *
- * A connection leaves with its next reply, or when its buffer fits. After a time in which nobody
- * has left, it is counted in full, and the budget closes connections as usual.
+ * A connection whose input buffer has just grown beyond the limit joins its listener's queue, and
+ * the growth is not counted against the budget. The first connection in the queue keeps reading,
+ * and reserves from the memory ledger as any large request does. The others are not read, so the
+ * new part of their buffers stays untouched. A connection leaves the queue with its next reply, or
+ * when its buffer fits. If no connection has left for some time, the waiting ones are counted in
+ * full, and the budget closes connections as usual.
  */
 #ifndef Q_NET_LISTENER_SENDER_QUEUE_H
 #define Q_NET_LISTENER_SENDER_QUEUE_H
@@ -16,18 +16,18 @@
 
 struct connection;
 
-/* In each listener. */
+/* Part of each listener. */
 struct sender_queue {
     struct list connections;
-    uint64_t moved_ms; /* When the last one left in time. */
+    uint64_t moved_ms; /* When a connection that was not overdue last left. */
 };
 
-/* In each connection. Starts zeroed. */
+/* Part of each connection. Zero-initialise. */
 struct sender_place {
     struct list link; /* In the queue, while `joined_ms` is not 0. */
     uint64_t joined_ms;
-    bool has_replied; /* Since the last count. */
-    bool is_overdue;  /* It does not join again before its next reply. */
+    bool has_replied; /* Since the last sender_queue_count. */
+    bool is_overdue;  /* Waited too long; may not rejoin before its next reply. */
 };
 
 /* Joins or leaves the queue. Returns the part of the connection's `size` bytes that counts toward
@@ -35,9 +35,10 @@ struct sender_place {
 size_t sender_queue_count(struct connection *connection, size_t size);
 /* Whether the connection must not be read now. */
 bool sender_queue_holds_back(const struct connection *connection);
-/* In each sweep: has a queued connection counted again. */
+/* Call in each sweep. Checks whether a queued connection is overdue, and wakes it so that it is
+ * counted again. */
 void sender_queue_check(struct connection *connection, uint64_t now_ms);
-/* Fine for a connection that is not queued. */
+/* Does nothing if the connection is not queued. */
 void sender_queue_leave(struct connection *connection);
 
 #endif

@@ -8,7 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* A process that is killed leaves its socket file behind. */
+/* Whether nobody listens on the socket file. A process that is killed leaves its file behind. */
 static bool is_stale(const struct sockaddr_un *address)
 {
     const int probe = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -31,13 +31,13 @@ int unix_socket_bind(const char *path, uint16_t mode)
         return -EEXIST;
     }
     if (is_stale(&address)) {
-        (void)unlink(path); /* Else bind fails. */
+        (void)unlink(path); /* If this fails, so does bind. */
     }
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
         return -errno;
     }
-    /* Nobody can connect before the caller listens. */
+    /* Setting the mode after bind is safe: nobody can connect before the caller listens. */
     if (bind(fd, (const struct sockaddr *)&address, sizeof address) != 0 ||
         chmod(path, mode) != 0) {
         const int err = errno;

@@ -2,12 +2,12 @@
 
 #include "base/os/clock.h"
 
-/* A path that drops only large packets times the data connection out again and again. Heartbeats on
- * their own connection would then keep a leader that cannot replicate. After two timeouts within
- * this time, they share the data connection for as long. */
+/* A network path that drops only large packets makes the data connection time out repeatedly.
+ * Heartbeats on their own connection would then keep a leader in office that cannot replicate. So
+ * after two timeouts within this time, heartbeats use the data connection for this long. */
 #define SUSPEND_MS 15000
 
-/* The node knows only of the data connection. */
+/* The node is told only about the state of the data connection. */
 static void ignore_change(void *context, node_id peer, bool connected)
 {
     (void)context;
@@ -15,7 +15,7 @@ static void ignore_change(void *context, node_id peer, bool connected)
     (void)connected;
 }
 
-/* NULL while the data connection is down. */
+/* Returns NULL while the data connection is down. */
 static struct peer_link *dial_control_link(struct loop *loop, const struct peer_link *data)
 {
     struct sockaddr_storage remote;

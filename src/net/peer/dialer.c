@@ -9,13 +9,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* A SYN into a partition would otherwise be retried by the kernel at 1, 3, 7 s, long after the
- * partition healed. */
+/* Without this timeout, the kernel would retry a SYN that was lost in a partition after 1, 3 and 7
+ * s, long after the partition has healed. */
 #define CONNECT_TIMEOUT_MS 1000
 /* How long an attempt waits for the name server when it has an earlier answer. */
 #define LOOKUP_PATIENCE_MS 100
 #define LOOKUP_REPEAT_MS   2000
-/* A resolver that has lost a query blocks for up to half a minute. */
+/* Concurrent lookups. A resolver that has lost a query blocks for up to half a minute. */
 #define LOOKUPS_MAX 16
 
 enum dialer_state { DIALER_IDLE, DIALER_RESOLVING, DIALER_CONNECTING, DIALER_VERIFYING };
@@ -30,7 +30,7 @@ struct attempt {
     struct lookup_answer addresses;
     size_t first;
     size_t tried_count;
-    bool is_current; /* The addresses are not those of an earlier attempt. */
+    bool is_current; /* The addresses come from a new lookup. */
     bool was_refused;
     bool was_unanswered;
     char reason[DIALER_REASON_SIZE];
@@ -38,7 +38,7 @@ struct attempt {
 
 struct dialer {
     uv_timer_t timer;
-    uv_poll_t *poll; /* Owned, with `fd`; in CONNECTING. */
+    uv_poll_t *poll; /* Owned, as is `fd`; set while CONNECTING. */
     int fd;
     struct loop *loop;
     struct address address;
@@ -46,17 +46,17 @@ struct dialer {
     enum dialer_state state;
     struct pending_lookup lookups[LOOKUPS_MAX];
     uint64_t looked_up_at_ms;
-    struct lookup_answer answer; /* The newest. */
+    struct lookup_answer answer; /* The newest answer. */
     bool is_answer_unused;
     struct attempt attempt;
-    union lookup_address last; /* Of the last connection. */
+    union lookup_address last; /* The address of the last connection. */
     bool avoids_last;
 };
 
 static void try_next(struct dialer *dialer);
 static void on_answer(void *context, const struct lookup_answer *answer, const char *error);
 
-/* answer->count when it is not among them. */
+/* Returns the index of `address` in the answer, or answer->count if it is not there. */
 static size_t place_in(const struct lookup_answer *answer, const union lookup_address *address)
 {
     size_t place = 0;
@@ -140,7 +140,7 @@ static const union lookup_address *address_in_hand(const struct attempt *attempt
 static void note_failure(struct attempt *attempt, int error)
 {
     attempt->was_refused = attempt->was_refused || error == ECONNREFUSED;
-    /* The others say that this machine lacks the address family. */
+    /* The last three errors only mean that this machine lacks the address family. */
     attempt->was_unanswered =
         attempt->was_unanswered || (error != ECONNREFUSED && error != ENETUNREACH &&
                                     error != EADDRNOTAVAIL && error != EAFNOSUPPORT);
@@ -162,7 +162,7 @@ static void free_handle(uv_handle_t *handle)
     heap_free(handle);
 }
 
-/* The caller owns the descriptor. */
+/* Stops polling the socket and returns its descriptor, which the caller then owns. */
 static int release_socket(struct dialer *dialer)
 {
     uv_close((uv_handle_t *)dialer->poll, free_handle);
@@ -182,8 +182,8 @@ static void connect_timed_out(uv_timer_t *timer)
     give_up_address(timer->data, ETIMEDOUT);
 }
 
-/* 0, or an errno. A socket that dials an unused local port of the ephemeral range may be given that
- * very port and connect to itself. */
+/* Returns the result of a connect: 0 or an errno. A socket that dials an unused local port in the
+ * ephemeral range may be assigned that very port and connect to itself; this counts as refused. */
 static int outcome_of(int fd, const union lookup_address *to)
 {
     int error = 0;
@@ -200,7 +200,7 @@ static int outcome_of(int fd, const union lookup_address *to)
 
 static void on_writable(uv_poll_t *poll, int status, int events)
 {
-    (void)status, (void)events; /* The socket knows more. */
+    (void)status, (void)events; /* SO_ERROR is more precise. */
     struct dialer *dialer = poll->data;
     const int error = outcome_of(dialer->fd, address_in_hand(&dialer->attempt));
     if (error != 0) {
@@ -216,7 +216,7 @@ static void on_writable(uv_poll_t *poll, int status, int events)
     dialer->owner.connected(dialer->owner.context, release_socket(dialer));
 }
 
-/* 0, or an errno. */
+/* Returns 0 or an errno. */
 static int begin_connect(struct dialer *dialer, const union lookup_address *to)
 {
     const int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -260,7 +260,7 @@ static void try_next(struct dialer *dialer)
                          attempt->is_current && attempt->was_refused && !attempt->was_unanswered);
 }
 
-/* `lookup_error`: why there is no new answer, or NULL. */
+/* `lookup_error` says why there is no new answer; may be NULL. */
 static void begin_attempt(struct dialer *dialer, const char *lookup_error)
 {
     const size_t last = place_in(&dialer->answer, &dialer->last);

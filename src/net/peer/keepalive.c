@@ -17,18 +17,19 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* Of a connection that is being made; a slower one is used the next time. */
+/* How long to wait for a connection that is being made. A slower one is used in the next round. */
 #define CONNECT_WAIT_MS 5
-/* Likewise for the steps of a TLS handshake. */
+/* How many such waits the TLS handshakes get in one round. */
 #define HANDSHAKE_ROUNDS 4
-/* While the loop runs, the thread looks for new targets so often, and redials so often. */
+/* While the loop is running normally, how often the thread checks for new targets, and how often it
+ * redials. */
 #define REFRESH_MS 500
 #define REDIAL_MS  5000
 
 struct keepalive {
     pthread_t thread;
     pthread_t loop_thread;
-    pthread_mutex_t lock; /* Of the targets. */
+    pthread_mutex_t lock; /* Guards the targets. */
     struct keepalive_target targets[CLUSTER_NODES_MAX];
     size_t target_count;
     struct tls_context *tls; /* One reference; NULL = none. */
@@ -54,7 +55,7 @@ struct lines {
     size_t count;
 };
 
-/* False when the thread is to end. */
+/* Returns false if the thread must end. */
 static bool sleep_for(const struct keepalive *keepalive, uint64_t ms)
 {
     struct pollfd stop = {.fd = keepalive->stop_fd, .events = POLLIN};
@@ -85,7 +86,8 @@ static void dial_line(struct line *line, struct tls_context *tls)
         return;
     }
     const int on = 1;
-    (void)setsockopt(line->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* It only saves time. */
+    /* Only an optimisation. */
+    (void)setsockopt(line->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     if (line->target.tls_host[0] != '\0') {
         line->stream = tls_stream_new_socket(tls, TLS_DIAL_NODE, line->target.tls_host, line->fd);
         Q_CHECK(line->stream != NULL); /* Out of memory, as in heap_alloc. */
@@ -93,7 +95,7 @@ static void dial_line(struct line *line, struct tls_context *tls)
     }
 }
 
-/* Discards what the peer has sent. False if the connection has ended. */
+/* Discards what the peer has sent. Returns false if the connection has ended. */
 static bool drain_line(const struct line *line)
 {
     uint8_t ignored[4096];
@@ -101,7 +103,7 @@ static bool drain_line(const struct line *line)
     return size > 0 || (size < 0 && errno == EAGAIN);
 }
 
-/* Returns the line for a target, with the connection that `old` had to its address. */
+/* Returns the line for `target`, reusing the connection that `old` has to the same address. */
 static struct line take_line(struct lines *old, const struct keepalive_target *target)
 {
     const struct bytes address = bytes_of(&target->address, sizeof target->address);
@@ -127,7 +129,8 @@ static void free_lines(struct lines *lines)
     heap_free(lines->items);
 }
 
-/* Follows the targets: connects to all while the loop is held up, else to those on standby. */
+/* Updates the lines to match the targets. Connects to all targets while the loop is stalled, and
+ * otherwise only to the standby ones. */
 static void refresh_lines(struct keepalive *keepalive, struct lines *lines, bool is_held_up)
 {
     struct lines old = {0};
@@ -158,7 +161,7 @@ static void refresh_lines(struct keepalive *keepalive, struct lines *lines, bool
     tls_context_release(tls);
 }
 
-/* Goes on with each handshake. True when one of them has more to do at once. */
+/* Continues each TLS handshake. Returns true if one of them can continue immediately. */
 static bool shake_hands(struct lines *lines)
 {
     struct pollfd waiting[CLUSTER_NODES_MAX];
@@ -178,7 +181,7 @@ static bool shake_hands(struct lines *lines)
     return count > 0 && poll(waiting, count, CONNECT_WAIT_MS) > 0;
 }
 
-/* False: the connection has failed, or has taken a part only. */
+/* Returns false if the connection has failed, or accepted only part of the frame. */
 static bool send_frame(const struct line *line)
 {
     const struct bytes frame = bytes_of(line->target.frame, line->target.frame_size);
@@ -196,7 +199,7 @@ static void send_frames(struct lines *lines)
     for (size_t i = 0; i < lines->count; i++) {
         sockets[i] = (struct pollfd){lines->items[i].fd, POLLOUT, 0};
     }
-    (void)poll(sockets, lines->count, CONNECT_WAIT_MS); /* Else the sends say "later". */
+    (void)poll(sockets, lines->count, CONNECT_WAIT_MS); /* On a timeout the sends get EAGAIN. */
     for (int round = 0; round < HANDSHAKE_ROUNDS && shake_hands(lines); round++) {
     }
     for (size_t i = 0; i < lines->count; i++) {
@@ -206,7 +209,7 @@ static void send_frames(struct lines *lines)
     }
 }
 
-/* Until the loop goes on, or the thread is to end: then false. */
+/* Sends frames until the loop resumes. Returns false if the thread must end. */
 static bool send_keepalives(struct keepalive *keepalive, struct lines *lines, uint64_t due_ms)
 {
     refresh_lines(keepalive, lines, true);
@@ -242,7 +245,7 @@ static void *run_thread(void *context)
             refresh_at_ms = clock_monotonic_ms() + REFRESH_MS;
             refresh_lines(keepalive, &lines, false);
         }
-        (void)shake_hands(&lines); /* The next round goes on. */
+        (void)shake_hands(&lines); /* The next iteration continues them. */
         const uint64_t due_ms = atomic_load(&keepalive->due_ms);
         const uint64_t now_ms = clock_monotonic_ms();
         if (due_ms <= now_ms && now_ms - due_ms >= grace_ms) {

@@ -1,9 +1,10 @@
-/* A thread that speaks for an event loop while that is held up.
+/* A thread that sends keepalive frames to the peers while the event loop is stalled, so that a
+ * short stall does not cause elections.
  *
- * When the loop is overdue, the thread sends a prepared frame to each peer again and again, over
- * connections of its own. It gives up after a while, so that a loop that hangs still loses its
- * leaderships: soon if the loop's thread is blocked, later if it is computing. A process that is
- * stopped or dead sends nothing.
+ * When the loop is overdue, the thread repeatedly sends a prepared frame to each peer, over its own
+ * connections. It gives up after a while, so that a loop that hangs still loses its leaderships:
+ * soon if the loop's thread is blocked, later if it is computing. A process that is stopped or dead
+ * sends nothing.
  */
 #ifndef Q_NET_PEER_KEEPALIVE_H
 #define Q_NET_PEER_KEEPALIVE_H
@@ -16,35 +17,38 @@
 
 #define KEEPALIVE_FRAME_MAX  96
 #define KEEPALIVE_BLOCKED_MS 2000
-/* Of CPU time, at least. A thread that gets less than a part of a CPU is given up earlier. */
+/* The least CPU time that a computing loop is allowed. A loop that gets less than
+ * 1/KEEPALIVE_CPU_PART of a CPU is given up before it has used that much. */
 #define KEEPALIVE_COMPUTING_MS 10000
 #define KEEPALIVE_CPU_PART     6
 
 struct keepalive;
 
 struct keepalive_target {
-    struct sockaddr_storage address;      /* Its unused bytes are zero. */
-    char tls_host[ADDRESS_HOST_SIZE_MAX]; /* That its certificate names; empty = plain. */
-    /* Connect beforehand: the handshakes with a distant peer can outlast an election timeout. */
+    struct sockaddr_storage address;      /* Unused bytes must be zero. */
+    char tls_host[ADDRESS_HOST_SIZE_MAX]; /* The host in the peer's certificate; empty = plain. */
+    /* Connect in advance, because the handshakes with a distant peer can outlast an election
+     * timeout. */
     bool is_standby;
     size_t frame_size;
     uint8_t frame[KEEPALIVE_FRAME_MAX];
 };
 
-/* In the loop's thread, as all other calls. Frames are sent each `every_ms`, once the loop is twice
- * that late, until it has computed for `computing_ms`. The caller owns the result; NULL when there
- * is no thread to be had. */
+/* Call this, like all other functions here, from the loop's thread. Frames are sent every
+ * `every_ms` once the loop is twice that late, until the loop has used `computing_ms` of CPU time.
+ * The caller owns the result. Returns NULL if the thread cannot be started. */
 struct keepalive *keepalive_new(uint32_t every_ms, uint64_t computing_ms);
-/* NULL is fine. */
+/* `keepalive` may be NULL. */
 void keepalive_free(struct keepalive *keepalive);
-/* Copied; they replace the earlier ones. `tls` is shared, and may be NULL if all are plain. */
+/* Replaces the targets with a copy of `targets`. Takes a reference to `tls`, which may be NULL if
+ * all targets are plain. */
 void keepalive_set_targets(struct keepalive *keepalive,
                            struct tls_context *tls,
                            const struct keepalive_target *targets,
                            size_t count);
-/* The loop is alive, and will call again by `at_ms` of the monotonic clock. */
+/* Reports that the loop is alive, and will call again by the monotonic time `at_ms`. */
 void keepalive_expect(struct keepalive *keepalive, uint64_t at_ms);
-/* True once after the loop was overdue. */
+/* Whether the thread has sent frames since the last call. */
 bool keepalive_has_spoken(struct keepalive *keepalive);
 
 #endif

@@ -11,12 +11,14 @@
 
 #include <stdio.h>
 
-/* Three per peer and a few that the peer has given up but we have not noticed yet. */
+/* Three per peer, plus room for connections that the peer has abandoned without our noticing
+ * yet. */
 #define CONNECTIONS_MAX ((size_t)4 * CLUSTER_NODES_MAX)
-/* Appends come in runs of megabytes; small reads would cut them into hundreds of calls. */
+/* Raft appends arrive in runs of megabytes, which small reads would split into hundreds of system
+ * calls. */
 #define READ_SIZE ((size_t)256 * 1024)
 
-/* A peer that is refused dials again and again; one line in so long says it well enough. */
+/* Refusals are logged at most this often, because a refused peer keeps redialling. */
 #define LOG_EVERY_MS 5000
 
 struct peer_input {
@@ -25,7 +27,7 @@ struct peer_input {
     struct peer_input_stats stats;
     struct list sources; /* Oldest first. */
     uint64_t opened_count;
-    uint64_t log_at_ms; /* The next refusal from then on is logged. */
+    uint64_t log_at_ms; /* The earliest time to log the next refusal. */
 };
 
 /* One incoming connection. */
@@ -34,7 +36,7 @@ struct source {
     struct peer_carrier carrier;
     struct list link;
     struct buf in;       /* Owned. */
-    uint64_t cluster_id; /* These two as its last frame said. */
+    uint64_t cluster_id; /* This and `from` come from the last frame. */
     node_id from;
     bool is_bad;
     char address[ADDRESS_TEXT_SIZE_MAX];
@@ -72,14 +74,15 @@ static void drop_source(struct source *source, uint64_t *counter, const char *re
     log_event(LOG_WARN, "peer_frame_refused", "from=%s reason=\"%s\"", source->address, reason);
 }
 
-/* False: refused; the connection ends. */
+/* Returns false if the frame is refused, which ends the connection. */
 static bool admit_frame(struct source *source, const struct frame *frame)
 {
     struct peer_input *input = source->input;
     const struct peer_input_options *options = &input->options;
     char reason[200];
     const node_id self = options->self(options->context);
-    /* Another cluster's numbers mean nothing here, and the node must learn that it dials in. */
+    /* The node ids of another cluster mean nothing here, and this node must learn that such a
+     * cluster is dialling it. */
     const bool is_foreign = frame->cluster_id != 0 && options->cluster_id != NULL &&
                             frame->cluster_id != options->cluster_id(options->context);
     if (!is_foreign && !frame_is_for(frame, self)) {
@@ -105,7 +108,8 @@ static void note_frame_on_link(struct source *source, const struct frame *frame)
     }
 }
 
-/* The header of the answer says whether this node has a cluster, which, and under what number. */
+/* Answers a FRAME_IDENTIFY. The answer's header carries this node's cluster id and node id, if it
+ * has them. */
 static void send_identity(struct source *source)
 {
     const struct peer_input_options *options = &source->input->options;
@@ -222,9 +226,9 @@ int peer_input_new(struct loop *loop,
     };
     listener_options.limits.connections_max = CONNECTIONS_MAX;
     listener_options.limits.read_size = READ_SIZE;
-    /* A link bounds what it returns, and input must not wait for that. */
+    /* The link bounds the frames that it returns, and reading must not pause for them. */
     listener_options.limits.output_stop = SIZE_MAX;
-    /* The link finds out when its returned frames are stuck. */
+    /* The link itself detects when its returned frames are stuck. */
     listener_options.limits.stall_ms = UINT32_MAX;
     /* After a failed write, the peer's last frames are still read. */
     listener_options.limits.finishes_at_eof = true;

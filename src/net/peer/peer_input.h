@@ -1,8 +1,10 @@
-/* The incoming half of the talk between nodes: a listener whose connections carry frames to us.
+/* The incoming half of the communication between nodes: a listener whose connections bring frames
+ * to this node.
  *
- * Every frame must be whole and for us; the first one that is not ends its connection. Whether the
- * sender is known is for the receiver to judge. These connections also carry the frames that a link
- * returns (struct peer_carrier), those of peer_input_send_back, and the answer to a FRAME_IDENTIFY.
+ * Every frame must be intact and addressed to this node; the first one that is not ends its
+ * connection. The receiver decides whether the sender is known. In the other direction, these
+ * connections carry the frames that a link "returns" (struct peer_carrier), the frames of
+ * peer_input_send_back, and the answer to a FRAME_IDENTIFY.
  */
 #ifndef Q_NET_PEER_PEER_INPUT_H
 #define Q_NET_PEER_PEER_INPUT_H
@@ -18,21 +20,22 @@ struct peer_link;
 struct peer_input_options {
     struct address address;
     bool awaits_address;          /* As in struct listener_options. */
-    const struct tls_policy *tls; /* Likewise. Only node certificates are accepted. */
+    const struct tls_policy *tls; /* Borrowed; NULL = plain. Accepts only node certificates. */
     void *context;
-    /* Whose frames these are; NODE_NONE while this node has no number: then it takes those for any,
-     * since it may be told its number by one. */
+    /* Returns this node's id, or NODE_NONE while it has none. A node without an id accepts frames
+     * for any node, because one of them may tell it its id. */
     node_id (*self)(void *context);
-    /* Frames of other clusters are passed on, whomever they are for. May be NULL. */
+    /* Returns this node's cluster id. Frames of other clusters are passed on, whichever node they
+     * are for. May be NULL. */
     uint64_t (*cluster_id)(void *context);
-    /* A message, borrowed during the call. Its cluster id is the receiver's to judge: a node of
-     * another cluster, or of none yet, may have to be answered. */
+    /* Delivers a frame, borrowed during the call. The receiver must check its cluster id: a node of
+     * another cluster, or of none yet, may need an answer. */
     void (*receive)(void *context, const struct frame *frame);
     data_arrived_fn data_arrived; /* May be NULL. */
-    /* This node's link to the sender of a frame, for the frame's channel; NULL = none. The function
-     * may be NULL too. */
+    /* Returns this node's link to the frame's sender for the frame's channel, or NULL. The callback
+     * itself may be NULL. */
     struct peer_link *(*link_to_sender)(void *context, const struct frame *frame);
-    /* Somebody has connected. May be NULL. */
+    /* Called for each new connection. May be NULL. */
     void (*accepted)(void *context);
 };
 
@@ -44,20 +47,22 @@ struct peer_input_stats {
     uint64_t wrong_node; /* Not for us. */
 };
 
-/* As listener_new. The caller owns the result: peer_input_free. */
+/* Returns the same results as listener_new. The caller frees the input with peer_input_free. */
 int peer_input_new(struct loop *loop,
                    const struct peer_input_options *options,
                    struct peer_input **out_input,
                    char *error,
                    size_t error_size);
-/* Stops listening and closes the connections; the loop has to run once more. NULL is fine. */
+/* Stops listening and closes the connections. The loop must run once more afterwards. `input` may
+ * be NULL. */
 void peer_input_close(struct peer_input *input);
-/* After peer_input_close and the loop's end. NULL is fine. */
+/* Call after peer_input_close, once the loop has ended. `input` may be NULL. */
 void peer_input_free(struct peer_input *input);
 
-/* Sends a frame of at most PEER_BACK_SIZE_MAX bytes over each connection that frame->to has
- * dialled, except those whose earlier frames have not left. One connection would not do: that of
- * the peer's keepalive thread discards its input, and looks like the others. */
+/* Sends a frame of at most PEER_BACK_SIZE_MAX bytes over every connection that frame->to has
+ * dialled, except those that still have a backlog of earlier frames. One connection would not be
+ * enough: the one from the peer's keepalive thread discards its input, and cannot be told from the
+ * others. */
 void peer_input_send_back(struct peer_input *input, const struct frame *frame);
 
 /* Whether a connection on which `peer` has sent a frame is still open. */

@@ -17,22 +17,24 @@
 #define BACKOFF_FIRST_MS      50
 #define BACKOFF_MAX_MS        500
 #define UNACKNOWLEDGED_MAX_MS 3000
-/* An empty node on a loopback address waits only 250 ms for its cluster to dial. These are the
- * pause between failed dials of such an address, and the longest pause after a short connection. */
+/* An empty node on a loopback address waits only 250 ms for its cluster to dial it, so loopback
+ * addresses are redialled faster. These are the pause between failed dials, and the longest pause
+ * after a short-lived connection. */
 #define BACKOFF_LOOPBACK_MS     50
 #define BACKOFF_LOOPBACK_MAX_MS 100
 /* While dialling fails, a new reason is logged at most this often. */
 #define REASON_EVERY_MS 5000
-/* A connection that ends sooner was refused by the peer (another cluster, a wrong list): dialling
- * it anew at once, and saying so each time, would only make noise. */
+/* A connection that ends sooner than this was rejected by the peer (another cluster, or a different
+ * node list). Redialling immediately and logging each attempt would only make noise. */
 #define SHORT_LIFE_MS 1000
-/* A queue that grew past this is given back when empty. */
+/* A queue that has grown beyond this is freed when empty. */
 #define KEEP_SIZE ((size_t)16 * 1024 * 1024)
-/* A larger queue is moved to the peer's connection, so that it is not in memory twice. */
+/* A larger queue is moved to the carrier instead of copied, so that it is not in memory twice. */
 #define COPY_SIZE_MAX ((size_t)512 * 1024)
-/* Of the queue, what is encrypted for one write. With TLS headers it fits a 256 KiB buffer. */
+/* The most queued bytes that are encrypted for one write. With TLS headers they fit into a 256 KiB
+ * buffer. */
 #define SEAL_SIZE ((size_t)240 * 1024)
-/* Of one read: while the peer may return frames, and otherwise. */
+/* The size of one read: the first if the peer may return frames, else the second. */
 #define READ_SIZE       ((size_t)64 * 1024)
 #define SMALL_READ_SIZE ((size_t)4 * 1024)
 
@@ -41,14 +43,14 @@ enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED,
 struct peer_link {
     uv_tcp_t socket; /* Open in HANDSHAKING, CONNECTED and BREAKING. */
     uv_timer_t timer;
-    struct dialer *dialer; /* Owned until it is closing. */
+    struct dialer *dialer; /* Owned until the link is closing. */
     uv_write_t write;
     struct loop_work work;
     struct loop *loop;
     struct peer_link_options options;
     enum link_state state;
-    struct buf queue;   /* Owned. Sealed frames, and at its end maybe one being made. */
-    struct buf writing; /* Owned. What uv_write has in hand while is_writing. */
+    struct buf queue;   /* Owned. Sealed frames, possibly followed by one being built. */
+    struct buf writing; /* Owned. Lent to uv_write while is_writing. */
     size_t message_at;  /* Size of `queue` when the current message began. */
     bool is_control;
     bool is_writing;
@@ -56,22 +58,22 @@ struct peer_link {
     bool is_closing;
     bool timer_is_open;
     uint32_t backoff_ms;
-    uint32_t failures;    /* Dials in a row without success: only the first is logged. */
-    uint32_t short_lives; /* Connections in a row that ended at once; likewise. */
+    uint32_t failures;    /* Consecutive failed dials; only the first is logged. */
+    uint32_t short_lives; /* Consecutive short-lived connections; only the first is logged. */
     uint64_t connected_at_ms;
-    char reason[DIALER_REASON_SIZE]; /* Of the failure that was logged last. */
+    char reason[DIALER_REASON_SIZE]; /* The last failure that was logged. */
     uint64_t reason_at_ms;
     struct peer_link_stats stats;
     struct tcp_baseline baseline; /* Of `socket`. */
     struct duplex duplex;
     struct peer_carrier *carrier; /* Borrowed; NULL = none. Written to only while CONNECTED. */
-    struct buf input;             /* Owned. Reading also tells when the peer hangs up. */
-    bool ignores_input; /* Of this connection: it has brought something other than such frames. */
+    struct buf input;             /* Owned. Reading also detects when the peer hangs up. */
+    bool ignores_input;      /* This connection has delivered something other than valid frames. */
     struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
     struct buf ciphertext;   /* Owned. Room for one read. */
-    bool has_answered;       /* In this handshake. */
+    bool has_answered;       /* The peer has answered in this handshake. */
     bool was_turned_down;    /* The last handshake failed: another address may be the right one. */
-    bool tries_plain;        /* At the next dial. */
+    bool tries_plain;        /* The next dial is without TLS. */
 };
 
 static void dial_later(struct peer_link *link);
@@ -142,7 +144,8 @@ static void give_up_handshake(struct peer_link *link, const char *reason)
     uv_close((uv_handle_t *)&link->socket, socket_closed);
 }
 
-/* Goes back to the link's own connection. `closes`: the carrier's connection ends too. */
+/* Stops using the carrier, and goes back to the link's own connection. With `closes`, also closes
+ * the carrier's connection. */
 static void leave_carrier(struct peer_link *link, bool closes)
 {
     struct peer_carrier *carrier = link->carrier;
@@ -170,7 +173,7 @@ static void log_loss(const struct peer_link *link, const char *reason)
     }
 }
 
-/* The connection is over. */
+/* Ends the current connection, and tells the owner if it was established. */
 static void break_off(struct peer_link *link, const char *reason)
 {
     if (link->state == LINK_HANDSHAKING) {
@@ -204,7 +207,8 @@ static void break_with_error(struct peer_link *link, int error)
     break_off(link, error == UV_EOF ? "closed by the peer" : uv_strerror(error));
 }
 
-/* After a hang-up the peer's last frames may still be unread. Reading finds the end behind them. */
+/* After a hang-up, the peer's last frames may still be unread. The connection is then left open,
+ * and reading finds the end after those frames. */
 static void fail_write(struct peer_link *link, int error)
 {
     if (link->state != LINK_CONNECTED || (error != UV_EPIPE && error != UV_ECONNRESET)) {
@@ -212,7 +216,7 @@ static void fail_write(struct peer_link *link, int error)
     }
 }
 
-/* The loop's own clock costs no call for each frame. */
+/* Uses the loop's cached time, to avoid a clock call for each frame. */
 static uint64_t turn_ms(const struct peer_link *link)
 {
     return uv_now(loop_uv(link->loop));
@@ -252,7 +256,7 @@ static void take_frame(struct peer_link *link, const struct frame *frame)
     }
 }
 
-/* False: the input is not a frame of the peer for this node. */
+/* Returns false if the input is not a frame from the peer to this node. */
 static bool take_frames(struct peer_link *link)
 {
     const struct peer_link_options *options = &link->options;
@@ -392,7 +396,8 @@ static void flush_link(struct loop_work *work)
 
 static void become_connected(struct peer_link *link)
 {
-    /* A backlog must not arrive among new frames. What the kernel or TLS has taken still may. */
+    /* Close a carrier with a backlog, which must not arrive among new frames. Bytes that the kernel
+     * or TLS has already taken still may. */
     leave_carrier(link, carrier_queue_size(link) > 0);
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
@@ -476,7 +481,7 @@ static void on_dial_failed(void *context, const char *reason, bool is_refused)
     }
 }
 
-/* These fail only on a socket that is dead already; reading it will tell. */
+/* Errors are ignored: these calls fail only on a dead socket, which the next read reports. */
 static void set_socket_options(int fd)
 {
     const unsigned is_on = 1;
@@ -513,7 +518,7 @@ static void on_dialled(void *context, int fd)
     }
 }
 
-/* Frames of a node without a number are for whoever is there, so a wrong node takes them. */
+/* A node without an id addresses its frames to any node, so a wrong node would accept them. */
 static bool is_in_doubt(void *context)
 {
     const struct peer_link *link = context;
@@ -558,7 +563,8 @@ struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_option
         link->options.queue_size_max = PEER_QUEUE_SIZE_MAX;
     }
     link->backoff_ms = BACKOFF_FIRST_MS;
-    /* The peer may still repeat a number of this link's predecessor. */
+    /* Start at an arbitrary number, because the peer may still echo a number of this link's
+     * predecessor. */
     link->duplex.stamped = (uint16_t)clock_monotonic_us();
     const struct dialer_owner owner = {.context = link,
                                        .connected = on_dialled,
@@ -602,11 +608,12 @@ void peer_link_close(struct peer_link *link)
 
 void peer_link_redial(struct peer_link *link)
 {
-    /* Not after a connection that was closed: two nodes that reject each other would spin. */
+    /* Only after a failed dial, not after a closed connection: two nodes that reject each other
+     * would redial in a tight loop. */
     if (link->failures == 0 || link->was_turned_down || link->is_closing) {
         return;
     }
-    link->backoff_ms = BACKOFF_FIRST_MS; /* A dial that is under way may have come too early. */
+    link->backoff_ms = BACKOFF_FIRST_MS; /* A dial in progress may have come too early. */
     if (link->state == LINK_WAITING) {
         (void)uv_timer_start(&link->timer, dial_peer, 0, 0);
     }
@@ -665,8 +672,9 @@ void peer_link_end(struct peer_link *link)
     loop_mark(link->loop, LOOP_PEERS, &link->work);
 }
 
-/* The owner learns of lost data frames as of a break. The link's own connection stays open: a peer
- * that has no connection from this node and cannot dial it concludes that it has exited. */
+/* Gives up the carrier. If data frames may be lost, the owner is told of a disconnect and a
+ * reconnect. The link's own connection stays open, because a peer that has no connection from this
+ * node and cannot dial it concludes that this node has exited. */
 static void lose_carrier(struct peer_link *link, bool closes)
 {
     const bool loses_data = !link->is_control && duplex_has_returned_frames(&link->duplex);
@@ -695,7 +703,7 @@ void peer_link_note_frame(struct peer_link *link,
         return;
     }
     if (link->carrier != NULL && link->carrier->serial < carrier->serial) {
-        /* The peer has given that connection up. */
+        /* The peer has abandoned the older connection. */
         lose_carrier(link, duplex_has_returned_frames(&link->duplex));
     }
     if (link->state != LINK_CONNECTED || frame->to == NODE_NONE) {

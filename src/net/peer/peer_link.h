@@ -1,28 +1,31 @@
-/* The outgoing half of the talk between nodes: one TCP connection to a peer, dialled by us.
+/* The outgoing half of the communication between nodes: one TCP connection to a peer, dialled by
+ * this node.
  *
  * DESIGN
  *
- * Each node dials each other one and keeps that connection, so there is never a question of which
- * of two crossing connections is the right one. A link redials for ever, 50 ms to 500 ms apart with
- * some jitter: a healed partition must be noticed well within an election timeout, and seven nodes
- * redialling at that pace cost nothing. A peer that restarts connects to us first, and the owner
- * then cuts the pause short (peer_link_redial).
+ * Each node dials every other node and keeps that connection, so there is no need to choose between
+ * two connections that cross. A link redials forever, at intervals of 50 ms to 500 ms with some
+ * jitter: a healed partition must be noticed well within an election timeout, and redialling at
+ * that pace is cheap. A peer that restarts connects to this node first, and the owner then cuts the
+ * pause short (peer_link_redial).
  *
- * Messages are sealed in place (wire/frame) into one queue per peer; a turn's messages leave in one
- * write. The queue is bounded: past it, or while there is no connection, a message is lost, which
- * the protocols expect of any network. What was queued when a connection broke is lost as well.
+ * Messages are framed in place (wire/frame) in one queue per peer, and a turn's messages are sent
+ * in one write. The queue is bounded. When it is full, or while there is no connection, a message
+ * is lost, as the protocols expect of any network. Messages that were queued when a connection
+ * broke are lost as well.
  *
- * While its own connection is up, a link may write on the one that the peer has dialled instead
- * (wire/duplex.h). If that ends with data frames under way, the link reports a break and at once a
- * new connection, but keeps its socket. A link reads what the peer returns in that way, or sends
- * back because it cannot connect to this node (peer_input_send_back).
+ * While its own connection is up, a link may "return" frames: write them on the connection that the
+ * peer has dialled, the "carrier", instead (wire/duplex.h). If the carrier ends with data frames in
+ * flight, the link reports a disconnect and immediately a reconnect, but keeps its socket. A link
+ * also reads the frames that the peer returns in that way, or sends back because it cannot connect
+ * to this node (peer_input_send_back).
  *
- * With TLS a link counts as connected once the peer has shown a node certificate for its host.
- * Where the policy allows plain connections, a peer that hangs up on the first TLS message is taken
- * for one without TLS, and the next dial is plain.
+ * With TLS, a link counts as connected once the peer has shown a node certificate for its host. If
+ * the policy allows plain connections, a peer that hangs up on the first TLS message is assumed to
+ * have no TLS, and the next dial is plain.
  *
- * A peer that is gone without a word is noticed by TCP_USER_TIMEOUT: unacknowledged bytes for 3 s
- * break the connection. A proxy may acknowledge bytes and never pass them on, so the owner also
+ * A peer that vanishes silently is detected by TCP_USER_TIMEOUT: bytes that stay unacknowledged for
+ * 3 s break the connection. A proxy may acknowledge bytes and never pass them on, so the owner also
  * resets a link over which the peer does not answer (node/control/health/reachability.h).
  */
 #ifndef Q_NET_PEER_PEER_LINK_H
@@ -40,42 +43,46 @@
 struct connection;
 struct peer_link;
 
-/* Unsent bytes for one peer; enough for a full window of appends and a snapshot's chunks. */
+/* The most unsent bytes for one peer: enough for a full window of appends and the chunks of a
+ * snapshot. */
 #define PEER_QUEUE_SIZE_MAX ((size_t)64 * 1024 * 1024)
 
-/* Of a frame that is sent back. */
+/* The largest frame for peer_input_send_back. */
 #define PEER_BACK_SIZE_MAX 1024
 
 struct peer_link_options {
-    node_id peer;                 /* From LINK_NONMEMBER_FIRST on: whoever is at that address. */
-    struct address address;       /* Looked up anew for every dial: its numbers may change. */
-    size_t queue_size_max;        /* 0 = PEER_QUEUE_SIZE_MAX. */
+    node_id peer;           /* From LINK_NONMEMBER_FIRST on: whichever node is at `address`. */
+    struct address address; /* Resolved again for every dial, since the IP may change. */
+    size_t queue_size_max;  /* 0 = PEER_QUEUE_SIZE_MAX. */
     const struct tls_policy *tls; /* Borrowed; NULL = plain. */
     /* Set for a control connection (net/peer/control_link.h), which dials this numeric address and
      * logs nothing. `address` still names the host of the certificate. Read by peer_link_new only.
      */
     const struct address *control_address;
     void *context;
-    /* Go into each frame; NODE_NONE and 0 while this node has no number or cluster yet: then it
-     * does not know others' numbers either, and speaks to whoever is there. */
+    /* The sender and cluster id for each frame. They are NODE_NONE and 0 while this node has no id
+     * or cluster yet. It then does not know the ids of others either, and addresses its frames to
+     * whichever node is there. */
     node_id (*self)(void *context);
     uint64_t (*cluster_id)(void *context);
     void (*changed)(void *context, node_id peer, bool connected);
     /* A dial was refused: nothing listens at the address. May be NULL. */
     void (*refused)(void *context, node_id peer);
-    /* A frame that the peer has returned or sent back, borrowed during the call. May be NULL. */
+    /* Delivers a frame that the peer has returned or sent back, borrowed during the call. May be
+     * NULL. */
     void (*receive)(void *context, const struct frame *frame);
     data_arrived_fn data_arrived; /* For returned frames. May be NULL. */
-    /* Whether the cluster's version allows shared connections. NULL = never. */
+    /* Whether the cluster version allows returning frames on the peer's connection. NULL =
+     * never. */
     bool (*shares)(void *context);
 };
 
-/* An accepted connection, on which the link to its dialler may return frames. */
+/* A connection accepted from a peer, on which this node's link to that peer may return frames. */
 struct peer_carrier {
     struct connection *connection;
     struct buf out;         /* Owned. The connection's output. */
-    uint64_t serial;        /* A later connection has a larger one. */
-    struct peer_link *link; /* That may write here; NULL = none. */
+    uint64_t serial;        /* Grows with each new connection. */
+    struct peer_link *link; /* The link that may write here; NULL = none. */
     struct tcp_baseline baseline;
 };
 
@@ -83,36 +90,39 @@ struct peer_link_stats {
     uint64_t connects;
     uint64_t messages;
     uint64_t bytes;
-    uint64_t returned_bytes; /* Of those, the ones written on the peer's connection. */
+    uint64_t returned_bytes; /* The part of `bytes` written on the peer's connection. */
     uint64_t dropped;        /* Messages refused because the queue was full. */
-    uint64_t timeouts;       /* Connections that ended because TCP gave up. */
-    uint32_t pause_ms;       /* Before the latest redial, without jitter. */
+    uint64_t timeouts;       /* Connections that ended with a TCP timeout. */
+    uint32_t pause_ms;       /* The pause before the latest redial, without jitter. */
 };
 
-/* Starts dialling. The caller owns the link: peer_link_close. */
+/* Starts dialling. The caller frees the link with peer_link_close. */
 struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_options *options);
-/* No callback comes after it; frees itself within the next turns of the loop. NULL is fine. */
+/* No callback is made afterwards. The link is freed in a later turn of the loop. `link` may be
+ * NULL. */
 void peer_link_close(struct peer_link *link);
 
-/* The peer may be back: if the last dial has failed, the next one is made now. */
+/* Call when the peer may be back. If the last dial failed, dials again now. */
 void peer_link_redial(struct peer_link *link);
 
-/* The peer does not answer over this connection: breaks it off, and dials again. */
+/* Closes the connection and dials again. Call when the peer does not answer over it. */
 void peer_link_reset(struct peer_link *link);
 
-/* Append the message's body to the result, then call peer_link_end. NULL: it cannot be sent. */
+/* Begins a message. Append its body to the result, then call peer_link_end. Returns NULL if the
+ * link is down or its queue is full. */
 struct buf *peer_link_begin(struct peer_link *link);
 void peer_link_end(struct peer_link *link);
 
-/* A frame of the link's peer and channel has arrived on `carrier`. This may call `changed`. */
+/* Call when a frame from the link's peer and channel has arrived on `carrier`. May call
+ * `changed`. */
 void peer_link_note_frame(struct peer_link *link,
                           const struct frame *frame,
                           struct peer_carrier *carrier);
-/* The carrier's connection has ended. This may call `changed`. */
+/* Call when the carrier's connection has ended. May call `changed`. */
 void peer_carrier_deinit(struct peer_carrier *carrier);
 
 bool peer_link_is_connected(const struct peer_link *link);
-/* The address that it is connected to; false when it is not. */
+/* Gets the address that the link is connected to. Returns false if it is not connected. */
 bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address);
 /* The host that the peer's certificate names; "" if the connection is plain. Borrowed. */
 const char *peer_link_tls_host(const struct peer_link *link);

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-/* The colon before the port; NULL when there is no port. */
+/* Parses the port. Returns the colon before it, or NULL if there is no valid port. */
 static const char *port_of(const char *address, uint32_t *out_port)
 {
     const char *colon = strrchr(address, ':');
@@ -53,13 +53,13 @@ void view_client_address(const struct control *control,
         const bool is_v6 = strchr(told[i].host, ':') != NULL;
         (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "%s%s%s:%u", is_v6 ? "[" : "", told[i].host,
                        is_v6 ? "]" : "", told[i].port);
-        /* It may have a port for others as well. */
+        /* The member may also advertise ports for other protocols. */
         if (view_peer_address(bytes_of_text(out), back) && strcmp(back, member->peer.text) == 0) {
             return;
         }
     }
     const char *colon = port_of(member->peer.text, &peer);
-    Q_CHECK(colon != NULL); /* The map has nothing else. */
+    Q_CHECK(colon != NULL); /* Peer addresses in the map always have a port. */
     (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "%.*s:%u", (int)(colon - member->peer.text),
                    member->peer.text,
                    peer > VIEW_PORT_OFFSET ? peer - VIEW_PORT_OFFSET : peer + VIEW_PORT_OFFSET);

@@ -1,7 +1,6 @@
-/* Who is in the cluster, for dialects whose clients know a node by one address, HOST:PORT, the one
- * that they talk to. The others find that node on the same host, 10,000 ports up, or down where
- * there are none.
- */
+/* The membership list ("view") for dialects whose clients know each node by its client address,
+ * HOST:PORT. The node's peer address has the same host and a port 10,000 higher, or 10,000 lower if
+ * that would exceed 65,535. */
 #ifndef Q_COMPAT_COMMON_FRONT_VIEW_H
 #define Q_COMPAT_COMMON_FRONT_VIEW_H
 
@@ -9,16 +8,16 @@
 
 #define VIEW_PORT_OFFSET 10000U
 
-/* The peer address of a client's one. False: it is none. */
+/* Derives the peer address from a client address. Returns false if `client` is not HOST:PORT. */
 bool view_peer_address(struct bytes client, char out[NODE_ADDRESS_SIZE_MAX]);
-/* Where clients find a member: as it said itself, or else what follows from its peer address. */
+/* Writes a member's client address: the one that it advertises, or else one derived from its peer
+ * address. */
 void view_client_address(const struct control *control,
                          const struct cluster_node *member,
                          char out[NODE_ADDRESS_SIZE_MAX]);
-/* The member that clients find at that address, and that is not on its way out; NULL when there is
- * none. */
+/* Returns the member in the view with that client address, or NULL. */
 const struct cluster_node *view_find(const struct node_context *ctx, struct bytes client);
-/* Is it in the view: a member that is to stay? */
+/* Returns whether the member is in the view: joining or normal, and not being removed. */
 bool view_has(const struct cluster_node *member);
 
 #define VIEW_REASON_SIZE_MAX 1536
@@ -34,9 +33,9 @@ bool view_has(const struct cluster_node *member);
 
 /* `text`, followed by the addresses of the members that cannot be reached, if there are any. */
 void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX]);
-/* What the node waits for before it is in a cluster, or before the map can be rebuilt, with the
- * members that are missing, or that there is a split brain; empty when it waits for nothing. True:
- * for a rebuild. */
+/* Describes what the node waits for: joining a cluster, the members needed for a rebuild of the
+ * cluster map, or the end of a split brain. `out` is empty if the node waits for nothing. Returns
+ * true if it waits for a rebuild. */
 bool view_explain_wait(const struct node *node, char out[VIEW_REASON_SIZE_MAX]);
 
 #endif

@@ -23,9 +23,10 @@ enum eviction_state eviction_state_of(const struct control *control,
         return EVICTION_ALIVE;
     }
     if (forward_check_answered_at_ms(peer) > named_at_ms) {
-        return EVICTION_ALIVE; /* Only the link between the two may be broken. */
+        return EVICTION_ALIVE; /* Reached through another member. */
     }
-    /* An idle node may have had nothing to say, and one that has just restarted no connection. */
+    /* Allow time for a probe: an idle node may have sent nothing, and a restarted node may have no
+     * connection yet. */
     const bool had_time = ctx->now_ms >= named_at_ms + ctx->options.election_max_ms;
     return had_time && peer_is_dead(control->links, id) ? EVICTION_DEAD : EVICTION_UNKNOWN;
 }

@@ -1,7 +1,9 @@
-/* Whether a cluster may go on without a silent node that a client removes, or a plan evicts.
+/* Decides whether a cluster may drop a silent node that a client removes or a placement plan
+ * evicts.
  *
- * Only naming a dead node gives up its data (core/cluster/planner/last_replica.h). A node that is
- * heard even once after the request was alive, however long it is silent later.
+ * A node's data is given up only if the node was dead when its removal was requested, at
+ * `named_at_ms` (core/cluster/planner/last_replica.h). A node that is heard even once after that
+ * time counts as alive, however long it is silent later.
  */
 #ifndef Q_COMPAT_COMMON_NODE_EVICTION_CHECK_H
 #define Q_COMPAT_COMMON_NODE_EVICTION_CHECK_H
@@ -19,13 +21,15 @@ enum eviction_state eviction_state_of(const struct control *control,
                                       uint64_t named_at_ms);
 /* Asks the node for a sign of life, directly and through the other members. */
 void eviction_probe(struct control *control, node_id id);
-/* The node was alive, and holds a last complete replica: the cluster must not go on without it. */
+/* Returns whether the node was alive after `named_at_ms` and holds the last complete replica of a
+ * shard. Such a node must not be dropped. */
 bool eviction_is_needed(const struct control *control, node_id id, uint64_t named_at_ms);
-/* The node at that peer address whose removal waits for its last complete replica, and which a
- * client may therefore name again; NODE_NONE = there is none. */
+/* Returns the node at that peer address if its removal is waiting because it holds a shard's last
+ * complete replica, else NODE_NONE. A client may request that removal again. */
 node_id eviction_awaited_at(const struct node_context *ctx, const char *peer);
-/* Q_OK: the shard keeps a complete replica without those that were silent for `silence_ms`.
- * Q_EAGAIN: one that answers may still be filling. Q_EUNAVAILABLE: there is none. */
+/* Checks that the shard keeps a complete replica without the nodes that have been silent for
+ * `silence_ms`. Returns Q_OK if so, Q_EAGAIN if the surviving replicas may still be copying data,
+ * and Q_EUNAVAILABLE if none survives. */
 int eviction_check(const struct control *control,
                    const struct cluster_shard *shard,
                    uint32_t silence_ms);

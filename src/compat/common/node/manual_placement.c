@@ -13,22 +13,23 @@
 
 #include <stdio.h>
 
-/* After a try that came to nothing. */
+/* Delay after a failed attempt. */
 #define AGAIN_MS 100
-/* After one that did, and at the beginning: a turn of its own, whatever else happens. */
+/* Delay before the first step and after a successful one. It forces a turn even on an idle node. */
 #define SOON_MS 1
 
-/* Between two questions to nodes that lack the final map, and the silence that ends them. */
+/* Interval between probes of nodes that lack the final map, and the silence after which such a node
+ * is no longer waited for. */
 #define SPREAD_ASK_MS     10
 #define SPREAD_SILENCE_MS 1000
 
-/* Between two looks at who has answered, and two calls of `plan`. */
+/* Interval between checks of which members have answered, and between calls of `plan`. */
 #define PLAN_AGAIN_MS 25
-/* For nodes that hold no keys any more to lose their votes and leave the map, so that their
- * addresses can be used again. They may need a majority that is not there. */
+/* Longest wait for drained nodes to lose their votes and leave the map, so that their addresses can
+ * be reused. The wait is bounded because leaving needs a majority, which may be missing. */
 #define GONE_MS 3000
 
-/* `telling` of changes that are about no shard. */
+/* Values of `telling`, the subject of the pending map change, that are not a shard index. */
 #define TELLS_RESHARD (MANUAL_PLACEMENT_SHARDS_MAX + 0)
 #define TELLS_LEAVE   (MANUAL_PLACEMENT_SHARDS_MAX + 1)
 #define TELLS_CANCEL  (MANUAL_PLACEMENT_SHARDS_MAX + 2)
@@ -46,7 +47,8 @@ static void finish_placement(struct manual_placement *seating, int result, const
     seating->done(seating);
 }
 
-/* Those who are to leave the cluster, from 0 on; NODE_NONE past the last. */
+/* Returns node number `at` (from 0) of those that are to leave the cluster; NODE_NONE past the
+ * last. */
 static node_id leaver_at(const struct manual_placement *seating, size_t at)
 {
     return at < seating->evicted_count    ? seating->evicted[at]
@@ -70,7 +72,7 @@ static void probe_leaving(struct manual_placement *seating)
     }
 }
 
-/* ---- what the wish was made from ---- */
+/* ---- detecting conflicting changes ---- */
 
 static uint16_t read_targets(const struct manual_placement *seating,
                              struct cluster_members out_targets[MANUAL_PLACEMENT_SHARDS_MAX])
@@ -84,7 +86,8 @@ static uint16_t read_targets(const struct manual_placement *seating,
     return count;
 }
 
-/* Ends the wish, and returns true, if the targets have changed in a way that it does not know. */
+/* Ends the placement, and returns true, if a shard's target is neither the one last seen nor the
+ * wanted one. */
 static bool ends_as_overtaken(struct manual_placement *seating)
 {
     struct cluster_members targets[MANUAL_PLACEMENT_SHARDS_MAX];
@@ -104,7 +107,7 @@ static bool ends_as_overtaken(struct manual_placement *seating)
 
 /* ---- the plan ---- */
 
-/* Asks the members of which it is not known yet whether they are alive. True: there are none. */
+/* Probes the members whose liveness is still unknown. Returns true if there are none. */
 static bool is_everyone_known(const struct manual_placement *seating)
 {
     struct control *control = seating->control;
@@ -133,7 +136,7 @@ static void make_plan(struct manual_placement *seating)
 
 /* ---- one step ---- */
 
-/* What it says is judged in the next turn: `done` must not be called from within another call. */
+/* The result is handled in the next turn: `done` must not be called from within another call. */
 static void on_change_done(struct map_change *change)
 {
     struct manual_placement *seating = change->owner;
@@ -189,9 +192,10 @@ static void ask_for_reshard(struct manual_placement *seating,
     propose_change(seating, TELLS_RESHARD, &command);
 }
 
-/* A reshard waits until every replica is there. Of one that is to go and does not answer that would
- * be for ever: then there is none, and who wants it asks again when the node has left. A node
- * that was alive when it was named is waited for, because the reshard may carry its keys. */
+/* Cancels a pending reshard if the first leaving node is dead. A reshard waits for every replica,
+ * so it would never finish; the caller can request it again after the node has left. A node that
+ * was alive when its removal was requested is waited for, because the reshard may carry its
+ * keys. */
 static void advance_without_reshard(struct manual_placement *seating,
                                     const struct cluster_keyspace *keyspace)
 {
@@ -205,12 +209,12 @@ static void advance_without_reshard(struct manual_placement *seating,
     const struct cluster_command command = {
         .kind = CLUSTER_COMMAND_RESHARD,
         .made_for = keyspace->changed,
-        .keyspace = *keyspace, /* With the number of shards that it has. */
+        .keyspace = *keyspace, /* The current shard count cancels the reshard. */
     };
     propose_change(seating, TELLS_CANCEL, &command);
 }
 
-/* A node that has just joined may not be given anything before it has said that it is ready. */
+/* A joining node may not be given replicas until it has reported that it is ready. */
 static bool are_ready(const struct cluster_map *map, const struct cluster_members *members)
 {
     for (size_t i = 0; i < members->count; i++) {
@@ -227,8 +231,8 @@ static bool is_dead(const struct control *control, node_id id)
     return !node_may_answer(control, id) && peer_is_dead(control->links, id);
 }
 
-/* The shard only loses dead nodes, and cannot finish that before another dead one returns or
- * leaves. No keys are on their way, so there is nothing to wait for. */
+/* Returns whether the shard's move only drops dead nodes and is blocked by a dead node in its
+ * target. No keys are being copied then, so the placement need not wait for the move. */
 static bool is_held_by_dead(const struct control *control, const struct cluster_shard *shard)
 {
     const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
@@ -250,7 +254,8 @@ static bool is_held_by_dead(const struct control *control, const struct cluster_
     return has_dead;
 }
 
-/* True: nothing is left to be said of the shards, and maybe something to be waited for. */
+/* Proposes the next missing TARGET command. Returns true if all shards already have the wanted
+ * targets; `out_is_moving` then says whether replicas are still moving. */
 static bool is_told(struct manual_placement *seating,
                     const struct cluster_keyspace *keyspace,
                     bool *out_is_moving)
@@ -305,8 +310,9 @@ static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
     return false;
 }
 
-/* Before cluster version 5 the map cannot say that a removing node was alive when it was named, and
- * `gives_up_unfinalized` assumes that it was not. So a live node hands over its replicas first. */
+/* Before cluster version 5 the map cannot record that a node was alive when its removal was
+ * requested, and `gives_up_unfinalized` assumes that it was dead. So a live node hands over its
+ * replicas before it is marked as removing. */
 static bool must_hand_over_first(const struct manual_placement *seating, node_id id)
 {
     const struct node_context *ctx = seating->control->ctx;
@@ -315,7 +321,8 @@ static bool must_hand_over_first(const struct manual_placement *seating, node_id
            state_of_leaving(seating) != EVICTION_DEAD;
 }
 
-/* Only when no shard is to have them: the planner would look for nodes in their place. */
+/* Marks the next leaving node as removing. Returns true if all are marked. Call this only when no
+ * shard targets them, or the planner would look for replacements. */
 static bool has_let_go(struct manual_placement *seating)
 {
     for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
@@ -339,7 +346,8 @@ static bool has_let_go(struct manual_placement *seating)
     return true;
 }
 
-/* Records in the map that `leaving` was named while dead. True: nothing is left to record. */
+/* Records in the map that `leaving` was dead when its removal was requested. Returns true if
+ * nothing is left to record. */
 static bool has_judged_leaving(struct manual_placement *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
@@ -360,7 +368,8 @@ static bool has_judged_leaving(struct manual_placement *seating)
     return state == EVICTION_ALIVE;
 }
 
-/* This node cannot wait for its own end. */
+/* Returns whether a leaving node is still in the map. This node is not counted: it cannot wait for
+ * its own removal. */
 static bool is_any_leaver_left(const struct manual_placement *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
@@ -373,7 +382,7 @@ static bool is_any_leaver_left(const struct manual_placement *seating)
     return false;
 }
 
-/* Asks the nodes that have not shown the final map; the question makes them fetch it. */
+/* Probes the nodes that have not reported the final map version; the probe makes them fetch it. */
 static void wait_for_peers(struct manual_placement *seating)
 {
     struct control *control = seating->control;
@@ -431,7 +440,8 @@ static void replace_wanted(struct manual_placement *seating, node_id old_id, nod
     }
 }
 
-/* A node that has restarted empty since the wish was made takes its predecessor's place in it. */
+/* A node that has restarted empty since the placement began replaces its predecessor in the wanted
+ * shards. */
 static void follow_replacements(struct manual_placement *seating)
 {
     const struct cluster_map *map = seating->control->ctx->view.map;
@@ -443,7 +453,7 @@ static void follow_replacements(struct manual_placement *seating)
     }
 }
 
-/* Whatever is to be done next for the map to be as it is wanted. */
+/* Proposes the next map change towards the wanted layout. */
 static void propose_next_change(struct manual_placement *seating)
 {
     const struct cluster_map *map = seating->control->ctx->view.map;
@@ -454,7 +464,7 @@ static void propose_next_change(struct manual_placement *seating)
         return;
     }
     if (seating->plan == NULL) {
-        follow_replacements(seating); /* An owner with a `plan` is told to plan again. */
+        follow_replacements(seating); /* A caller with `plan` gets Q_ESTALE instead. */
     }
     for (size_t i = 0; i < seating->shard_count; i++) {
         if (!are_ready(map, &seating->shards[i])) {
@@ -501,7 +511,8 @@ static bool is_outdated(const struct manual_placement *seating)
     return false;
 }
 
-/* A step was refused. That is the owner's mistake only if the map is as it was for the plan. */
+/* Returns the result for a refused map change: Q_EINVAL only if no earlier step succeeded and the
+ * plan's nodes are all still members, else Q_ESTALE. */
 static int handle_refusal(const struct manual_placement *seating)
 {
     return seating->map_version != 0 || (seating->plan != NULL && is_outdated(seating)) ? Q_ESTALE
@@ -544,7 +555,7 @@ static void advance_placement(struct manual_placement *seating)
 
 void manual_placement_turn(struct control *control)
 {
-    /* Whoever is told may begin another one, which has its turn later. */
+    /* A `done` callback may start another placement, which must wait for a later turn. */
     struct list due;
     list_init(&due);
     struct list *link = list_first(&control->policy->seatings);
@@ -621,7 +632,7 @@ void manual_placement_stop(struct control *control)
     }
 }
 
-/* ---- for others ---- */
+/* ---- public interface ---- */
 
 void node_place_replicas(struct control *control, struct manual_placement *seating)
 {

@@ -22,10 +22,11 @@
 
 #include <stdio.h>
 
-/* A replacement that needs no rebuild is over sooner, and is not worth a warning. */
+/* Delay before a wait is reported. Replacing a member without a rebuild takes less time, and needs
+ * no warning. */
 #define QUIET_MS 1000
-/* The map shows which members a group is to have, not which vote in its log. So a group with a
- * lost member also counts as lacking a quorum when it has had no leader for so long. */
+/* The map shows a group's intended members, not the voters in its Raft log. So a group with a lost
+ * voter also counts as lacking a quorum after this long without a leader. */
 #define LEADERLESS_MS 5000
 
 _Static_assert(JOIN_REFERRAL_KEEP_MS >= MEMBER_PROBE_VALID_MS,
@@ -33,23 +34,23 @@ _Static_assert(JOIN_REFERRAL_KEEP_MS >= MEMBER_PROBE_VALID_MS,
 
 struct map_rebuild {
     struct member_probe roll_call;
-    uint64_t promise_version; /* The promise binds while the node has this map. */
+    uint64_t promise_version; /* The promise binds while the node has this map version. */
     struct node_set promise;
     uint64_t look_at_ms;
-    uint64_t calling_since_ms;    /* All members are probed; 0 = they are not. */
-    uint64_t leaderless_since_ms; /* 0 = every group here that matters has a leader. */
+    uint64_t calling_since_ms;    /* Start of probing all members; 0 = not probing all. */
+    uint64_t leaderless_since_ms; /* 0 = every local group with a lost voter has a leader. */
     uint64_t log_at_ms;
     char text[BOOT_TEXT_SIZE_MAX];
 };
 
-/* What the roll call shows, for the node's map. */
+/* Summary of the probe answers for the members of the current map. */
 struct census {
     struct node_set lost;
     struct node_set missing;
-    bool has_loss;      /* One of the lost has had a directory, and an empty node took its place. */
-    bool has_newcomer;  /* That node is no member yet. */
+    bool has_loss; /* A lost member once had a data directory, and an empty node has replaced it. */
+    bool has_newcomer;  /* Such a member is not being removed yet. */
     bool all_promised;  /* Every survivor has made this node's promise. */
-    uint64_t with_data; /* At any survivor. */
+    uint64_t with_data; /* Bits of the Raft keyspaces with data on any survivor. */
     /* Borrowed: a later member that a removed node has named. It may have a newer map. */
     const struct cluster_address *referral;
 };
@@ -132,7 +133,8 @@ bool map_rebuild_fence(struct control *control, const struct node_set *members)
         return true;
     }
     if (snapshot_installs_any(control->groups)) {
-        return false; /* An installation cannot stand still; it ends without other nodes. */
+        /* A snapshot installation cannot be paused, but finishes without other nodes. */
+        return false;
     }
     const int err = store_promise(control->ctx, &promise);
     if (err != Q_OK) {
@@ -162,7 +164,7 @@ void map_rebuild_receive_probe(struct control *control,
     }
 }
 
-/* ---- who is left ---- */
+/* ---- finding the survivors ---- */
 
 bool map_rebuild_is_enabled(const struct node_context *ctx)
 {
@@ -170,7 +172,8 @@ bool map_rebuild_is_enabled(const struct node_context *ctx)
     bool is_enabled = ctx->options.rebuilds_map && node_has_version(ctx, CLUSTER_VERSION_2) &&
                       node_has_version(ctx, ctx->options.rebuild_version);
     for (size_t i = 0; i < map->node_count && is_enabled; i++) {
-        is_enabled = map->nodes[i].first_cell == 0; /* Cells name each other by nonce. */
+        /* Cells (--cells) refer to each other by nonce. */
+        is_enabled = map->nodes[i].first_cell == 0;
     }
     return is_enabled;
 }
@@ -193,7 +196,8 @@ static bool holds_last_replica(const struct control *control, const struct clust
     return last_replica_is_held_by(map, member, &emptied);
 }
 
-/* Of a member that does not answer: an operator has removed it, or has only announced it. */
+/* Returns whether a member that does not answer may be counted as lost: it is dead, and is either
+ * being removed or only a reserved address where no node has joined. */
 static bool is_written_off(const struct control *control, const struct cluster_node *member)
 {
     const uint64_t since_ms = control->policy->map_rebuild->calling_since_ms;
@@ -256,7 +260,8 @@ static bool has_no_leader(const struct groups *groups,
     return false;
 }
 
-/* The Raft groups that cannot go on: group 0, and the keyspaces of the others. */
+/* The Raft groups without a quorum: whether group 0 is one, and a bit for each affected
+ * keyspace. */
 struct damage {
     bool has_root;
     uint64_t keyspaces;
@@ -297,7 +302,7 @@ static bool is_cured_by_rebuild(const struct cluster_map *map,
     return is_cured;
 }
 
-/* ---- saying why it waits ---- */
+/* ---- explaining the wait ---- */
 
 static void explain_missing(const struct cluster_map *map,
                             const struct node_set *missing,
@@ -388,7 +393,7 @@ static void advance_rebuild(struct control *control, const struct census *census
         return;
     }
     if (census->lost.count > map_rebuild_promise(control)->count) {
-        (void)map_rebuild_fence(control, &census->lost); /* Else at the next look. */
+        (void)map_rebuild_fence(control, &census->lost); /* A failure is retried. */
     } else if (rebuilder == control->ctx->self && census->all_promised) {
         rebuild_map(control, census);
     }

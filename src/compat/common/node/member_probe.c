@@ -28,7 +28,7 @@ static bool has_unapplied_write(const struct raft *raft)
     return false;
 }
 
-/* True also when the engine cannot tell. */
+/* Also returns true if the engine read fails. */
 static bool has_keys(struct node_context *ctx, group_id group)
 {
     const struct engine_ops *ops = ctx->engine->ops;
@@ -97,7 +97,8 @@ void member_probe_ask(struct control *control, bool asks_all)
         if (peer == NULL || !peer->connected || !(asks_all || peer->may_have_restarted)) {
             continue;
         }
-        /* An empty node at the address of a lost member learns from the probe whom to ask. */
+        /* A lost member is still probed: an empty node at its address learns whom to ask to
+         * join. */
         const bool is_lost = cluster_node_is_lost(member);
         if (is_lost && member->state == CLUSTER_NODE_REMOVING) {
             continue;
@@ -130,9 +131,10 @@ static void answer(struct control *control, node_id to, const struct probe *prob
     }
 }
 
-/* The probe stands for a notice to a node with a list, and for a WHO to one that waits to be
- * invited. The sender may be the only survivor, and in no list. Where anybody who asks may join, it
- * is no invitation: the sender's map may be older than the removal of this node. */
+/* Tells this empty node that a cluster exists. For a node with a list of founders, the probe acts
+ * as a notice of that cluster; for a node that awaits an invitation, it acts as a PEER_WHO message.
+ * This is needed because the sender may be the only survivor and in no list. Where any node may
+ * join, the probe is no invitation, since the sender's map may predate this node's removal. */
 static void learn_of_cluster(struct control *control,
                              uint64_t cluster_id,
                              const struct probe *probe)
@@ -165,11 +167,11 @@ static void answer_as_empty(struct control *control,
                             const struct peer_header *header,
                             const struct probe *probe)
 {
-    /* With the member's nonce it is the member, and has only not got its map yet. */
+    /* If the nonces match, this node is the member and merely has no map yet. */
     const bool is_member = probe->member_nonce == control->ctx->identity.nonce;
     if (cluster_id != 0 && !probe->is_leaving &&
         (is_member || control->ctx->options.contact_count > 0)) {
-        joining_ask_member(control, &probe->sender); /* Its contacts may have been emptied too. */
+        joining_ask_member(control, &probe->sender); /* Contacts may be empty too. */
     }
     if (cluster_id == 0 || is_member) {
         return;
@@ -192,7 +194,8 @@ static void answer_as_empty(struct control *control,
     }
 }
 
-/* True when the sender's promise is part of this node's now. */
+/* Adds the sender's promise (`fenced`, the members that it ignores) to this node's. Returns whether
+ * that succeeded. */
 static bool adopt_promise(struct control *control,
                           node_id from,
                           const struct peer_header *header,
@@ -212,14 +215,13 @@ static void answer_as_member(struct control *control,
         probe->member_nonce != control->ctx->identity.nonce) {
         return;
     }
-    (void)adopt_promise(control, from, header,
-                        &probe->fenced); /* The answer shows what came of it. */
+    (void)adopt_promise(control, from, header, &probe->fenced); /* The answer shows the outcome. */
     if (control->ctx->failure != Q_OK) {
         return;
     }
     answer(control, from, probe, header->from_incarnation);
     if (node_is_active(control->groups)) {
-        liveness_send(control->groups, from); /* That ends the probes after a reconnection. */
+        liveness_send(control->groups, from); /* Stops the probes that follow a reconnection. */
     }
 }
 

@@ -1,18 +1,19 @@
-/* The messages of a roll call (compat/common/node/member_probe.h). docs/formats/peer-messages.md
- * has the bytes. */
+/* Encoding of the messages that probe a member's address (compat/common/node/member_probe.h).
+ * docs/formats/peer-messages.md has the bytes. */
 #ifndef Q_COMPAT_COMMON_NODE_MEMBER_PROBE_MESSAGE_H
 #define Q_COMPAT_COMMON_NODE_MEMBER_PROBE_MESSAGE_H
 
 #include "core/cluster/epoch.h"
 
-/* PEER_PROBE: sent to the address of a member, for whoever is there. */
+/* PEER_PROBE: sent to a member's address, for whichever node runs there. */
 struct probe {
     uint64_t asked_at_ms; /* By the sender's clock; the answer repeats it. */
     node_id member;
     uint64_t member_nonce;
     bool is_leaving; /* An empty node at that address is not asked to take the member's place. */
     struct cluster_address sender;
-    struct node_set fenced; /* The sender's promise, for the map version in the header. */
+    /* Lost members that the sender ignores, for the header's map version. */
+    struct node_set fenced;
 };
 
 /* PEER_PROBE_ANSWER: from the member, or from a node without a cluster. */
@@ -20,7 +21,8 @@ struct probe_answer {
     uint64_t asked_at_ms;
     uint64_t asker_incarnation;
     node_id member;
-    uint64_t member_nonce; /* As in the probe: a vacant seat may have been taken since. */
+    /* Copied from the probe: a reserved member's nonce may have changed since. */
+    uint64_t member_nonce;
     uint64_t with_data; /* Raft keyspaces of which the sender holds data: cluster_keyspace_bit. */
     struct node_set fenced;
 };

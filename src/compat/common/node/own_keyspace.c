@@ -10,7 +10,7 @@
 #include "node/control/state.h"
 #include "node/router/map_change.h"
 
-/* After a try that came to nothing: about what an election takes. */
+/* Delay after a failed attempt: about the duration of an election. */
 #define AGAIN_MS 500
 
 struct own_asking {
@@ -26,8 +26,8 @@ static bool is_wanted(const struct node_context *ctx)
            cluster_map_keyspace_by_name(ctx->view.map, cluster_name_bytes(&own->name)) == NULL;
 }
 
-/* The replicas of a shard by the ids that the map has. False when one of the first nodes has left
- * the cluster: its place is not ours to give away. */
+/* Translates a shard's configured replicas to node ids. Returns false if one of these founding
+ * nodes has left the cluster: no substitute is chosen here. */
 static bool find_seats(const struct node_context *ctx,
                        size_t shard,
                        struct cluster_members *out_seats)
@@ -53,7 +53,7 @@ static void on_change_done(struct map_change *change)
 {
     struct own_asking *asking = change->owner;
     asking->is_under_way = false;
-    /* With Q_OK and Q_ESTALE the map is about to say more, and maybe what is next. */
+    /* After Q_OK the next step, if any, may follow at once. */
     asking->ask_at_ms = change->result == Q_OK ? 0 : asking->ask_at_ms;
     if (change->result == Q_EINVAL) {
         log_event(LOG_WARN, "own_keyspace_refused", "reason=\"%s\"", change->text);
@@ -69,7 +69,8 @@ static void change_map(struct router *router,
     router_change_map(router, &asking->change, command, 0);
 }
 
-/* True: that had to be asked for, and comes first. */
+/* With `has_guests`, first proposes to replicate keyspace 0 on all nodes. Returns true if it
+ * proposed that change. */
 static bool spread_first(struct control *control, struct own_asking *asking)
 {
     const struct cluster_keyspace *first =
@@ -117,12 +118,14 @@ static void propose_keyspace(struct control *control, struct own_asking *asking)
     command.keyspace.replication = CLUSTER_RF_GIVEN;
     if (command.keyspace.placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
         !node_has_version(control->ctx, CLUSTER_VERSION_2)) {
-        command.keyspace.placement = CLUSTER_PLACEMENT_MOD; /* What nodes of 0.1.0 ask for. */
+        /* What nodes of version 0.1.0 request. */
+        command.keyspace.placement = CLUSTER_PLACEMENT_MOD;
     }
     change_map(control->router, asking, &command);
 }
 
-/* The first shard is the largest, so its size shows another number of replicas. */
+/* Warns if the stored keyspace differs from the configured layout. The first shard has the most
+ * replicas, so comparing that one shows a different replica count. */
 static void warn_of_other_layout(const struct node_context *ctx)
 {
     const struct own_keyspace *own = &ctx->options.own;

@@ -1,5 +1,5 @@
-/* What the older systems' profiles add to a node: a keyspace of their own, explicit placement of
- * replicas, reserved seats, and the rebuild of the cluster map. */
+/* Hooks that the profiles of older systems add to a node: a keyspace for the dialect, manual
+ * placement of replicas, reserved member addresses, and the rebuild of the cluster map. */
 #ifndef Q_COMPAT_COMMON_NODE_POLICY_H
 #define Q_COMPAT_COMMON_NODE_POLICY_H
 

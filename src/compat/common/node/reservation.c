@@ -9,9 +9,9 @@
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
 
-/* For the newer map to arrive, or after a try that came to nothing. */
+/* Delay after a proposal, for the new map to arrive or before a retry. */
 #define AGAIN_MS 200
-/* A node that was let in has normally heard so by then. */
+/* An admitted node normally learns of its admission within this time. */
 #define JOINED_MS 1000
 
 static void on_change_done(struct map_change *change)
@@ -90,11 +90,12 @@ static void send_invitation(struct control *control, struct peer *peer)
 static bool may_be_waiting(const struct control *control, const struct cluster_node *member)
 {
     if (member->state == CLUSTER_NODE_JOINING) {
-        /* One that was let in may have lost its only contact before it heard so. */
+        /* An admitted node may have lost its only contact before it learned of the admission. */
         return member->nonce == cluster_vacant_nonce(member->id) ||
                node_member_age_ms(control, member->id) >= JOINED_MS;
     }
-    /* Only the map's leader asks every member for signs of life, so only its silence tells. */
+    /* Only the leader of group 0 probes every member, so only there is a member's silence
+     * meaningful. */
     return control->ctx->options.invited_only && member->state == CLUSTER_NODE_NORMAL &&
            node_group_leader(control, CLUSTER_GROUP_ROOT) == control->ctx->self &&
            links_silent_ms(control->links, member->id) >= HOSTING_ALIVE_MS;

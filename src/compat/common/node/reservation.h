@@ -1,8 +1,9 @@
-/* Makes an address a member before any node runs there.
+/* Reserves an address as a cluster member before any node runs there.
  *
- * The member is joining, with a vacant nonce (core/cluster/genesis.h), and holds nothing. The first
- * node that asks to join from that address takes the seat as a late founder does, so this needs
- * cluster version 2. A node there that waits to be invited is invited.
+ * The member is in the joining state, has a placeholder ("vacant") nonce (core/cluster/genesis.h),
+ * and holds no data. The first node that asks to join from that address becomes this member, as a
+ * founding node that starts late does; this needs cluster version 2. If a node at that address
+ * waits for an invitation, it is invited.
  */
 #ifndef Q_COMPAT_COMMON_NODE_RESERVATION_H
 #define Q_COMPAT_COMMON_NODE_RESERVATION_H
@@ -13,19 +14,21 @@
 struct reservation {
     struct map_change change;
     bool is_asking;
-    uint64_t nonce; /* That was asked for last. */
+    uint64_t nonce; /* The nonce in the last proposal. */
     uint64_t again_ms;
 };
 
-/* Takes the next step; call it until it returns the member at that peer address, which may also be
- * a node that has joined meanwhile. NODE_NONE: not yet, and change.result tells of the last try. */
+/* Takes the next step. Call it until it returns the id of the member at that peer address, which
+ * may be a node that has joined meanwhile. Until then it returns NODE_NONE, and change.result is
+ * the result of the last attempt. */
 node_id node_reserve(struct control *control, struct reservation *reservation, const char *address);
 void node_reserve_cancel(struct control *control, struct reservation *reservation);
 
-/* How long this node has known that member; 0 for itself, and for an id that is no member. */
+/* Returns how long this node has known that member; 0 for itself and for a non-member. */
 uint64_t node_member_age_ms(const struct control *control, node_id id);
 
-/* Once per turn: invites whoever may be waiting at the address of a member. */
+/* Call once per turn. Sends invitations to member addresses at which an empty node may be
+ * waiting. */
 void reservation_turn(struct control *control);
 
 #endif

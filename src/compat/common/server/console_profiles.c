@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* It is not a setting, so it does not have their prefix. */
+/* This variable is not a setting, so it avoids the settings' prefix QUORATE_. */
 #define MANAGED_VARIABLE "_QUORATE_MANAGED_PORT"
 
 /* Returns the number that `quorate dev kill` takes. */

@@ -1,4 +1,5 @@
-/* The names, numbers and encodings of the five older systems, for the web console. */
+/* Tells the web console how each of the five older systems names and numbers its nodes and shards,
+ * and how it encodes keys. */
 #ifndef Q_COMPAT_COMMON_SERVER_CONSOLE_PROFILES_H
 #define Q_COMPAT_COMMON_SERVER_CONSOLE_PROFILES_H
 
@@ -6,10 +7,11 @@
 
 struct console_profile;
 
-/* The replica manager's nodes run without a profile. This tells the processes that it starts from
- * now on that they are its nodes, and that the first has its ports from `base_port`. */
+/* Marks the child processes started after this call as nodes of the replica manager, which run
+ * without a profile. The first node's ports begin at `base_port`. */
 void console_profiles_mark_managed(uint16_t base_port);
-/* Returns this node's static description, or NULL. `name` is its profile, or NULL. */
+/* Returns this node's statically allocated console profile, or NULL. `name` is the name of the
+ * node's profile, or NULL. */
 const struct console_profile *console_profiles_find(const char *name);
 
 #endif

@@ -21,8 +21,8 @@ const struct profile *profile_chosen(const struct options *options)
     return NULL;
 }
 
-/* Somebody who says where Redis clients or peers are, or names a cluster, starts no older system,
- * whatever else is in the environment. */
+/* Returns the profile that the environment implies, or NULL. None is implied if a setting for
+ * Quorate's own addresses or cluster membership was given. */
 static const struct profile *find_meant(const struct options *options)
 {
     static const char *const OWN_WORDS[] = {"listen", "peer", "cluster", "join", "await-invite"};
@@ -39,8 +39,8 @@ static const struct profile *find_meant(const struct options *options)
     return NULL;
 }
 
-/* Words that only a profile understands must not be dropped without one. QUORATE_BIND may stay in
- * the environment of a node that has none. */
+/* Refuses arguments that only a profile understands, so that they are not silently ignored.
+ * QUORATE_BIND in the environment is allowed without a profile. */
 static bool refuse_without_profile(const struct options *options, char *error, size_t error_size)
 {
     if (options_refuse_switch_value(options, (struct option_error){error, error_size})) {
@@ -78,8 +78,8 @@ static bool offer_profile_settings(struct options *options,
     return true;
 }
 
-/* What follows from the addresses. Data are below the directory of all, by the own address, so that
- * the nodes of one machine do not meet there. */
+/* Offers the defaults that follow from the addresses. The data directory is a subdirectory named
+ * after the peer address, so that nodes on one machine do not collide. */
 static bool offer_start(struct options *options,
                         const struct profile *profile,
                         const struct profile_start *start,
@@ -141,7 +141,7 @@ bool profile_apply(struct options *options,
 {
     *out_profile = NULL;
     const struct option_error where = {error, error_size};
-    /* Where nobody has said anything, --profile none included. */
+    /* An implied profile is only a default: any explicit --profile, even `none`, wins. */
     const struct profile *meant = find_meant(options);
     if (meant != NULL && !options_offer(options, "profile", meant->name, "environment", where)) {
         return false;
@@ -150,7 +150,7 @@ bool profile_apply(struct options *options,
         return refuse_without_profile(options, error, error_size);
     }
     const struct profile *profile = profile_chosen(options);
-    Q_CHECK(profile != NULL); /* The table of settings lists the same ones. */
+    Q_CHECK(profile != NULL); /* The setting `profile` allows only known names. */
     Q_CHECK(profile->run == NULL);
     if (!profile->read(options, out_start, error, error_size)) {
         return false;

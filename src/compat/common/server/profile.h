@@ -1,15 +1,16 @@
-/* Profiles: a node that is started as an older system was, and answers as that did.
+/* Profiles let a node accept the command line or environment of an older system, and speak that
+ * system's client protocol (its dialect).
  *
  * DESIGN
  *
- * `--profile NAME` changes where the settings come from, never what a setting means: what the old
- * command line says (or its environment) becomes the defaults of `cluster`, `peer` and so on, so a
- * flag still wins, --print-config shows all of it, and everything behind struct config is as ever.
- * What is new is one door, where the profile's dialect is spoken (front/http/dialect.h).
+ * `--profile NAME` changes where settings come from, never what they mean. The older command line
+ * or environment supplies the defaults of `cluster`, `peer` and so on. So a flag still wins,
+ * --print-config shows every value, and code behind struct config is unaffected. The only addition
+ * is one listener that speaks the dialect (front/http/dialect.h).
  *
- * An older system had neither TLS nor passwords, and its clients have none to give. So a profile
- * counts as --insecure, for its own port and the peer port alone, and says so at the start. Redis
- * clients and the native HTTP pages have no port unless a flag gives them one.
+ * The older systems had neither TLS nor passwords. So a profile implies --insecure, for the
+ * dialect's port and the peer port only, and logs that at startup. Redis clients and the native
+ * HTTP API have no port unless a flag gives them one.
  */
 #ifndef Q_COMPAT_COMMON_SERVER_PROFILE_H
 #define Q_COMPAT_COMMON_SERVER_PROFILE_H
@@ -19,18 +20,17 @@
 #include "node/node_status.h"
 #include "server/config/options.h"
 
-/* The setting `profile` of a node that has none. */
+/* The value of the setting `profile` when no profile is used. */
 #define PROFILE_NONE "none"
 
-/* What a profile reads off its operands, or the environment. */
+/* What a profile reads from the command-line operands or the environment. */
 struct profile_start {
-    struct address own;               /* Where its clients find this node. */
-    char self[NODE_ADDRESS_SIZE_MAX]; /* Own peer address, as it stands in the list. */
+    struct address own;               /* This node's address for clients of the dialect. */
+    char self[NODE_ADDRESS_SIZE_MAX]; /* This node's peer address, as in `cluster`. */
     /* Peer addresses of all nodes. Empty: a new node waits to be made a member. */
     char cluster[OPTION_VALUE_SIZE_MAX];
-    uint8_t partition_size; /* Of `partitioned`: see struct front. */
-    struct own_keyspace
-        own_keyspace; /* That the dialect's keys are in; places are those in `cluster`. */
+    uint8_t partition_size;           /* Replicas per partition, for the profile `partitioned`. */
+    struct own_keyspace own_keyspace; /* Holds the dialect's keys; its `places` index `cluster`. */
 };
 
 struct profile_setting {
@@ -40,33 +40,33 @@ struct profile_setting {
 
 struct profile {
     const char *name; /* One of the choices of the setting `profile`. */
-    /* Not NULL: this process is no node, and runs this instead; of the rest it has only the
-     * settings of its nodes. Returns the exit code. */
+    /* If not NULL, the process runs this function instead of a node, and `settings` applies to the
+     * nodes that it starts. Returns the exit code. */
     int (*run)(struct options *options);
-    enum session_kind kind;                 /* What its clients speak, and ... */
-    const struct http_dialect *dialect;     /* ... of HTTP which. */
+    enum session_kind kind;                 /* The clients' protocol. */
+    const struct http_dialect *dialect;     /* The dialect, if that protocol is HTTP. */
     const struct profile_setting *settings; /* What differs from the defaults. */
     size_t setting_count;
-    /* The environment is that of such a system, and of no other program: then nobody has to name
-     * the profile. NULL = it is always named. */
+    /* Returns whether the environment unambiguously belongs to this system, so that --profile can
+     * be omitted. NULL = the profile must be named. */
     bool (*is_meant)(const struct options *options);
-    /* What no setting says; NULL = nothing. */
+    /* Sets node options that have no setting; may be NULL. */
     void (*tune)(struct node_options *node);
-    /* False: `error` says what is wrong. */
+    /* Parses the operands or the environment. Returns false with a message in `error`. */
     bool (*read)(const struct options *options,
                  struct profile_start *out_start,
                  char *error,
                  size_t error_size);
 };
 
-/* raft_keys_profile.c, ring_profile.c, partitioned_profile.c, sharded_profile.c */
+/* Each is defined in src/compat/NAME/server/NAME_profile.c. */
 extern const struct profile raft_keys_profile;
 extern const struct profile ring_profile;
 extern const struct profile partitioned_profile;
 extern const struct profile sharded_profile;
 
-/* Where a node is one address for clients, the others find it on the same host, 10,000 ports up (or
- * down, where there are none). False: `client` is no address HOST:PORT. */
+/* Derives a peer address from a client address: the same host, and a port 10,000 higher, or 10,000
+ * lower if that would exceed 65,535. Returns false if `client` is not HOST:PORT. */
 bool profile_peer_address(const char *client, char out[NODE_ADDRESS_SIZE_MAX]);
 
 /* Appends a peer address to start->cluster. False: the list is too long, and `error` says so after
@@ -77,14 +77,15 @@ bool profile_list_peer(struct profile_start *start,
                        char *error,
                        size_t error_size);
 
-/* replicas_profile.c */
+/* Defined in src/compat/replicas/server/replicas_profile.c. */
 extern const struct profile replicas_profile;
 
-/* The one that the options choose; NULL = none. */
+/* Returns the profile that the options select, or NULL. */
 const struct profile *profile_chosen(const struct options *options);
 
-/* Puts what the chosen profile has where nobody has said anything. `out_profile` is NULL, and
- * nothing else happens, when none is chosen. False: `error` says what is wrong. */
+/* Applies the selected profile's values to all settings that were not set explicitly. Without a
+ * profile, sets `out_profile` to NULL and changes nothing. Returns false with a message in
+ * `error`. */
 bool profile_apply(struct options *options,
                    const struct profile **out_profile,
                    struct profile_start *out_start,

@@ -15,7 +15,7 @@
 #define PATH       "/kvs"
 #define NOT_MEMBER "node is not in the view"
 
-/* Of reading through all keys of a partition. */
+/* Timeout for counting the keys of a partition. */
 #define COUNT_MS 900
 
 /* --- Where keys are --------------------------------------------------------------------------- */
@@ -80,7 +80,7 @@ void partitioned_refuse(struct http_session *http, int status, const char *text)
 {
     char wait[VIEW_REASON_SIZE_MAX] = "";
     if (status == 503 && strcmp(text, VIEW_NO_QUORUM) != 0) {
-        (void)view_explain_wait(http->session->front->node, wait); /* Either kind is told. */
+        (void)view_explain_wait(http->session->front->node, wait); /* `wait` is used either way. */
     }
     http_answer_json(http, status,
                      json_pack("{s:s, s:s++}", "msg", "error", "error", text,
@@ -90,7 +90,7 @@ void partitioned_refuse(struct http_session *http, int status, const char *text)
 struct form partitioned_form(const struct http_session *http)
 {
     struct bytes type = {0};
-    (void)http_header_find(&http->request, "CONTENT-TYPE", &type); /* It may have none. */
+    (void)http_header_find(&http->request, "CONTENT-TYPE", &type); /* The header is optional. */
     return form_of(type, http->request.body);
 }
 
@@ -104,8 +104,8 @@ enum form_result partitioned_field(const struct http_session *http,
     return result != FORM_ABSENT ? result : form_get(&query, name, PARTITIONED_VALUE_MAX, out);
 }
 
-/* A node that restarted empty belongs to the partition of its address, also while a predecessor
- * still has the seat. */
+/* Finds this node's partition. A node that restarted empty belongs to the partition of its address,
+ * even while its predecessor is still listed there. */
 static bool find_own(const struct node_context *ctx,
                      const struct partitioning *partitions,
                      uint16_t *out_number)
@@ -136,7 +136,7 @@ static group_id own_group(const struct front *front, const struct partitioning *
     return CLUSTER_GROUP_ROOT;
 }
 
-/* False: answered. */
+/* Returns false, after answering 503, if this node is still copying its partition's keys. */
 static bool has_own_keys(struct http_session *http, const struct partitioning *partitions)
 {
     const struct front *front = http->session->front;
@@ -264,7 +264,7 @@ static void serve_page(struct http_session *http, const struct partitioning *par
     partitioned_refuse(http, 404, "there is no such page");
 }
 
-/* False: answered. */
+/* Reads the partitions. Returns false, after answering with an error, if this node is in none. */
 static bool is_in_view(struct http_session *http, struct partitioning *out_partitions)
 {
     const struct front *front = http->session->front;

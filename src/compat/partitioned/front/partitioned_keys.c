@@ -1,18 +1,20 @@
-/* One key: GET, PUT and DELETE /kvs.
+/* Serves GET, PUT and DELETE /kvs, the single-key requests of the dialect `partitioned`.
  *
  * DESIGN
  *
- *   GET      find                 -> its value, or 404
- *   PUT      find, write, spread  -> 201 for a new key, 200 for one that was there
+ *   GET      find                 -> the value, or 404
+ *   PUT      find, write, spread  -> 201 for a new key, 200 for an existing one
  *   DELETE   find, write, spread  -> 200, or 404 and nothing is written
  *
- * find: a causal read. Without a causal_payload the nearest replica may know less than others, so
- * before a key is said to be missing all that can be reached are asked. write: acknowledged by one
- * replica, so it works on every side of a partition. spread: a read of all replicas brings them
- * what it returns, so the next request finds the write wherever it goes; unlike a write at a
- * higher level it may fail, and be left at that, without anything to be taken back or done twice.
+ * Find is a causal read. Without a causal_payload the nearest replica may be behind, so all
+ * reachable replicas are searched before a key is reported missing. The write needs only one
+ * replica's acknowledgement, so it works on every side of a network partition. Spread is a read at
+ * level ALL, whose read repair copies the write to the other replicas, so that the next request
+ * finds it on any node. Unlike a write at a higher level, this read can fail harmlessly: nothing
+ * has to be undone or repeated.
  *
- * Clients wait 1 s. Each stage is one request, which the node moves to another replica if needed.
+ * Clients wait 1 s. Each stage is one node request, which the node retries on another replica if
+ * needed.
  */
 #include "base/check.h"
 #include "base/min_max.h"
@@ -26,26 +28,26 @@
 #include "node/control/membership/split_brain.h"
 #include "node/leaderless/rounds/retry.h"
 
-#define ALL_MS    800 /* For a request. */
-#define SPREAD_MS 100 /* To hear of replicas that the answer can do without. */
+#define ALL_MS    800 /* Timeout of the whole client request. */
+#define SPREAD_MS 100 /* Timeout of the search and spread stages, which may fail. */
 
 #define NO_KEY   "key does not exist"
 #define NOT_TEXT "value is not UTF-8 text: it was written through another interface"
 
-/* A read of all replicas settles for a majority. */
+/* A read at level ALL falls back to a majority. */
 static const struct retry_policy RETRY = {.weakest = LEVEL_QUORUM};
 
 enum stage { FINDING, SEARCHING, WRITING, SPREADING };
 
 struct key_work {
     struct http_task task;
-    struct http_session *http; /* Borrowed: waits for it. */
+    struct http_session *http; /* Borrowed: the session that waits for the answer. */
     enum op op;                /* GET, SET or DEL. */
     enum stage stage;
     uint64_t until_ms;
     bool has_payload;
     bool existed;
-    uint64_t written_ms; /* When the value was, or the key deleted. */
+    uint64_t written_ms; /* When the value was written or the key deleted. */
     struct buf key;
     struct buf value;
 };
@@ -56,7 +58,7 @@ static uint64_t now_ms(const struct http_session *http)
     return env->monotonic_ms(env->context);
 }
 
-/* --- The end ---------------------------------------------------------------------------------- */
+/* --- Answers --- */
 
 static struct key_work *work_of(const struct http_session *http)
 {
@@ -87,7 +89,7 @@ static void fail_work(struct http_session *http, int status, const char *text)
     partitioned_refuse(http, status, text);
 }
 
-/* What follows "msg", or the value, in every answer. */
+/* Appends the fields that end every successful answer, frees the work, and sends the answer. */
 static void end_answer(struct http_session *http, int status, struct buf *body)
 {
     const struct key_work *work = work_of(http);
@@ -125,11 +127,11 @@ static void answer_written(struct http_session *http)
     end_answer(http, work->op == OP_SET && !work->existed ? 201 : 200, &body);
 }
 
-/* --- Questions -------------------------------------------------------------------------------- */
+/* --- Requests to the node --- */
 
 static void on_reply(struct node_request *request, struct bytes reply);
 
-/* False: there is no time left. */
+/* Returns false if the time is up or the keyspace does not exist. */
 static bool submit_request(struct http_session *http, enum level level)
 {
     struct key_work *work = work_of(http);
@@ -168,9 +170,9 @@ static void enter_stage(struct http_session *http, enum stage stage, enum level 
     }
 }
 
-/* --- What comes of them ----------------------------------------------------------------------- */
+/* --- Replies from the node --- */
 
-/* It is known whether the key is there. */
+/* Continues once it is known whether the key exists. */
 static void on_key_lookup(struct http_session *http, const struct reply_item *item)
 {
     struct key_work *work = work_of(http);
@@ -247,7 +249,7 @@ static bool is_key(struct bytes key)
     return is_sound;
 }
 
-/* Into http->token. False: what the client sent is none of this cluster's. */
+/* Parses causal_payload into http->token. Returns false if it is not a token of this cluster. */
 static bool take_payload(struct http_session *http, struct key_work *work)
 {
     struct buf text = {0};
@@ -266,7 +268,7 @@ static bool take_payload(struct http_session *http, struct key_work *work)
     return is_sound;
 }
 
-/* NULL, or what is wrong. */
+/* Returns NULL, or the error message for the client. */
 static const char *read_request(struct http_session *http, struct key_work *work)
 {
     const struct form form = partitioned_form(http);
@@ -281,7 +283,7 @@ static const char *read_request(struct http_session *http, struct key_work *work
         return "the body is JSON: send the fields as a form, or in the query";
     }
     if (!is_key(buf_bytes(&work->key))) {
-        /* Of one that cannot be it is true as well that it is not there. */
+        /* An invalid key cannot exist, so GET and DELETE report it as missing. */
         return work->op == OP_SET ? "key is not valid: 1 to 250 letters, digits and _" : NO_KEY;
     }
     if (value != FORM_FOUND) {

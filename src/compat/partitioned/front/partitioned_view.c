@@ -1,18 +1,19 @@
-/* PUT /kvs/view_update: a node comes or goes.
+/* Serves PUT /kvs/view_update, which adds or removes a node.
  *
  * DESIGN
  *
- *   add     invite it -> give it a seat, maybe in a new partition
- *   remove  take it out of its partition -> dissolve one, if there are too many now
+ *   add     invite the node -> place it, maybe in a new partition
+ *   remove  take the node out of its partition -> dissolve a partition if there are too many
  *
- * Each arrow is a wish to compat/common/node/manual_placement, which ends when the replicas are
- * where they are to be and have what they are to have; so the client, who gets its answer then,
- * finds all keys moved. A node leaves its partition before others move: it may be dead already, and
- * no reshard is possible while a replica is silent. For one that was alone, and dead when it was
- * named (compat/common/node/eviction_check.h), this node stands in with an empty partition.
+ * Each change of the partitions is one placement (compat/common/node/manual_placement.h), which
+ * ends when the replicas are in place and hold their data. So all keys have moved when the client
+ * gets its answer. A node leaves its partition before others move, because it may be dead and a
+ * reshard cannot finish while a replica is silent. If it was alone in its partition and dead when
+ * its removal was requested (compat/common/node/eviction_check.h), this node stands in for it with
+ * an empty replica.
  *
- * The change belongs to the front, not to the connection: it goes on when the client has left, and
- * when the answer had to be that it takes longer.
+ * The change belongs to the front end, not to the connection: it continues after the client has
+ * disconnected or has been answered with a timeout.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -29,22 +30,22 @@
 
 /* Clients are answered after 15 s at the latest. */
 #define ANSWER_MS 14000
-/* And then nobody waits. */
+/* Timeout of a change that continues after its client was answered. */
 #define BACKGROUND_MS 300000
-/* Others changed the view at the same time. */
+/* Limit on attempts that fail because of concurrent view changes. */
 #define TRIES_MAX 8
 
 struct view_change {
     struct http_task task;
     struct front *front;       /* Borrowed. */
-    struct http_session *http; /* Who waits for the answer; NULL = nobody any more. */
+    struct http_session *http; /* The session that waits for the answer, or NULL. */
     bool is_add;
-    node_id node; /* NODE_NONE in a removal: it has left, and only a merge remains. */
+    node_id node; /* NODE_NONE in a removal: the node has left, and only a merge remains. */
     char peer[NODE_ADDRESS_SIZE_MAX];
     uint64_t named_at_ms;
     uint64_t answer_at_ms;
     unsigned tries;
-    uint16_t vacated; /* See struct partitioning. */
+    uint16_t vacated; /* Id + 1 of the partition with a stand-in (partitioning.h); 0 = unknown. */
     bool has_seated;
     bool is_in_background;
     struct node_invitation invitation;
@@ -110,7 +111,7 @@ static void answer_change(struct http_session *http,
     http_answer_json(http, 200, json);
 }
 
-/* --- Seats ------------------------------------------------------------------------------------ */
+/* --- Placement --- */
 
 static void on_seated(struct manual_placement *seating);
 
@@ -144,7 +145,7 @@ static bool let_go(const struct view_change *change, struct partitioning *partit
     const struct node *node = change->front->node;
     const node_id self = node_self(node->ctx);
     if (change->node == self) {
-        /* This node goes last of all: it could not wait for what comes after it has left. */
+        /* This node could not run further steps after leaving, so it removes and merges in one. */
         return partitioning_remove(partitions, self);
     }
     return partitioning_take(partitions, change->node) ||
@@ -153,8 +154,9 @@ static bool let_go(const struct view_change *change, struct partitioning *partit
            partitioning_remove(partitions, change->node);
 }
 
-/* A client names an address, so a node that has restarted empty there leaves too. Once the client
- * has its answer and the old node has left, a newcomer may be one that was added again. */
+/* A removal names an address, so it also applies to a node that has restarted empty there. It stops
+ * applying once the client has its answer and the old node has left, because a node at that address
+ * may then have been added again. */
 static void follow_empty_restart(struct view_change *change, const struct partitioning *partitions)
 {
     const struct cluster_map *map = node_map(change->front->node->ctx);
@@ -167,7 +169,7 @@ static void follow_empty_restart(struct view_change *change, const struct partit
     }
 }
 
-/* The next wish, from the map as it is now. False: all is as it should be. */
+/* Starts the next placement, based on the current map. Returns false if none is needed. */
 static bool seat_next(struct view_change *change, struct partitioning *out_partitions)
 {
     uint16_t number = 0;
@@ -189,7 +191,7 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
         place_replicas(change, out_partitions, change->node);
         return true;
     }
-    /* With nothing to change, a request that is repeated still waits for what the first began. */
+    /* Even with nothing to change, a repeated request waits for the moves that the first began. */
     if (partitioning_merge(out_partitions) || !change->has_seated) {
         place_replicas(change, out_partitions, NODE_NONE);
         return true;
@@ -211,8 +213,7 @@ static void advance_change(struct view_change *change)
     end_change(change);
 }
 
-/* --- Without the only other node ---------------------------------------------------------------
- */
+/* --- Removing the only voter of a two-node cluster --- */
 
 static void on_alone(struct force_single_node *going, bool is_alone)
 {
@@ -226,7 +227,8 @@ static void on_alone(struct force_single_node *going, bool is_alone)
     end_change(change);
 }
 
-/* It had the only vote on the cluster map. False: that is not so, or somebody votes. */
+/* Starts shrinking the cluster to this node if the node to remove is unreachable and is the only
+ * voter on the cluster map (force_single_node.h). Returns whether it started. */
 static bool try_single_node(struct view_change *change)
 {
     struct front *front = change->front;
@@ -249,7 +251,7 @@ static void on_seated(struct manual_placement *seating)
     if (result != Q_OK && try_single_node(change)) {
         return;
     }
-    /* Each wish is made from a map, so a refusal also means that the map has changed. */
+    /* Each placement is derived from a map, so a refusal also means that the map has changed. */
     const bool is_outdated = result == Q_ESTALE || result == Q_EINVAL;
     if (result == Q_ESTALE) {
         change->has_seated = false; /* Even if nothing is left to change, keys may be moving. */
@@ -270,7 +272,7 @@ static void on_seated(struct manual_placement *seating)
     end_change(change);
 }
 
-/* --- The beginning ---------------------------------------------------------------------------- */
+/* --- Starting a change --- */
 
 static void on_invited(struct node_invitation *invitation)
 {
@@ -284,7 +286,7 @@ static void on_invited(struct node_invitation *invitation)
     advance_change(change);
 }
 
-/* What the request asks for. False: answered. */
+/* Parses the request. Returns false after answering with an error. */
 static bool read_request(struct http_session *http,
                          bool *out_is_add,
                          char out_peer[NODE_ADDRESS_SIZE_MAX])
@@ -336,7 +338,7 @@ static node_id find_half_removed(const struct node_context *ctx, const char *pee
     return member != NULL && view_has(member) ? member->id : eviction_awaited_at(ctx, peer);
 }
 
-/* It has its partition's keys, and is not only about to get them. */
+/* Returns false while the node is a target of its partition but not yet a replica. */
 static bool is_replica(const struct node_context *ctx, node_id id)
 {
     const struct cluster_map *map = node_map(ctx);
@@ -350,7 +352,7 @@ static bool is_replica(const struct node_context *ctx, node_id id)
     return true;
 }
 
-/* From here on the answer comes when all is done. */
+/* Starts the change. The client is answered asynchronously. */
 static void start_change(struct http_session *http, bool is_add, node_id node, const char *peer)
 {
     struct front *front = http->session->front;
@@ -407,8 +409,8 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
         partitioned_refuse(http, 503, VIEW_NO_QUORUM);
     } else {
         if (front->view_change != NULL) {
-            /* It may wait for the very node that is to leave now. Its client was told that it is
-             * not done. */
+            /* Cancel the background change: it may be waiting for the node that is to leave now.
+             * Its client has already been answered with an error. */
             node_place_cancel(&front->view_change->seating);
             end_change(front->view_change);
         }

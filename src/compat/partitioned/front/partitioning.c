@@ -1,6 +1,6 @@
 #include "compat/partitioned/front/partitioning.h"
 
-/* Who stands in for a node that was lost counts once. */
+/* Counts distinct nodes. A stand-in for a lost node is in two partitions, but counts once. */
 static size_t node_count(const struct partitioning *partitions)
 {
     size_t count = 0;
@@ -68,8 +68,9 @@ bool partitioning_add(struct partitioning *partitions, node_id node)
     return true;
 }
 
-/* Its only node has its own seat in another partition: a larger one, or else an earlier one,
- * unless it is known which. */
+/* Returns whether the partition's only node is a stand-in that belongs to another partition. Unless
+ * `vacated` tells which is which, the node belongs to the larger partition, or else to the earlier
+ * one. */
 static bool has_stand_in(const struct partitioning *partitions, uint16_t number)
 {
     for (uint16_t i = 0; partitions->members[number].count == 1 && i < partitions->count; i++) {
@@ -85,7 +86,8 @@ static bool has_stand_in(const struct partitioning *partitions, uint16_t number)
     return false;
 }
 
-/* One that has a stand-in, or the smallest. Of several the last one. */
+/* Returns the partition to dissolve: one with only a stand-in, or else the smallest. Ties go to the
+ * last. */
 static uint16_t smallest_partition(const struct partitioning *partitions)
 {
     uint16_t found = 0;
@@ -98,7 +100,7 @@ static uint16_t smallest_partition(const struct partitioning *partitions)
     return found;
 }
 
-/* One partition less: the others have room for its nodes. */
+/* Removes a partition and distributes its nodes. The other partitions must have room for them. */
 static void dissolve_partition(struct partitioning *partitions, uint16_t number)
 {
     const struct cluster_members homeless = partitions->members[number];
@@ -110,13 +112,14 @@ static void dissolve_partition(struct partitioning *partitions, uint16_t number)
     for (size_t i = 0; i < homeless.count; i++) {
         uint16_t other = 0;
         if (!partitioning_find(partitions, homeless.nodes[i], &other)) {
-            (void)partitioning_add(partitions, homeless.nodes[i]); /* It fills one that is short. */
+            (void)partitioning_add(partitions, homeless.nodes[i]); /* Fills a short partition. */
         }
     }
 }
 
 /* A node that is added during a removal can join a stand-in, whose partition then stays. The
- * stand-in leaves the smaller of its two partitions, or the later one. False: there is none. */
+ * stand-in leaves the smaller of its two partitions, or the later one. Returns false if there is no
+ * such stand-in. */
 static bool release_stand_in(struct partitioning *partitions)
 {
     for (uint16_t i = 0; i < partitions->count; i++) {

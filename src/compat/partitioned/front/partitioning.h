@@ -1,17 +1,17 @@
-/* Which node is in which partition of the dialect `partitioned`, and who moves when one comes or
- * goes.
+/* Assigns nodes to the partitions of the dialect `partitioned`, and decides which nodes move when
+ * one is added or removed.
  *
  * DESIGN
  *
- * With K replicas wanted for each partition there are always ceil(nodes / K) partitions. Whoever
- * comes fills the first one that is short, else begins another. When one leaves and there are now
- * more partitions than that, the smallest one is dissolved and its nodes fill up the others.
- * Nobody else moves: a node that changes its partition has to fetch all of the new one.
+ * With K replicas per partition there are always ceil(nodes / K) partitions. A new node joins the
+ * first partition with fewer than K nodes, or else starts a new one. If a removal leaves too many
+ * partitions, the smallest is dissolved and its nodes fill the others. No other node moves, because
+ * a node that changes partitions must fetch all keys of the new one.
  *
- * A partition keeps its id for life, and a new one takes the lowest that is free. Its number is its
- * place among the partitions, which ascend by id.
+ * A partition keeps its id for life, and a new one takes the lowest free id. Its number is its
+ * index in the arrays below, which are sorted by id.
  *
- * Pure; the caller owns the struct, which is a value.
+ * The functions are pure. The struct is a plain value that the caller owns.
  */
 #ifndef Q_COMPAT_PARTITIONED_FRONT_PARTITIONING_H
 #define Q_COMPAT_PARTITIONED_FRONT_PARTITIONING_H
@@ -22,29 +22,32 @@
 #define PARTITIONS_MAX     MANUAL_PLACEMENT_SHARDS_MAX
 
 struct partitioning {
-    uint8_t size; /* K. */
+    uint8_t size; /* K, the wanted number of replicas per partition. */
     uint16_t count;
-    struct cluster_members members[PARTITIONS_MAX]; /* None is empty. */
+    struct cluster_members members[PARTITIONS_MAX]; /* No partition is empty. */
     uint8_t ids[PARTITIONS_MAX];
-    /* If a node is alone in two partitions: the id of the one where it only stands in, plus 1; 0 =
-     * unknown. */
+    /* If a node is alone in two partitions: 1 + the id of the one where it is only a stand-in
+     * (partitioning_stand_in); 0 = unknown. */
     uint16_t vacated;
 };
 
-/* False when there is no room for another partition. The node is in none yet. */
+/* Adds a node that is in no partition. Returns false if there is no room for another partition. */
 bool partitioning_add(struct partitioning *partitions, node_id node);
-/* Of a node that is in none, and of the last one of all, nothing changes and it is false. */
+/* Removes the node and merges partitions if needed. Returns false, and changes nothing, if the node
+ * is in no partition or is the only node. */
 bool partitioning_remove(struct partitioning *partitions, node_id node);
-/* The first half of that, for a node that others have copies of: its partition goes on without it.
- * False, and nothing changes, when it is in none or alone. */
+/* The first half of partitioning_remove: takes the node out of its partition without merging.
+ * Returns false, and changes nothing, if the node is in no partition or alone in one. */
 bool partitioning_take(struct partitioning *partitions, node_id node);
-/* Of a node that is alone in its partition and lost: `other`, which has another partition, too,
- * takes its place until partitioning_merge dissolves this one. False when it is not alone. */
+/* Replaces `node`, which is lost and alone in its partition, by the stand-in `other`. The stand-in
+ * is then in two partitions, until partitioning_merge dissolves this one. Returns false if `node`
+ * is not alone in a partition. */
 bool partitioning_stand_in(struct partitioning *partitions, node_id node, node_id other);
-/* The second half: dissolves a partition if the nodes do not fill so many, and leaves a stand-in
- * that is no longer alone in only one partition. False when nothing changes. */
+/* The second half of partitioning_remove: dissolves a partition if there are too many. Also, a
+ * stand-in that has been joined by another node leaves one of its two partitions. Returns whether
+ * anything changed. */
 bool partitioning_merge(struct partitioning *partitions);
-/* The number of the partition that the node is in; false when it is in none. */
+/* Finds the number of the node's partition. Returns false if the node is in none. */
 bool partitioning_find(const struct partitioning *partitions, node_id node, uint16_t *out_number);
 
 #endif

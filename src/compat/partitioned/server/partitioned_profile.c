@@ -10,15 +10,15 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A client port above has a peer port that another one has, too (profile_peer_address). */
+/* A higher client port would map to the same peer port as another one (profile_peer_address). */
 #define CLIENT_PORT_MAX 55535
 
 static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},
     {"resume-alone", "true"},       /* A restarted replica serves although its partners are down. */
-    {"shards", "1"},                /* Of the keyspace that this profile does not use. */
+    {"shards", "1"},                /* For the default keyspace, which this profile does not use. */
     {"request-timeout-ms", "1000"}, /* Clients wait no longer. */
-    {"dead-after-ms", "3000"},      /* Then a node may be removed without being asked. */
+    {"dead-after-ms", "3000"},      /* After this silence a node may be removed as dead. */
 };
 
 static const char *own_address(const struct options *options)
@@ -39,8 +39,8 @@ static bool find_peer(const char *client, char out[NODE_ADDRESS_SIZE_MAX])
            address.port <= CLIENT_PORT_MAX;
 }
 
-/* The peer addresses of the nodes in VIEW. Returns how many there are; 0 = `error` says what is
- * wrong. */
+/* Appends the peer addresses of the nodes in VIEW to start->cluster. Returns their number, or 0
+ * with a message in `error`. */
 static size_t read_view(const char *view, struct profile_start *start, char *error, size_t size)
 {
     size_t count = 0;
@@ -106,7 +106,7 @@ static bool read_start(const struct options *options,
     return count > 0;
 }
 
-/* The view changes by requests alone: a node that has left it is idle, whatever VIEW says. */
+/* Only requests change the membership: a removed node stays idle, even if VIEW lists it. */
 static void tune(struct node_options *node)
 {
     node->joins_formed = true;

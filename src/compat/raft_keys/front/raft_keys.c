@@ -13,9 +13,9 @@
 #define TEXT       "text/plain"
 #define KEY_PREFIX "/keys/"
 
-/* Arguments of EXEC around its commands, and of RPUSH before its values. */
+/* Arguments reserved for the EXEC and RPUSH that carry a list's values. */
 #define ARGS_BESIDE_VALUES 4
-/* Of the requests that writes are: EXEC has most, its key and two commands. */
+/* Most arguments of a write request: EXEC has a key and two commands. */
 #define WRITE_ARGS_MAX 3
 
 #define NOT_VALID       "The request is not valid"
@@ -44,7 +44,7 @@ static bool is_within_reach(const struct control *control, const struct node_pee
     return peer->connected && node_is_alive(control, peer->id);
 }
 
-/* This node and those that it can reach are a majority. */
+/* Returns whether this node and the nodes that it can reach are a majority. */
 static bool has_quorum(const struct control *control, const struct node_status *status)
 {
     size_t count = 0;
@@ -54,7 +54,7 @@ static bool has_quorum(const struct control *control, const struct node_status *
     return 2 * count > status->peer_count;
 }
 
-/* Without a majority: who is missing, and what an operator can do. */
+/* If there is no majority, appends which members are missing and what an operator can do. */
 static void explain_outage(const struct node *node, struct buf *out)
 {
     struct node_status status;
@@ -78,7 +78,8 @@ static void explain_outage(const struct node *node, struct buf *out)
                          "stop all nodes and run quorate recover on a surviving directory");
 }
 
-/* Whatever else may go wrong is over when the nodes, or this one's disk, are well again: 503. */
+/* Errors other than a wrong type or size pass when the nodes or the disk recover, so they are
+ * 503. */
 static void answer_error(struct http_session *http, struct bytes reply, struct bytes text)
 {
     int status = 503;
@@ -147,8 +148,8 @@ static void on_written(struct node_request *request, struct bytes reply)
 
 /* --- Writes ----------------------------------------------------------------------------------- */
 
-/* A write that waits for its turn, in http->kept: when it came u64, op u8, flags u32, and each
- * argument as u32 size, bytes. */
+/* Saves a write in http->kept during the quorum check. Layout: arrival time u64, op u8, flags u32,
+ * and each argument as u32 size, bytes. */
 
 static void keep_request(struct http_session *http, const struct request *request)
 {
@@ -204,9 +205,9 @@ static void on_quorum(struct node_request *request, struct bytes reply)
     session_wake(http->session);
 }
 
-/* A leader that lost its followers a moment ago would still take a write into its log. It would be
- * answered 503, and take effect when they are back. So without a quorum in sight a linearizable
- * read of nothing goes first: nothing is written until that has found one. */
+/* A leader that has just lost its followers would still append a write to its log. The write would
+ * be answered 503, yet take effect when they return. So if no quorum is reachable, an empty
+ * linearizable read goes first, and the write is submitted only if that read succeeds. */
 static void write_with_quorum(struct http_session *http, const struct request *request)
 {
     const struct node *node = http->session->front->node;
@@ -232,7 +233,7 @@ static void encode_command(struct buf *out, const struct request *command)
     buf_added(out, size);
 }
 
-/* Whatever was there goes and the new list comes in one log entry: nobody sees a part of it. */
+/* Deletes the old value and pushes the new list in one log entry, so the replacement is atomic. */
 static void replace_list(struct http_session *http,
                          struct bytes key,
                          const struct bytes *args,
@@ -278,7 +279,7 @@ static void refuse_size(struct http_session *http)
 
 static void serve_list(struct http_session *http, struct bytes key, const json_t *value)
 {
-    const size_t count = json_array_size(value); /* 0 of what is none. */
+    const size_t count = json_array_size(value); /* 0 if `value` is not an array. */
     bool is_valid = json_is_array(value);
     bool is_small = true;
     struct bytes *args = heap_alloc_raw((1 + count) * sizeof *args);
@@ -302,7 +303,7 @@ static void serve_list(struct http_session *http, struct bytes key, const json_t
     heap_free(args);
 }
 
-/* A list that is too long is refused before its tree is built. */
+/* A list that is too long is refused before its JSON tree is built. */
 static void serve_put(struct http_session *http, struct bytes key, struct bytes value)
 {
     if (json_scan_array_size(value) > REQUEST_ARGS_FEW - ARGS_BESIDE_VALUES) {
@@ -382,7 +383,7 @@ static void print_peers(struct buf *out,
     buf_append_format(out, ", 'readonly_nodes_count': %zu", readers);
 }
 
-/* What only a leader knows of the others. */
+/* Prints an index for each follower, which only the leader knows. */
 static void print_progress(struct buf *out,
                            const struct node_status *status,
                            const char *name,

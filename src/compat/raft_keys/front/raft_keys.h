@@ -1,12 +1,12 @@
 /* The dialect `raft-keys`: keys that hold lists of strings, in one Raft group of all nodes.
  *
  *   GET  /keys/KEY       200 ["cat", "dog"], or 404
- *   POST /keys/KEY       {"type": "PUT", "value": ["cat"]}: the list is this now; 204
- *                        {"type": "APPEND", "value": "dog"}: one string more, at the end; 204
- *   GET  /admin/status   the node's Raft state, as Python writes a dict
+ *   POST /keys/KEY       {"type": "PUT", "value": ["cat"]}: replaces the list; 204
+ *                        {"type": "APPEND", "value": "dog"}: appends a string; 204
+ *   GET  /admin/status   the node's Raft state, printed like a Python dict
  *
- * Whatever else is asked for is 405, and any other method 501. docs/reference/dialects.md has the
- * whole contract and where it differs from the system that had it first.
+ * Any other GET or POST is answered 405, and any other method 501. docs/reference/dialects.md has
+ * the whole contract and the differences from the original system.
  */
 #ifndef Q_COMPAT_RAFT_KEYS_FRONT_RAFT_KEYS_H
 #define Q_COMPAT_RAFT_KEYS_FRONT_RAFT_KEYS_H

@@ -1,8 +1,8 @@
-/* The profile `raft-keys`: one Raft group of all nodes, whose keys are lists of strings.
+/* The profile `raft-keys`: one Raft group of all nodes, whose keys hold lists of strings.
  *
  *   quorate serve --profile raft-keys 8080 127.0.0.1:6000 127.0.0.1:6001 127.0.0.1:6002
  *
- * its own HTTP port, its own Raft address, and those of its partners.
+ * The operands are the node's HTTP port, its Raft address, and the Raft addresses of its partners.
  */
 #include "compat/common/server/profile.h"
 #include "compat/raft_keys/front/raft_keys.h"
@@ -10,15 +10,16 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Its status page counts log entries, and its clients compare the numbers: nothing but their writes
- * and elections may add one. */
+/* The dialect's status page counts log entries, and clients compare the counts. So only client
+ * writes and elections may add entries. */
 static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},  {"shards", "1"},
-    {"replication", "7"}, /* On all nodes: there are no more. */
+    {"replication", "7"}, /* The most nodes there can be, so each has a replica. */
     {"checksum-every-ms", "0"}, {"prefer-leader-ms", "0"},
 };
 
-/* The status page shows every partner, and two followers have nothing else to say to each other. */
+/* Interval of liveness probes. The status page shows every partner's state, and two followers
+ * otherwise exchange no messages. */
 #define WATCH_MS 250
 
 static void tune(struct node_options *node)
@@ -32,7 +33,7 @@ static bool report_error(const char *what, const char *operand, char *error, siz
     return false;
 }
 
-/* The address is part of a file's name, too. */
+/* The address also becomes part of the data directory's name. */
 static bool is_peer_address(const char *text)
 {
     struct address address;

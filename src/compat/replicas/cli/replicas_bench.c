@@ -8,10 +8,10 @@ enum step { WRITE, READ, FAIL, RECOVER, STEP_COUNT };
 
 static const char *const STEPS[] = {"write", "read", "fail", "recover"};
 
-/* Seconds; below 0 = nobody has measured it. */
+/* The older system's times in seconds; negative = not measured. */
 struct figures {
     double published[STEP_COUNT];
-    double repeated[STEP_COUNT]; /* The older system on a machine of two cores. */
+    double repeated[STEP_COUNT]; /* Measured again on a two-core machine. */
 };
 
 static const struct scenario {
@@ -43,7 +43,8 @@ static double now_s(void)
     return (double)clock_monotonic_us() / 1e6;
 }
 
-/* One request that has to succeed; `value`: what its answer must hold, or NULL. */
+/* Sends one request, which must succeed. Unless `value` is negative, the answer must contain that
+ * value. */
 static bool call_or_fail(
     const struct bench *bench, const char *method, const char *path, json_t *body, int value)
 {
@@ -67,7 +68,7 @@ static bool set_strategy(const struct bench *bench, const struct scenario *scena
     return call_or_fail(bench, "POST", "/set_replication_strategy", body, -1);
 }
 
-/* Each run has keys of its own: a key can be written once. */
+/* Each run uses its own keys, because /write refuses an existing key. */
 static bool write_keys(const struct bench *bench, const char *run, size_t keys)
 {
     bool is_fine = true;
@@ -93,7 +94,7 @@ static bool read_keys(const struct bench *bench, const char *run, size_t keys)
     return is_fine;
 }
 
-/* One node after the other, as in the published scenarios. */
+/* Fails or recovers the nodes one after the other, as the published scenarios do. */
 static bool ask_for_each_node(const struct bench *bench, const char *verb)
 {
     bool is_fine = true;
@@ -141,7 +142,7 @@ static bool run_scenario(const struct bench *bench, const struct scenario *scena
         (void)fprintf(bench->out, "\n");
         (void)fflush(bench->out);
     }
-    /* Not timed: a recovery that has lost keys is no result. */
+    /* Not timed: checks that the recovery lost no keys. */
     return is_fine && read_keys(bench, scenario->strategy, keys);
 }
 

@@ -1,4 +1,4 @@
-/* A client of the dialect `replicas` (docs/reference/dialects.md): one request, one answer. */
+/* A blocking HTTP client for the dialect `replicas` (docs/reference/dialects.md). */
 #ifndef Q_COMPAT_REPLICAS_CLI_REPLICAS_CLIENT_H
 #define Q_COMPAT_REPLICAS_CLI_REPLICAS_CLIENT_H
 
@@ -12,9 +12,10 @@ struct replicas_client {
     int timeout_ms;
 };
 
-/* `path` ends with what `rest` completes, which is percent-encoded here; an empty one is fine.
- * `body` may be NULL, and is taken over. Returns the status and the answer, which the caller owns;
- * 0, and an object whose `message` says why, when there is none. */
+/* Sends one request to `path` followed by `rest`, which is percent-encoded here and may be empty.
+ * Takes ownership of `body`, which may be NULL. Returns the HTTP status, with the JSON answer in
+ * `out_answer`, which the caller owns. If no JSON answer arrives, returns 0 and an object whose
+ * `message` gives the reason. */
 int replicas_call(const struct replicas_client *client,
                   const char *method,
                   const char *path,

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define WORDS_MAX 3
-#define LINE_SIZE 65536 /* Of a value that somebody types or pastes. */
+#define LINE_SIZE 65536 /* Long enough for a pasted value. */
 
 #define NUMBER_SIZE       24
 #define DEMO_FIRST_VALUE  "written before the failure"
@@ -20,8 +20,8 @@ struct shell {
     struct text_reader in;
     FILE *out;
     bool has_prompts;
-    char line[LINE_SIZE];   /* Words point into it. */
-    char answer[LINE_SIZE]; /* The last one to a question. */
+    char line[LINE_SIZE];   /* The current command; its words point into this. */
+    char answer[LINE_SIZE]; /* The last line read for a missing argument. */
 };
 
 /* False at the end of the input, and at a line that is too long. */
@@ -35,7 +35,8 @@ static bool read_line(struct text_reader *in, char line[LINE_SIZE])
     return is_read;
 }
 
-/* The word, or what is said when asked for it. NULL at the end of the input. */
+/* Returns `word`, or if that is NULL, prompts for a line and returns it. Returns NULL at the end of
+ * the input. */
 static const char *read_argument(struct shell *shell, const char *word, const char *question)
 {
     if (word != NULL) {
@@ -54,7 +55,7 @@ static int append_text(const char *text, size_t size, void *out)
     return 0;
 }
 
-/* Texts as they are, all else as JSON. */
+/* Prints a string as it is, and any other value as JSON. */
 static void print_value(FILE *out, const json_t *value)
 {
     struct buf text = {0};
@@ -68,7 +69,7 @@ static void print_value(FILE *out, const json_t *value)
     buf_deinit(&text);
 }
 
-/* Prints what was said and lets go of it. */
+/* Prints the answer and releases it. */
 static enum cli_exit print_answer(const struct shell *shell, int status, json_t *answer)
 {
     const json_t *value = json_object_get(answer, "value");
@@ -110,7 +111,7 @@ static enum cli_exit set_strategy(struct shell *shell, char *const *words)
     (void)json_object_set_new(body, "strategy", json_string(strategy));
     if (strcmp(strategy, "consistent") == 0) {
         const char *factor = read_argument(shell, words[1], "replicas of each key");
-        int64_t number = 0; /* What is none is refused as 0 is. */
+        int64_t number = 0; /* A non-number stays 0, which the server refuses. */
         if (factor != NULL) {
             (void)bytes_to_int64(bytes_of_text(factor), &number);
             (void)json_object_set_new(body, "replication_factor", json_integer(number));
@@ -194,7 +195,7 @@ static enum cli_exit recover_node(struct shell *shell, char *const *words)
     return node != NULL ? call_manager(shell, "POST", "/recover/", node, NULL) : CLI_USAGE;
 }
 
-/* The demonstration fails a node, which must not be the last replica of anybody's keys. */
+/* The demonstration fails a node, which must not hold the last live replica of any key. */
 static bool can_spare_a_node(const struct shell *shell)
 {
     json_t *answer = NULL;
@@ -277,7 +278,7 @@ static enum cli_exit run_demo(struct shell *shell, char *const *words)
 static const struct {
     const char *name;
     const char *operands;
-    enum cli_exit (*run)(struct shell *shell, char *const *words); /* NULL: the end. */
+    enum cli_exit (*run)(struct shell *shell, char *const *words); /* NULL for `exit`. */
 } commands[] = {
     {"strategy", "full | consistent N", set_strategy},
     {"write", "KEY VALUE", write_key},
@@ -301,7 +302,7 @@ static void print_menu(FILE *out)
     }
 }
 
-/* COMMAND_COUNT when there is none of that name or number. */
+/* Returns the index of the command with that name or number, or COMMAND_COUNT. */
 static size_t find_command(const char *word)
 {
     int64_t number = 0;
@@ -334,7 +335,7 @@ static void split_words(char *line, char *words[WORDS_MAX + 1])
     }
 }
 
-/* True: go on. `result` is of the last command. */
+/* Runs one line and stores its outcome in `result`. Returns false on `exit`. */
 static bool run_line(struct shell *shell, enum cli_exit *result)
 {
     char *words[WORDS_MAX + 1];

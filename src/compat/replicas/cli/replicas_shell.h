@@ -1,4 +1,5 @@
-/* `quorate shell --profile replicas`: a menu for whoever makes nodes fail by hand. */
+/* `quorate shell --profile replicas`: an interactive menu to read and write keys, and to fail and
+ * recover nodes. */
 #ifndef Q_COMPAT_REPLICAS_CLI_REPLICAS_SHELL_H
 #define Q_COMPAT_REPLICAS_CLI_REPLICAS_SHELL_H
 
@@ -7,8 +8,9 @@
 
 #include <stdbool.h>
 
-/* Reads commands from `in`, by name or by number, until `exit` or its end. What a command lacks is
- * asked for. `has_prompts`: a person is there. Returns how the last command went. */
+/* Runs commands from `in`, given by name or number, until `exit` or the end of input. Missing
+ * arguments are read from the next line. `has_prompts` prints the menu and prompts. Returns the
+ * result of the last command. */
 enum cli_exit replicas_shell_run(const struct replicas_client *client,
                                  FILE *in,
                                  FILE *out,

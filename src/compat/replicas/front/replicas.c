@@ -31,7 +31,7 @@ static void add_text(json_t *json, const char *name, const char *text)
     (void)json_object_set_new(json, name, json_string(text));
 }
 
-/* `before`, the key, `after`. */
+/* Sets "message" to the concatenation of `before`, the key and `after`. */
 static void add_message(json_t *json, const char *before, struct bytes key, const char *after)
 {
     struct buf text = {0};
@@ -76,7 +76,7 @@ static void answer_not_text(struct http_session *http)
                  "Another interface has stored a set, a hash, or bytes that are not UTF-8");
 }
 
-/* Printed piece by piece: a tree would round the numbers of the value. */
+/* Prints the JSON piece by piece, because parsing the value into a tree would round its numbers. */
 static void answer_read(struct http_session *http,
                         struct bytes key,
                         const struct replicas_answer *answer)
@@ -124,7 +124,7 @@ static void answer_done(struct http_session *http,
     case REPLICAS_WRITE: add_message(json, "Key ", key, " written successfully"); break;
     case REPLICAS_UPDATE: add_message(json, "Key ", key, " updated successfully"); break;
     case REPLICAS_DELETE: add_message(json, "Key ", key, " deleted successfully"); break;
-    case REPLICAS_READ: break; /* answer_read */
+    case REPLICAS_READ: break; /* Handled by answer_read. */
     case REPLICAS_FAIL: buf_append_format(&text, "Node %u failed", request->node); break;
     case REPLICAS_RECOVER: buf_append_format(&text, "Node %u recovered", request->node); break;
     case REPLICAS_STRATEGY:
@@ -203,7 +203,8 @@ static bool is_said(struct bytes value)
     return value.size > 0 && !bytes_equal(value, bytes_of_text("null"));
 }
 
-/* Finds two members of the body; an empty one has none. False: it is refused. */
+/* Looks up two members of the JSON body; an empty body has neither. Returns false after answering
+ * with an error. */
 static bool scan_body(struct http_session *http, struct json_member members[2])
 {
     struct json_fault fault;
@@ -229,7 +230,7 @@ static void answer_too_large(struct http_session *http, const char *what, size_t
     http_answer_json(http, 413, json);
 }
 
-/* A number is the key that is spelled like it, so 5 is read as /read/5. */
+/* A JSON number is taken as its text, so the key 5 can be read as /read/5. */
 static bool read_key(struct bytes value, struct buf *out)
 {
     if (value.data[0] == '-' || (value.data[0] >= '0' && value.data[0] <= '9')) {
@@ -291,7 +292,7 @@ static void serve_strategy(struct http_session *http)
     }
     struct replicas_request request = {.verb = REPLICAS_STRATEGY, .is_full = is_full};
     if (is_said(factor)) {
-        /* What is no such number is given on as one that no cluster can have. */
+        /* An invalid factor is passed on as UINT32_MAX, which the manager refuses. */
         int64_t number = 0;
         const bool fits = bytes_to_int64(factor, &number) && number >= 1 && number <= NODES_MAX;
         request.factor = fits ? (uint32_t)number : UINT32_MAX;
@@ -299,7 +300,7 @@ static void serve_strategy(struct http_session *http)
     carry_out(http, &request);
 }
 
-/* Digits alone, as many as a node's number may have. */
+/* Parses a node number of 1 to 9 digits. */
 static bool read_node(struct bytes text, uint32_t *out_node)
 {
     uint32_t node = 0;
@@ -314,7 +315,7 @@ static bool read_node(struct bytes text, uint32_t *out_node)
 }
 
 static const struct page {
-    const char *path; /* With a slash at its end: a key or a number follows. */
+    const char *path; /* A trailing slash means that a key or a number follows. */
     const char *allow;
     enum http_method method;
     enum replicas_verb verb;
@@ -343,7 +344,7 @@ static const struct page *find_page(struct bytes path, struct bytes *out_rest)
     return NULL;
 }
 
-/* Takes as long for a wrong token as for the right one. */
+/* Compares the token in constant time. */
 static bool is_authorised(const struct http_session *http)
 {
     const struct bytes scheme = bytes_of_text("Bearer ");

@@ -5,7 +5,7 @@
  * - GET /read/KEY: the value, and which replica has answered
  * - DELETE /delete/KEY
  * - POST /fail/N, /recover/N: node N, from 0
- * - GET /nodes: who is alive
+ * - GET /nodes: which nodes are alive
  * - POST /set_replication_strategy: {"strategy": "full" or "consistent", "replication_factor": n}
  * - GET /nodes_for_key/KEY: while the strategy is "consistent"
  *
@@ -13,10 +13,9 @@
  *
  * DESIGN
  *
- * Here are the words alone. What they ask for concerns a whole cluster and its processes, which no
- * node can do for itself: so a request is handed on (`carry_out`), and its answer is printed when
- * it comes back. docs/reference/dialects.md has the whole contract and where it differs from the
- * system that had it first.
+ * This module only parses requests and prints answers. The requests act on a whole cluster and its
+ * processes, which a node cannot do, so each is passed to the replica manager (`carry_out`).
+ * docs/reference/dialects.md has the whole contract and the differences from the original system.
  */
 #ifndef Q_COMPAT_REPLICAS_FRONT_REPLICAS_H
 #define Q_COMPAT_REPLICAS_FRONT_REPLICAS_H
@@ -47,17 +46,17 @@ struct replicas_request {
     struct buf key;   /* Owned. WRITE, UPDATE, READ, DELETE, NODES_FOR_KEY. */
     struct buf value; /* Owned. WRITE, UPDATE: JSON of any type, as the client sent it. */
     uint32_t node;    /* FAIL, RECOVER. */
-    bool is_full;     /* STRATEGY; else consistent hashing. */
-    uint32_t factor;  /* STRATEGY: replicas of each key; 0 = not said. */
+    bool is_full;     /* STRATEGY: replicate on all nodes; else consistent hashing. */
+    uint32_t factor;  /* STRATEGY: replicas of each key; 0 = not given. */
 };
 
 enum replicas_outcome {
     REPLICAS_DONE,
     REPLICAS_EXISTS,         /* WRITE: nothing was done. */
-    REPLICAS_MISSING,        /* There is no such key, or nobody who can tell. */
-    REPLICAS_NO_NODE,        /* FAIL, RECOVER: there is none of that number. */
+    REPLICAS_MISSING,        /* The key does not exist, or no replica answered. */
+    REPLICAS_NO_NODE,        /* FAIL, RECOVER: there is no node with that number. */
     REPLICAS_BAD_FACTOR,     /* STRATEGY: more replicas than nodes. */
-    REPLICAS_NOT_CONSISTENT, /* NODES_FOR_KEY. */
+    REPLICAS_NOT_CONSISTENT, /* NODES_FOR_KEY: the strategy is not "consistent". */
     REPLICAS_NOT_TEXT,       /* READ: another interface has stored what JSON cannot hold. */
     REPLICAS_UNAVAILABLE
 };
@@ -65,10 +64,10 @@ enum replicas_outcome {
 struct replicas_answer {
     enum replicas_outcome outcome;
     struct buf value;          /* Owned. READ: the stored bytes. */
-    uint32_t node;             /* READ: who has answered. */
+    uint32_t node;             /* READ: the node that answered. */
     uint32_t factor;           /* STRATEGY: in force now; BAD_FACTOR: the largest possible one. */
-    uint32_t nodes[NODES_MAX]; /* NODES, NODES_FOR_KEY: their numbers ... */
-    bool is_alive[NODES_MAX];  /* ... and NODES: whether they run. */
+    uint32_t nodes[NODES_MAX]; /* NODES, NODES_FOR_KEY: the node numbers. */
+    bool is_alive[NODES_MAX];  /* NODES: whether each node runs. */
     size_t node_count;
     const char *reason; /* UNAVAILABLE: a sentence without its period. */
 };
@@ -76,18 +75,18 @@ struct replicas_answer {
 struct replicas_dialect {
     struct http_dialect http; /* For session_set_dialect; replicas_dialect_init sets it. */
     const char *token;        /* Borrowed. */
-    uint16_t port;            /* That clients came to; /nodes adds a node's number. */
+    uint16_t port;            /* The manager's port. /nodes reports this plus the node's number. */
     void *context;
-    /* Takes the request's contents over. Calls replicas_answer, within this call or later
-     * (http_await). */
+    /* Carries out the request, and takes ownership of its buffers. Must call replicas_answer,
+     * either before returning or later (http_await). */
     void (*carry_out)(void *context,
                       struct http_session *http,
                       const struct replicas_request *request);
 };
 
-/* Fills `http`; the rest is the caller's. */
+/* Initializes `http`; the caller sets the other fields. */
 void replicas_dialect_init(struct replicas_dialect *dialect);
-/* Answers the request that `http` waits with. */
+/* Sends the answer to the session's pending request. */
 void replicas_answer(struct http_session *http,
                      const struct replicas_request *request,
                      const struct replicas_answer *answer);

@@ -1,4 +1,4 @@
-/* `quorate bench replicas`: measures a cluster of its own, which is gone afterwards. */
+/* `quorate bench replicas`: starts a temporary cluster, benchmarks it, and deletes it. */
 #include "compat/replicas/cli/replicas_bench.h"
 #include "compat/replicas/front/replicas.h"
 #include "server/commands/commands.h"
@@ -45,7 +45,7 @@ static int remove_one(const char *path, const struct stat *status, int kind, str
     return remove(path);
 }
 
-/* In the child: becomes the server, which ends when this process does. */
+/* Runs in the child: executes the server, which gets SIGTERM when the parent exits. */
 static _Noreturn void become_server(const char *port, const char *directory, pid_t parent)
 {
     char log[600];
@@ -62,7 +62,8 @@ static _Noreturn void become_server(const char *port, const char *directory, pid
     _exit(EXIT_ERROR);
 }
 
-/* A server that could not start has ended; its first answer comes when its nodes are ready. */
+/* Polls until the server answers, which it does once its nodes are ready. Returns false if the
+ * server exits or time runs out. */
 static bool is_ready(const struct replicas_client *client, pid_t server)
 {
     for (int tries = 0; tries < 600 && waitpid(server, NULL, WNOHANG) == 0; tries++) {
@@ -120,7 +121,8 @@ int bench_replicas_main(int argc, char *const *argv, char *const *environment)
     return code;
 }
 
-/* For the reference, the manual and completion: it asks no node, so bench_main runs it itself. */
+/* This entry only feeds the reference, the manual and shell completion. The subcommand contacts no
+ * existing node, so bench_main runs it directly. */
 static const struct subcommand replicas = {.name = "replicas", .table = &table};
 const struct subcommands bench_command = {
     .name = "bench", .purpose = "Measures a cluster.", .subcommands = &replicas, .count = 1};

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #define POLL_MS 10
-#define STOP_MS 10000 /* From TERM to KILL. */
+#define STOP_MS 10000 /* Time between SIGTERM and SIGKILL. */
 
 /* ---- time and locks ---- */
 
@@ -77,7 +77,7 @@ static bool write_file(void *context, const char *name, const char *text)
     path_of(context, name, path);
     char *slash = strrchr(path, '/');
     *slash = '\0';
-    (void)mkdir(path, 0700); /* A node's directory may have been deleted; mostly it exists. */
+    (void)mkdir(path, 0700); /* Recreates a deleted node directory; usually it exists. */
     *slash = '/';
     return dev_replace_file(path, text);
 }
@@ -86,12 +86,12 @@ static void remove_file(void *context, const char *name)
 {
     char path[PATH_MAX];
     path_of(context, name, path);
-    (void)unlink(path); /* Often there is none. */
+    (void)unlink(path); /* The file may not exist. */
 }
 
 /* ---- processes ---- */
 
-/* Appends the peer addresses of these places (bits) to `text`, with commas between them. */
+/* Appends the comma-separated peer addresses of the nodes in the bit set `places` to `text`. */
 static void list_peers(const struct replicas *replicas, uint32_t places, char *text, size_t size)
 {
     const char *separator = "";
@@ -140,7 +140,7 @@ static void report_end(const struct dev_child *child, int status)
     char last[600];
     dev_child_last_words(child, last, sizeof last);
     for (char *at = strchr(last, '"'); at != NULL; at = strchr(at, '"')) {
-        *at = '\''; /* The whole is in quotes here. */
+        *at = '\''; /* The log field is in double quotes. */
     }
     log_event(LOG_WARN, "node_ended", "node=%u signal=%d code=%d last_line=\"%s\" log=\"%s/log\"",
               child->number, WIFSIGNALED(status) ? WTERMSIG(status) : 0,
@@ -164,7 +164,7 @@ static uint64_t plan_restart(void *context, size_t place)
     return child->restart_at_ms;
 }
 
-/* How many still run, after a signal if `number` is one. */
+/* Sends signal `number` (0 = none) to all running nodes. Returns how many still run. */
 static size_t signal_all(struct replicas_host *host, int number)
 {
     size_t running = 0;

@@ -1,4 +1,5 @@
-/* The replica manager on a real machine: its nodes are child processes on loopback ports. */
+/* Implements struct replicas_env on a real machine: the replica manager's nodes are child processes
+ * on loopback ports. */
 #ifndef Q_COMPAT_REPLICAS_SERVER_REPLICAS_HOST_H
 #define Q_COMPAT_REPLICAS_SERVER_REPLICAS_HOST_H
 
@@ -17,15 +18,15 @@ struct replicas_host {
     pthread_mutex_t locks[REPLICAS_LOCKS];
 };
 
-/* Sets up the zeroed manager with at least `count` nodes; with more if its cluster has more.
- * False: `error` says why. */
+/* Sets up the zeroed manager with `count` nodes, or more if its stored cluster has more. Returns
+ * false with a message in `error`. */
 bool replicas_host_init(struct replicas_host *host,
                         struct replicas *replicas,
                         size_t count,
                         uint16_t base_port,
                         char *error,
                         size_t error_size);
-/* Ends all nodes, gracefully if they can. */
+/* Stops all nodes with SIGTERM, and with SIGKILL after a timeout. */
 void replicas_host_deinit(struct replicas_host *host);
 
 #endif

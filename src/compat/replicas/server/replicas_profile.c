@@ -1,10 +1,10 @@
-/* The profile `replicas`: its arguments and settings (front/manager/manager.h has the
- * rest).
+/* Parses the arguments and settings of the profile `replicas`, and starts its replica manager
+ * (compat/replicas/front/manager/manager.h).
  *
  *   quorate serve --profile replicas [PORT [NODES]]
  *
- * Settings of nodes (--heartbeat-ms and the like) are passed on to each node. Those that say where
- * a node is are not for this profile, which gives its nodes their places.
+ * Node settings such as --heartbeat-ms are passed on to each node. Settings for addresses and
+ * membership are refused, because the manager assigns those.
  */
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -26,24 +26,24 @@
 #define FLAG_SIZE     (OPTION_VALUE_SIZE_MAX + 80)
 
 static const struct profile_setting settings[] = {
-    {"shards", "1"}, /* Of the first keyspace, which nobody uses. */
+    {"shards", "1"}, /* For the default keyspace, which is unused. */
     {"bootstrap", "majority"},
     {"request-timeout-ms", "1000"},
-    /* The nodes' directories are this process's: nobody puts old ones back. */
+    /* The manager owns the nodes' directories, so none is rolled back to an old copy. */
     {"resume-alone", "true"},
     /* A killed node's keys are copied to the others at once, all shards together. */
     {"replace-stopped", "true"},
     {"moves-max", "64"},
-    /* With a factor of one, the shards of a deleted directory begin empty after so long. */
+    /* With a factor of one, the shards of a deleted directory restart empty after dead-after-ms. */
     {"give-up-lost", "true"},
     {"dead-after-ms", "3000"},
     {"rebuild-map", "true"}, /* The deleted directories may be those of most voters. */
 };
 
-/* Not passed on: this process's own, ... */
+/* Settings of the manager itself, which are not passed on to the nodes. */
 static const char *const OWN[] = {"profile",  "bind",        "token",
                                   "data-dir", "clients-max", "probe-socket"};
-/* ... and what each node is given. */
+/* Settings that the manager assigns to each node, and the user may not set. */
 static const char *const PLACES[] = {"cluster",  "join", "await-invite", "listen",
                                      "listener", "http", "peer",         "advertise"};
 
@@ -57,7 +57,7 @@ static bool is_among(const char *name, const char *const *names, size_t count)
     return false;
 }
 
-/* From 1 to `most`; 0, with an error, for anything else. */
+/* Parses a number from 1 to `most`. Returns 0 with a message in `error` for anything else. */
 static uint16_t read_number(const char *text,
                             uint16_t most,
                             const char *what,
@@ -93,8 +93,8 @@ static bool read_operands(const struct options *options,
     return config->listen.port != 0 && config->node_count != 0;
 }
 
-/* An image of containers has QUORATE_HTTP for the health check of any node: that may stay in the
- * environment. */
+/* Returns whether the user has set this option. QUORATE_HTTP does not count, because the container
+ * image always sets it for its health check. */
 static bool says_place(const struct options *options, const char *name)
 {
     const char *origin = options_origin(options, name);
@@ -136,7 +136,8 @@ static bool offer_settings(struct options *options,
            probe_name_check(options_text(options, "probe-socket"), error.text, error.size);
 }
 
-/* Whatever somebody has said, and what the profile has, as flags. The caller owns them. */
+/* Builds the nodes' flags from the user's and the profile's settings. The caller owns the
+ * result. */
 static char **make_flags(const struct options *options, size_t *out_count)
 {
     const struct option_table *table = options->table;
@@ -157,7 +158,8 @@ static char **make_flags(const struct options *options, size_t *out_count)
     return flags;
 }
 
-/* The nodes are told everything by flags: what is meant for this process must not reach them. */
+/* Removes the QUORATE_ variables. They are meant for the manager, and the nodes get all their
+ * settings as flags. */
 static void clear_environment(void)
 {
     static const char prefix[] = "QUORATE_";
@@ -170,7 +172,7 @@ static void clear_environment(void)
             continue;
         }
         (void)snprintf(name, sizeof name, "%.*s", (int)(equals - environ[i]), environ[i]);
-        (void)unsetenv(name); /* The next one has its place now. */
+        (void)unsetenv(name); /* The next variable moves to index i. */
     }
 }
 

@@ -19,11 +19,12 @@
 #include <stdlib.h>
 
 #define LOOK_MS     20
-#define PATIENCE_MS 5000 /* Not ready for so long: say so, and again after as long. */
-/* Then those that serve are enough; sooner when a node does not even run. */
+#define PATIENCE_MS 5000 /* Interval between warnings while the nodes are not ready. */
+/* After this time the server starts with only some nodes ready. The shorter time applies if a node
+ * is not running. */
 #define ENOUGH_MS       30000
 #define ENOUGH_CRASH_MS 10000
-/* Nodes' ports are that much above the own one, or below it where there is no room. */
+/* The nodes' ports are this far above the manager's port, or below it if there is no room above. */
 #define NODE_PORTS_AWAY 10000
 #define NODE_PORTS      (DEV_PORTS_PER_NODE * NODES_MAX)
 
@@ -31,7 +32,7 @@ struct replicas_server {
     struct replicas replicas;
     struct replicas_host host;
     struct data_directory directory;
-    struct env env; /* A clock. */
+    struct env env; /* Only its clock is set. */
     struct front front;
     struct replicas_dialect dialect;
     struct loop *loop;
@@ -43,9 +44,9 @@ struct replicas_server {
     bool is_replacing;
 };
 
-/* One request on its way through a thread of the pool. */
+/* One request that a thread of the pool carries out. */
 struct task {
-    struct http_task base; /* First. */
+    struct http_task base; /* Must be the first member. */
     uv_work_t work;
     struct replicas *replicas;
     struct http_session *http; /* NULL: the client is gone. */
@@ -75,7 +76,7 @@ static void task_done(uv_work_t *work, int status)
     heap_free(task);
 }
 
-/* What was begun goes on: half a recovery would be none. */
+/* The client has disconnected. The task continues, so that a recovery is not left half done. */
 static void abandon(struct http_task *base)
 {
     struct task *task = (struct task *)(void *)base;
@@ -117,7 +118,7 @@ static uint64_t monotonic_ms(void *context)
 
 static void run_turn(void *context)
 {
-    (void)context; /* Everything is done when it comes. */
+    (void)context; /* All work happens in callbacks. */
 }
 
 static uint64_t next_deadline(void *context)
@@ -169,7 +170,7 @@ static void on_look_now(uv_async_t *handle)
 static void wake(void *context)
 {
     struct replicas_server *server = context;
-    (void)uv_async_send(&server->look_now); /* The timer comes anyway. */
+    (void)uv_async_send(&server->look_now); /* If this fails, the timer does the same soon. */
 }
 
 static void open_handles(struct replicas_server *server)
@@ -201,7 +202,7 @@ static void close_handles(struct replicas_server *server)
     uv_close((uv_handle_t *)&server->look_now, NULL);
 }
 
-/* ---- the beginning ---- */
+/* ---- startup ---- */
 
 static int listen_to_clients(struct replicas_server *server,
                              const struct replicas_config *config,
@@ -246,8 +247,8 @@ static bool do_all_run(struct replicas *replicas)
     return all_run;
 }
 
-/* Clients that come meanwhile wait in the queue of the socket. A node that cannot start, because
- * its disk is broken, does not keep the others from serving for ever. */
+/* Blocks until the nodes are ready; clients wait in the listen backlog. After a timeout it proceeds
+ * with the nodes that serve, so that a node with a broken disk cannot block the server forever. */
 static void wait_for_nodes(struct replicas *replicas, const char *directory)
 {
     const uint64_t began_ms = clock_monotonic_ms();
@@ -287,7 +288,7 @@ static void run_server(struct replicas_server *server, const struct replicas_con
 
 int replicas_serve(const struct replicas_config *config, char *error, size_t error_size)
 {
-    /* Its nodes are its own, and have no users. */
+    /* The manager's nodes have no users, so no credentials are sent to them. */
     credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
     struct replicas_server *server = heap_alloc(sizeof *server);
     struct replicas_host *host = &server->host;
@@ -300,7 +301,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     (void)snprintf(threads, sizeof threads, "%d", REPLICAS_CONNECTIONS_MAX);
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1); /* Read when the pool is first used. */
     (void)signal(SIGPIPE, SIG_IGN);
-    json_set_alloc_funcs(heap_alloc_raw, heap_free); /* As sessions do, but before the threads. */
+    json_set_alloc_funcs(heap_alloc_raw, heap_free); /* Set before any thread uses JSON. */
     const struct loop_owner owner = {server, run_turn, next_deadline};
     server->loop = loop_new(&owner);
     result = listen_to_clients(server, config, error, error_size);

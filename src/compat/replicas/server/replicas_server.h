@@ -1,4 +1,5 @@
-/* The process of the profile `replicas`: its port, its loop, its end. */
+/* Runs the replica manager's process for the profile `replicas`: listener, event loop and
+ * shutdown. */
 #ifndef Q_COMPAT_REPLICAS_SERVER_REPLICAS_SERVER_H
 #define Q_COMPAT_REPLICAS_SERVER_REPLICAS_SERVER_H
 
@@ -16,8 +17,8 @@ struct replicas_config {
     size_t flag_count;
 };
 
-/* Serves until SIGTERM or SIGINT. Q_OK, or why it could not begin, with a sentence in `error`:
- * Q_ELOCKED, Q_EEXIST (the port is in use), Q_EINVAL, Q_EIO. */
+/* Serves until SIGTERM or SIGINT, then returns Q_OK. If it cannot start, returns Q_ELOCKED,
+ * Q_EEXIST (the port is in use), Q_EINVAL or Q_EIO, with a sentence in `error`. */
 int replicas_serve(const struct replicas_config *config, char *error, size_t error_size);
 
 #endif

@@ -12,11 +12,11 @@
 #include <stdio.h>
 
 #define FIRST_PORT 9000
-#define STRETCH    64 /* Keys in a row with the same replicas. */
+#define STRETCH    64 /* Number of consecutive keys with the same replicas. */
 
 /* --- Servers ---------------------------------------------------------------------------------- */
 
-/* HOST:PORT without blanks, of a line. */
+/* Returns whether the text is HOST:PORT without blanks. */
 static bool is_address(const char *text)
 {
     const char *colon = strrchr(text, ':');
@@ -179,7 +179,7 @@ int ring_client_call(struct ring_client *client,
                           : result;
 }
 
-/* --- As Python prints them -------------------------------------------------------------------- */
+/* --- Printing in Python's syntax --- */
 
 void ring_print_text(struct buf *out, struct bytes text)
 {

@@ -1,6 +1,5 @@
-/* The servers of a ring (docs/reference/dialects.md) and calls to them: what the console and the
- * inspector of `--profile ring` need, and those who start its servers.
- */
+/* Reads the server list of the dialect `ring` (docs/reference/dialects.md), and makes Thrift calls
+ * to its servers. The shell, the inspector and the profile `ring` use this. */
 #ifndef Q_COMPAT_RING_CLI_RING_CLIENT_H
 #define Q_COMPAT_RING_CLI_RING_CLIENT_H
 
@@ -10,36 +9,37 @@
 
 #define RING_CLIENT_SERVERS  4
 #define RING_CLIENT_REPLICAS 3
-#define RING_CLIENT_KEYS     256 /* That people use: 0 to 255. */
-/* Where the servers are written down, one address a line. */
+#define RING_CLIENT_KEYS     256 /* The shell and the inspector use keys 0 to 255. */
+/* The file that lists the servers, one address per line. */
 #define RING_NODES_FILE "nodes.txt"
 
 struct ring_servers {
     char addresses[RING_CLIENT_SERVERS][262]; /* HOST:PORT, by the server's number. */
 };
 
-/* Reads the file; one that is not there stands for ports 9000 to 9003 of this machine. False:
- * `error` says what is wrong with it. */
+/* Reads the server list. If the file does not exist, uses ports 9000 to 9003 on 127.0.0.1. Returns
+ * false with a message in `error`. */
 bool ring_servers_read(const char *path,
                        struct ring_servers *out_servers,
                        char *error,
                        size_t error_size);
-/* Does that server hold the key, when all is well? */
+/* Returns whether that server is one of the key's replicas. */
 bool ring_is_replica(unsigned server, int32_t key);
 
-/* A connection, made when it is needed. Zeroed but for the address. */
+/* A connection that is opened on first use. The caller zeroes it and sets the address and
+ * timeout. */
 struct ring_client {
     const char *address; /* Borrowed. */
-    int timeout_ms;      /* Of one call. */
+    int timeout_ms;      /* Per call. */
     bool is_open;
     struct transport transport;
     struct buf input; /* Owned. */
-    size_t answered;  /* Of it: the reply that was returned last. */
+    size_t answered;  /* Bytes of `input` that the last returned reply occupies. */
 };
 
-/* Several calls may be sent before their replies are read, in the same order. Q_OK: the reply, of
- * whatever kind, is borrowed until the next one is read. Else `error` says what happened, and the
- * next call connects anew. */
+/* Calls may be pipelined; replies come in the same order. After Q_OK the reply, which may be an
+ * exception, is valid until the next one is read. After an error, `error` has a message, and the
+ * next call reconnects. */
 int ring_client_send(struct ring_client *client,
                      const struct thrift_call *call,
                      char *error,
@@ -49,7 +49,7 @@ int ring_client_receive(struct ring_client *client,
                         struct thrift_reply *out_reply,
                         char *error,
                         size_t error_size);
-/* Both. */
+/* Sends a call and receives its reply. */
 int ring_client_call(struct ring_client *client,
                      const struct thrift_call *call,
                      struct thrift_reply *out_reply,
@@ -57,7 +57,7 @@ int ring_client_call(struct ring_client *client,
                      size_t error_size);
 void ring_client_close(struct ring_client *client);
 
-/* As Python prints them: 'text', and KV(key=1, value='text', time=2). */
+/* Print a string or a KV as Python does: 'text', and KV(key=1, value='text', time=2). */
 void ring_print_text(struct buf *out, struct bytes text);
 void ring_print_kv(struct buf *out, const struct thrift_kv *kv);
 

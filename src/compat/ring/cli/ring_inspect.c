@@ -1,4 +1,5 @@
-/* What the servers of a ring hold, side by side. */
+/* The inspector of the dialect `ring`: prints the keys that each server holds, and warns where
+ * replicas differ. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/text/terminal.h"
@@ -17,7 +18,7 @@ struct server_view {
     struct held held[RING_CLIENT_KEYS];
 };
 
-/* False: the server stopped answering, and `error` says how. */
+/* Returns false, with a message in `error`, if the server stops answering. */
 static bool fetch_server_view(const char *address,
                               int timeout_ms,
                               struct server_view *view,
@@ -82,7 +83,7 @@ static bool is_same(const struct held *a, const struct held *b)
            bytes_equal(buf_bytes(&a->value), buf_bytes(&b->value));
 }
 
-/* The copies of one key, if they are not all the same. */
+/* Prints a warning if the servers' copies of the key differ. */
 static void compare_copies(const struct server_view *views, int32_t key, FILE *errors)
 {
     const struct held *first = NULL;

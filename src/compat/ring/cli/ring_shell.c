@@ -6,7 +6,7 @@
 
 #define WORDS_MAX 5 /* One more than any command has. */
 
-/* What the console says of a line that it does not send. */
+/* Error messages for invalid input lines. */
 static const char bad_request[] = "Bad request format";
 static const char bad_key[] = "Keys are out of range [0, 255]";
 static const char bad_level[] = "ConstLevel should be either \"ONE\" or \"QUORUM\"";
@@ -30,7 +30,7 @@ static size_t split_words(struct bytes line, struct bytes *words)
     return count;
 }
 
-/* NULL: the call is complete. Else what is wrong with the line. */
+/* Parses a command into `call`. Returns NULL, or an error message. */
 static const char *read_command(const struct bytes *words, size_t count, struct thrift_call *call)
 {
     const bool is_put = count == 4 && bytes_equal_word(words[0], "PUT");

@@ -1,4 +1,5 @@
-/* Console and inspector of a ring, in the words of the system that had them first. */
+/* The shell and the inspector for the dialect `ring`. Their commands and output match the original
+ * system's. */
 #ifndef Q_COMPAT_RING_CLI_RING_SHELL_H
 #define Q_COMPAT_RING_CLI_RING_SHELL_H
 
@@ -9,7 +10,8 @@
  *
  *   put KEY VALUE one|quorum        get KEY one|quorum        exit
  *
- * `prompts`: somebody types them. */
+ * `prompts` prints a prompt before each command.
+ */
 enum cli_exit ring_shell(const char *const *addresses,
                          size_t address_count,
                          int timeout_ms,
@@ -17,8 +19,8 @@ enum cli_exit ring_shell(const char *const *addresses,
                          FILE *in,
                          FILE *out);
 
-/* A line for each server that answers, with all it holds of keys 0 to 255; then, on `errors`, who
- * does not answer, and a warning for each key of which the replicas hold different things. */
+/* Prints a line for each server that answers, with what it holds of keys 0 to 255. Writes warnings
+ * to `errors` for servers that do not answer, and for keys whose replicas differ. */
 enum cli_exit ring_inspect(const struct ring_servers *servers,
                            int timeout_ms,
                            FILE *out,

@@ -21,7 +21,7 @@
 #define NOT_ENOUGH  "Not enough replicas alive"
 #define TOO_LARGE   "Value is too large"
 
-/* A record may have to hold one for each server. */
+/* Largest value. It is below the keyspace's limit, which leaves room for a record's header. */
 #define VALUE_MAX VALUE_SIZE_DEFAULT
 
 /* --- Where keys are --------------------------------------------------------------------------- */
@@ -52,10 +52,10 @@ const struct cluster_keyspace *ring_keyspace(const struct node_context *ctx)
     return node_keyspace_by_name(ctx, bytes_of_text(NAME));
 }
 
-/* The last stretch before 0 is the last server's. */
+/* The run of keys just below 0 belongs to the last server. */
 unsigned ring_first_server(int32_t key)
 {
-    const int64_t above = (int64_t)key - INT32_MIN; /* A multiple of all stretches below 0. */
+    const int64_t above = (int64_t)key - INT32_MIN; /* 2^31 is a whole number of rounds. */
     return (unsigned)(above / RING_STRETCH % RING_SERVERS);
 }
 
@@ -147,7 +147,7 @@ static int64_t time_now(struct front *front)
     return front->last_ring_time;
 }
 
-/* How many replicas a client wants; 0 = it says neither ONE nor QUORUM. */
+/* Returns how many replicas the call requires; 0 if its level is neither ONE nor QUORUM. */
 static size_t replicas_wanted(const struct ring_session *ring)
 {
     const struct bytes level = ring->call.level;
@@ -190,7 +190,7 @@ static void client_put(struct ring_session *ring)
     ring_ask(ring, OP_SET, LEVEL_ALL, weakest_of(ring), on_put);
 }
 
-/* The newest of what its replicas hold, if enough of them hold anything. */
+/* Finds the newest value among the key's replicas. Returns whether enough of them hold a value. */
 static bool find_newest(const struct ring_session *ring, struct ring_holding *out_newest)
 {
     size_t count = 0;
@@ -216,7 +216,7 @@ static void on_get(struct ring_session *ring, bool has_failed)
     }
 }
 
-/* The nearest replica may have come back a moment ago: others may have what it lacks. */
+/* If the nearest replica lacks the key, asks all replicas: it may have just restarted. */
 static void on_nearest(struct ring_session *ring, bool has_failed)
 {
     struct ring_holding newest;
@@ -247,7 +247,8 @@ static unsigned own_number(const struct ring_session *ring)
     return ring->session->front->place;
 }
 
-/* After an empty restart reads are forwarded, and would show another server's copy. */
+/* Returns whether this server is not yet a replica of the shard, as after a restart without data. A
+ * read would then be forwarded, and show another server's copy. */
 static bool awaits_copy(const struct ring_session *ring)
 {
     const struct node_context *ctx = ring->session->front->node->ctx;
@@ -287,7 +288,8 @@ static void on_changed(struct ring_session *ring, bool has_failed)
     }
 }
 
-/* What is there is known: this server's own record takes its place here. */
+/* Second step of serverPut and serverDelete: writes a per-server record that overrides the common
+ * record just read (ring_record.h). */
 static void on_found(struct ring_session *ring, bool has_failed)
 {
     if (has_failed) {

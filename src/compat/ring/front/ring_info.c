@@ -1,8 +1,8 @@
-/* getInfo and resendHints: the calls of the dialect `ring` about all keys that a server has.
+/* Serves getInfo and resendHints, the calls of the dialect `ring` that cover all keys of a server.
  *
- * The keys of the replicas here are collected first (SCAN), then read some at a time. For getInfo
- * they are read here alone; for resendHints from all replicas, and the engine gives a replica that
- * answers with less than the others what it lacks before the read returns.
+ * Both first collect the keys of the local replicas (SCAN), and then read them in batches. getInfo
+ * reads only locally. resendHints reads from all replicas, so that read repair updates any replica
+ * that is behind before the read returns.
  */
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -16,7 +16,7 @@
 
 #define KEYS_AT_A_TIME 256
 #define SCAN_COUNT     1024
-/* Of all values together: the answer is one string. */
+/* Limit on the whole getInfo answer, which is one string. */
 #define INFO_SIZE_MAX ((size_t)64 * 1024 * 1024)
 
 #define NOT_ENOUGH "Not enough replicas alive"
@@ -33,7 +33,7 @@ static void fail_listing(struct ring_session *ring, const char *message)
 /* --- Python's pickle, protocol 2: the few opcodes that are needed ------------------------------
  */
 
-/* What Python takes for UTF-8. Values are any bytes. */
+/* Returns whether Python would accept the bytes as UTF-8. Stored values may be any bytes. */
 static bool is_text(struct bytes bytes)
 {
     static const uint32_t least[] = {0, 0x80, 0x800, 0x10000};
@@ -59,7 +59,7 @@ static bool is_text(struct bytes bytes)
     return true;
 }
 
-/* BINUNICODE, or BINBYTES for what is no text. */
+/* Writes BINUNICODE for UTF-8, and BINBYTES otherwise. */
 static void pickle_string(struct buf *out, struct bytes value)
 {
     buf_append_text(out, is_text(value) ? "X" : "B");
@@ -72,7 +72,7 @@ static void pickle_number(struct buf *out, int32_t value)
     buf_append_uint(out, (uint32_t)value, 4);
 }
 
-/* {'serverID': n, 'kvMem': { and a mark for the items. */
+/* Writes the start of {'serverID': n, 'kvMem': {...}}, up to the MARK opcode before the items. */
 static void pickle_begin(struct buf *out, unsigned server)
 {
     buf_append_text(out, "\x80\x02}(");
@@ -82,7 +82,7 @@ static void pickle_begin(struct buf *out, unsigned server)
     buf_append_text(out, "}(");
 }
 
-/* key: chord.ttypes.KV(key, value, time) */
+/* Writes one dict item, key: chord.ttypes.KV(key, value, time). */
 static void pickle_item(struct buf *out, int32_t key, const struct ring_holding *holding)
 {
     pickle_number(out, key);
@@ -91,10 +91,10 @@ static void pickle_item(struct buf *out, int32_t key, const struct ring_holding 
     pickle_string(out, holding->value);
     buf_append_text(out, "\x8a\x08"); /* LONG1 of 8 bytes. */
     buf_append_uint(out, (uint64_t)holding->time, 8);
-    buf_append_text(out, "\x87R"); /* A tuple of three, and the call. */
+    buf_append_text(out, "\x87R"); /* TUPLE3 and REDUCE. */
 }
 
-/* --- The walk --------------------------------------------------------------------------------- */
+/* --- Iterating over the keys --- */
 
 static void advance_listing(struct ring_session *ring);
 
@@ -103,7 +103,7 @@ static void finish_listing(struct ring_session *ring)
     struct buf text = {0};
     struct thrift_reply reply = {.kind = THRIFT_NOTHING};
     if (ring->call.method == THRIFT_GET_INFO) {
-        buf_append_text(&ring->record, "uu."); /* Both dicts are filled; that is all. */
+        buf_append_text(&ring->record, "uu."); /* SETITEMS for both dicts, and STOP. */
         const size_t size = base64_size(buf_size(&ring->record));
         base64_encode(buf_bytes(&ring->record), buf_reserve(&text, size));
         buf_added(&text, size);
@@ -132,7 +132,7 @@ static void abort_listing(struct ring_session *ring, struct bytes reply)
     session_wake(ring->session);
 }
 
-/* Empty when there is none. */
+/* Returns empty bytes if the record does not exist. */
 static struct bytes next_record(struct reader *r)
 {
     struct reply_item item;
@@ -150,7 +150,7 @@ static void on_values(struct node_request *request, struct bytes reply)
         abort_listing(ring, reply);
         return;
     }
-    /* Hints: whoever is away is sent what it lacks when it comes back. */
+    /* resendHints ignores errors: an unreachable server is sent what it lacks when it returns. */
     for (int64_t i = 0; i < KEYS_AT_A_TIME && buf_size(&ring->keys) > 0; i++) {
         const int32_t key = ring_key_read(buf_bytes(&ring->keys).data);
         buf_trim(&ring->keys, RING_KEY_SIZE);
@@ -167,7 +167,8 @@ static void on_values(struct node_request *request, struct bytes reply)
     resume_listing(ring);
 }
 
-/* Of each key the common record, unless this server is no replica, and its own one. */
+/* Reads the next batch. For each key it reads the common record, if this server is a replica, and
+ * this server's per-server record (ring_record.h). */
 static void read_some(struct ring_session *ring, keyspace_id keyspace)
 {
     const struct bytes keys = buf_bytes(&ring->keys);
@@ -192,13 +193,14 @@ static void read_some(struct ring_session *ring, keyspace_id keyspace)
     ring_submit(ring, on_values);
 }
 
-/* In the order of the numbers. */
+/* Orders stored keys by their integer value, ignoring the leading server number. */
 static int compare_keys(const void *a, const void *b)
 {
     return memcmp((const uint8_t *)a + 1, (const uint8_t *)b + 1, RING_KEY_SIZE - 1);
 }
 
-/* One that has a common record and one of the server's own was found twice. */
+/* Sorts the keys and removes duplicates. A key with both a common and a per-server record was found
+ * twice. */
 static void sort_keys(struct buf *keys)
 {
     struct buf sorted = {0};
@@ -217,7 +219,7 @@ static void sort_keys(struct buf *keys)
     *keys = sorted;
 }
 
-/* Not the record of another server's own. */
+/* Returns whether the stored key is a common record or this server's per-server record. */
 static bool is_of_server(struct bytes key, unsigned server)
 {
     return key.size == RING_KEY_SIZE ||
@@ -248,7 +250,8 @@ static void on_keys(struct node_request *request, struct bytes reply)
     resume_listing(ring);
 }
 
-/* The list of a server that has replaced another would be incomplete. */
+/* Returns whether this server is still copying a shard, so that its key list would be
+ * incomplete. */
 static bool awaits_keys(const struct node *node, keyspace_id keyspace)
 {
     const struct cluster_map *map = node_map(node->ctx);

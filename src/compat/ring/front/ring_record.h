@@ -1,13 +1,14 @@
-/* What the servers of a ring hold of one key, as values that the keyspace has for it.
+/* Encodes what the servers of the dialect `ring` hold for one key, as records stored in the
+ * keyspace.
  *
  *   before i64 | time i64 | is held u8 | value
  *
- * The common record is what clients have put: all replicas of the key hold it. The methods that are
- * about one server alone write a record of that server's own, which stands there in place of the
- * common one that it names by its time (`before`; 0 = there was none). When clients put the key
- * again it stands for nothing, as if it had been overwritten there. So nobody ever changes a record
- * that somebody else may be changing. Bytes that are no record, which only another interface can
- * have written, hold nothing.
+ * The common record is what clients have put, and all replicas of the key hold it. serverPut and
+ * serverDelete affect only one server, so they write a separate per-server record. For that server
+ * it overrides the common record whose time equals `before` (0 = there was none). When a client
+ * puts the key again, the times no longer match and the per-server record is ignored, as if
+ * overwritten. So no writer has to modify a record that another may be modifying. Bytes that are
+ * not a valid record, which only another interface can have written, count as no value.
  */
 #ifndef Q_COMPAT_RING_FRONT_RING_RECORD_H
 #define Q_COMPAT_RING_FRONT_RING_RECORD_H
@@ -23,11 +24,12 @@ struct ring_holding {
 };
 
 void ring_record_append(struct buf *record, const struct ring_holding *holding);
-/* Of no record: not held, and all 0. */
+/* Decodes a record. An invalid or empty one gives a zeroed result. */
 struct ring_holding ring_record_read(struct bytes record);
-/* What a replica holds, whose own record may be empty. */
+/* Returns what a server holds, given the common record and its per-server record, which may be
+ * empty. */
 struct ring_holding ring_record_held(struct bytes common, struct bytes own);
-/* Clients get the newer one, and of equally old ones that with the larger value. */
+/* Returns whether `a` wins over `b`: it has the later time, or at equal times the larger value. */
 bool ring_holding_is_newer(const struct ring_holding *a, const struct ring_holding *b);
 
 #endif

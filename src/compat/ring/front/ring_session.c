@@ -6,7 +6,8 @@
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
 
-/* A call waits so long for the cluster to form: the founding wait, a ballot and an election. */
+/* How long a call waits for the cluster to form: enough for the bootstrap wait, a ballot and an
+ * election. */
 #define HOLD_MS 4000
 
 struct ring_session *ring_session_new(struct session *session)
@@ -53,8 +54,9 @@ struct ring_session *ring_answered(struct node_request *request)
     return ring;
 }
 
-/* The keys of the records that a call needs: `out[0]` is the common one's, unless the call is about
- * this server and it is no replica. Returns how many. */
+/* Builds the stored keys of the records that the call reads, and returns their number. The common
+ * record's key comes first, unless the call is about this server and this server is no replica of
+ * the key. */
 static size_t write_keys(const struct ring_session *ring,
                          uint8_t out[1 + RING_SERVERS][RING_OWN_KEY_SIZE],
                          struct bytes out_args[1 + RING_SERVERS])
@@ -77,7 +79,7 @@ static size_t write_keys(const struct ring_session *ring,
     return count;
 }
 
-/* The records, in the order of their keys. False: an error is among them. */
+/* Reads the records, in the order of write_keys. Returns false if one of the items is an error. */
 static bool take_records(struct ring_session *ring, struct reader *r)
 {
     uint8_t keys[1 + RING_SERVERS][RING_OWN_KEY_SIZE];
@@ -158,7 +160,8 @@ bool ring_session_is_full(const struct ring_session *ring)
            buf_size(&ring->output) >= session_output_limit(ring->session);
 }
 
-/* The input may move while the node has the call, so the call moves out of it. */
+/* Copies the call out of the input buffer, which may be reallocated while the node works on the
+ * call. */
 static void take_call(struct ring_session *ring, size_t size)
 {
     struct buf *input = &ring->session->input;

@@ -1,8 +1,9 @@
-/* The profile `ring`: four servers that hold keys in turn, written down in one file.
+/* The profile `ring`: four servers, listed in one file, that share the keys on a ring.
  *
  *   quorate serve --profile ring 9000 [nodes.txt]
  *
- * its own port, by which it finds its line, or the whole address where two lines have that port.
+ * The first operand is the server's port, by which it finds its line in the file. If two lines have
+ * that port, give the whole address.
  */
 #include "compat/common/server/profile.h"
 #include "compat/ring/cli/ring_client.h"
@@ -16,13 +17,14 @@ _Static_assert(RING_SERVERS == RING_CLIENT_SERVERS, "one ring");
 
 static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},
-    {"shards", "1"},                /* Of the keyspace that this profile does not use. */
-    {"request-timeout-ms", "2000"}, /* Then a call fails. */
+    {"shards", "1"},                /* For the default keyspace, which this profile does not use. */
+    {"request-timeout-ms", "2000"}, /* A call fails after this time. */
     {"resume-alone", "true"},
     {"hint-bytes-max", "64M"},
 };
 
-/* The number of the line that has this port or address; RING_SERVERS when none, or several, do. */
+/* Returns the index of the server with this port or address; RING_SERVERS if none or several
+ * match. */
 static size_t find_own(const struct ring_servers *servers, const char *operand)
 {
     size_t found = RING_SERVERS;
@@ -90,7 +92,7 @@ static void tune(struct node_options *node)
 {
     node->founds_anew = true;
     node->rebuilds_map = true;
-    node->rebuild_version = CLUSTER_VERSION_3; /* Earlier ring servers answer no roll call. */
+    node->rebuild_version = CLUSTER_VERSION_3; /* Older ring servers answer no probes. */
 }
 
 const struct profile ring_profile = {

@@ -4,7 +4,7 @@
 #include "base/err.h"
 
 #define VERSION    0x8001
-#define FIXED_ARGS 128 /* Heads of message, structs and fields. */
+#define FIXED_ARGS 128 /* Room for the headers of the message, structs and fields. */
 
 enum message_type { MESSAGE_CALL = 1, MESSAGE_REPLY = 2, MESSAGE_EXCEPTION = 3 };
 
@@ -33,9 +33,9 @@ static const char *const METHODS[] = {
 /* --- Reading ---------------------------------------------------------------------------------- */
 
 struct input {
-    struct reader r;   /* Fails when bytes are missing: they may come. */
+    struct reader r;   /* Fails if bytes are missing, which may still arrive. */
     bool is_malformed; /* No more bytes can mend it. */
-    size_t values;     /* Fields, and values that we skip, that may still come. */
+    size_t values;     /* Remaining budget of fields and skipped values. */
 };
 
 static struct input input_of(struct bytes in)
@@ -43,7 +43,8 @@ static struct input input_of(struct bytes in)
     return (struct input){.r = reader_of(in), .values = THRIFT_VALUES_MAX};
 }
 
-/* What was read after the end is zeros, and nothing is concluded from it. */
+/* Marks the input as malformed, unless it has already run out: reads past the end return zeros,
+ * which prove nothing. */
 static void refuse_input(struct input *in)
 {
     in->is_malformed = in->is_malformed || !in->r.failed;
@@ -85,14 +86,14 @@ static uint8_t read_field(struct input *in, uint16_t *out_id)
     }
     *out_id = (uint16_t)read_big(in, 2);
     if (in->values == 0) {
-        refuse_input(in); /* Fields that we know may be there again and again, too. */
+        refuse_input(in); /* Known fields count too, since they may be repeated. */
     } else {
         in->values--;
     }
     return in->r.failed ? TYPE_STOP : type;
 }
 
-/* Bytes of a value of that type, 0 when they differ. */
+/* Returns the size of a value of that type, or 0 if the size varies. */
 static size_t fixed_size(uint8_t type)
 {
     switch (type) {
@@ -109,8 +110,9 @@ static size_t fixed_size(uint8_t type)
 /* A struct or container that is being stepped over. */
 struct open {
     uint8_t type;
-    uint8_t items[2]; /* Of a map: values, keys. Of lists and sets both are the same. */
-    uint64_t left;    /* Items, a map's keys and values both counted. */
+    /* Element types. For a map: value type, key type. For a list or set both are equal. */
+    uint8_t items[2];
+    uint64_t left; /* Items left to skip; a map's keys and values both count. */
 };
 
 static void open_container(struct input *in, uint8_t type, struct open *stack, size_t *depth)
@@ -252,7 +254,7 @@ static uint8_t read_head(struct input *in, struct bytes *out_name, int32_t *out_
     return type;
 }
 
-/* What a whole message, or a part of one, came to. */
+/* Turns the parser's state into Q_OK, Q_EAGAIN or Q_EPROTO. */
 static int finish_parse(const struct input *in, struct bytes all, size_t *out_consumed)
 {
     if (in->is_malformed || (in->r.failed && all.size >= THRIFT_MESSAGE_MAX)) {
@@ -285,7 +287,7 @@ int thrift_read_call(struct bytes in, struct thrift_call *out_call, size_t *out_
     return result;
 }
 
-/* {1: message} of either exception, and 2: the type of TApplicationException. */
+/* Reads an exception. Field 1 is the message; field 2 is the type of a TApplicationException. */
 static void read_exception(struct input *in, struct thrift_reply *reply)
 {
     uint16_t id = 0;

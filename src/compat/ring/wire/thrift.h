@@ -1,23 +1,22 @@
-/* Apache Thrift's binary protocol for the one interface of docs/reference/quorate.thrift: bytes <->
- * structs.
+/* Apache Thrift's binary protocol for the one interface of docs/reference/quorate.thrift: it
+ * converts between bytes and structs.
  *
  * DESIGN
  *
- * Strict TBinaryProtocol on an unframed transport: a message says nowhere how long it is, so it is
- * read from its start until its last byte is there, and again when more bytes have come. That is
- * cheap, because strings are stepped over by their length and everything else is small: of what
- * this interface does not know, a message may have THRIFT_VALUES_MAX values, THRIFT_NESTING_MAX
- * deep.
+ * Strict TBinaryProtocol on an unframed transport: a message has no length prefix, so it is parsed
+ * again from its start whenever more bytes arrive, until it is complete. That is cheap, because
+ * strings are skipped by their length and everything else is bounded: a message may have
+ * THRIFT_VALUES_MAX fields and skipped values, nested at most THRIFT_NESTING_MAX deep.
  *
  *   message   0x8001, 0, type u8 | name | sequence i32 | struct
  *   struct    (type u8, id i16, value)... 0        integers big endian, a string is i32 size, bytes
  *   call      a struct of the arguments            reply  {0: result} or {1: SystemException}
  *
  * As in generated code, a field that is unknown, or has another type than it should, is skipped;
- * one that is missing is the method's business.
+ * the caller checks for missing fields.
  *
- * Both sides are here: servers read calls, our own shell and inspector read replies. Pure; slices
- * borrow from the input.
+ * Both sides are here: servers read calls, and Quorate's shell and inspector read replies. The
+ * functions are pure, and slices borrow from the input.
  */
 #ifndef Q_COMPAT_RING_WIRE_THRIFT_H
 #define Q_COMPAT_RING_WIRE_THRIFT_H
@@ -29,7 +28,7 @@
 #define THRIFT_VALUES_MAX  1024
 #define THRIFT_NESTING_MAX 16
 #define THRIFT_NAME_MAX    ((size_t)256)
-/* A value, and what is around it. */
+/* The largest value, plus room for the rest of a message. */
 #define THRIFT_MESSAGE_MAX (VALUE_SIZE_MAX + (size_t)64 * 1024)
 
 enum thrift_method {
@@ -69,7 +68,7 @@ enum thrift_reply_kind {
     THRIFT_TEXT,
     THRIFT_NUMBER,
     THRIFT_EXCEPTION, /* SystemException: text = message. */
-    THRIFT_REFUSAL    /* TApplicationException, number = its type: not a matter of the interface. */
+    THRIFT_REFUSAL    /* TApplicationException, a protocol-level error: number = its type. */
 };
 
 #define THRIFT_REFUSAL_UNKNOWN_METHOD 1
@@ -82,19 +81,19 @@ struct thrift_reply {
     struct thrift_kv kv;
 };
 
-/* Q_OK: the next message is a call, of `*out_consumed` bytes. Q_EAGAIN: it is not whole yet.
- * Q_EPROTO: it is none, and the connection is of no more use. */
+/* Parses the next call. Returns Q_OK with its size in `out_consumed`, Q_EAGAIN if it is incomplete,
+ * or Q_EPROTO if it is malformed; the connection is then unusable. */
 int thrift_read_call(struct bytes in, struct thrift_call *out_call, size_t *out_consumed);
-/* Likewise of a reply to that method. */
+/* Parses the next reply to `method`, with the same results as thrift_read_call. */
 int thrift_read_reply(struct bytes in,
                       enum thrift_method method,
                       struct thrift_reply *out_reply,
                       size_t *out_consumed);
 
-/* Room that is enough for either. */
+/* Returns an upper bound on the encoded size of a call or reply with this KV and text. */
 size_t thrift_size_max(const struct thrift_kv *kv, struct bytes text);
 void thrift_write_call(struct writer *w, const struct thrift_call *call);
-/* The answer to `call`, of which name and sequence count. */
+/* Writes the reply to `call`, whose name and sequence number it repeats. */
 void thrift_write_reply(struct writer *w,
                         const struct thrift_call *call,
                         const struct thrift_reply *reply);

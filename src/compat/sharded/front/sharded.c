@@ -65,7 +65,7 @@ void sharded_answer_error(struct http_session *http, int status, const char *tex
 {
     char wait[VIEW_REASON_SIZE_MAX] = "";
     if (status == 503 && strcmp(text, VIEW_NO_QUORUM) != 0) {
-        (void)view_explain_wait(http->session->front->node, wait); /* Either kind is told. */
+        (void)view_explain_wait(http->session->front->node, wait); /* `wait` is used either way. */
     }
     json_t *json = json_pack("{s:s}", "error", text);
     if (wait[0] != '\0') {
@@ -113,7 +113,7 @@ static json_t *make_done(struct http_session *http, const char *result, bool has
     return json;
 }
 
-/* The stored bytes never enter a tree: they replace a null in the printed answer. */
+/* The stored value is never parsed into a JSON tree: it replaces a null in the printed answer. */
 static void answer_found(struct http_session *http, struct bytes stored)
 {
     json_t *json = make_done(http, "found", true);
@@ -207,7 +207,8 @@ bool sharded_read_body(struct http_session *http, struct json_member *members, s
     return false;
 }
 
-/* What the client has seen, into http->token. False: answered. */
+/* Parses the client's causal metadata into http->token. Returns false after answering with an
+ * error. */
 static bool take_metadata(struct http_session *http, struct bytes json)
 {
     if (http->token == NULL) {
@@ -229,7 +230,7 @@ static bool take_metadata(struct http_session *http, struct bytes json)
     return is_token;
 }
 
-/* UTF-8: all bytes but those that go on with a character. */
+/* Counts UTF-8 characters, by skipping continuation bytes. */
 static size_t count_characters(struct bytes text)
 {
     size_t count = 0;
@@ -239,7 +240,7 @@ static size_t count_characters(struct bytes text)
     return count;
 }
 
-/* Nobody who has the shard of the key can be reached: that is known without asking. */
+/* Returns whether all replicas of the key's shard are already known to be unreachable. */
 static bool is_out_of_reach(const struct node *node, keyspace_id keyspace, struct bytes key)
 {
     const struct cluster_map *map = node_map(node->ctx);
@@ -274,7 +275,7 @@ static void submit_request(struct http_session *http,
         return;
     }
     buf_clear(&http->kept);
-    buf_append(&http->kept, key); /* The answer names its shard. */
+    buf_append(&http->kept, key); /* Kept because the answer names the key's shard. */
     const struct bytes args[] = {key, value};
     http->node_request =
         (struct node_request){.request = {.op = op,

@@ -1,9 +1,10 @@
-/* The dialect `sharded`: any JSON by key, in shards of two nodes or more, causally consistent
+/* The dialect `sharded`: a causally consistent store of JSON values, in shards of two or more nodes
  * (docs/reference/dialects.md).
  *
- * Its keys are in a keyspace of its own, leaderless and placed by hash modulo the number of shards.
- * Each value is the JSON text that came, and goes out as the same bytes. What the clients call
- * causal metadata is a token (node/context/causal.h).
+ * The keys are in the dialect's own leaderless keyspace, placed by hash modulo the number of
+ * shards. Each value is stored as the JSON text that the client sent, and is returned byte for
+ * byte. What clients call causal metadata is a causal token (node/context/causal.h). The view is
+ * the list of nodes that clients see.
  */
 #ifndef Q_COMPAT_SHARDED_FRONT_SHARDED_H
 #define Q_COMPAT_SHARDED_FRONT_SHARDED_H
@@ -19,39 +20,40 @@
 /* The node has not joined the store yet, or the store is being made. */
 #define SHARDED_NOT_READY "The cluster is not ready; try again later"
 
-/* A replica that lacks what a client has seen waits so long for it. Rounds look at the time every
- * 25 ms, and the client is to hear within 100. */
+/* How long a replica waits for writes that the client has already seen. Timeouts are checked every
+ * 25 ms, and the client must get an answer within 100 ms. */
 #define SHARDED_WAIT_MS 70
 
-/* A member that was not heard for so long is not in the view, as a node has it. */
+/* A node omits a member from the view that it reports after this much silence. */
 #define SHARDED_SILENT_MS 4000
 
-/* What answers have, and the older words (sharded_legacy.c) look for. */
+/* Texts in answers, which sharded_legacy.c matches to translate them. */
 #define SHARDED_METADATA "causal-metadata"
 #define SHARDED_NO_KEY   "Key does not exist"
 #define SHARDED_TOO_FEW  "Not enough nodes to provide fault tolerance with requested shard count"
 
 extern const struct http_dialect sharded_dialect;
 
-/* The keyspace for that many first nodes: they are dealt to the shards in runs. */
+/* Describes the initial keyspace. Consecutive founding nodes are grouped evenly into the shards. */
 void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace *out_own);
 
-/* NULL before it has been made. */
+/* Returns NULL until the keyspace exists. */
 const struct cluster_keyspace *sharded_keyspace(const struct http_session *http);
-/* The shard of an id as clients have it: its index and one. NULL when there is none. */
+/* Returns the shard with a client's shard id, which is its index plus one, or NULL. */
 const struct cluster_shard *sharded_shard(const struct http_session *http, struct bytes id);
 
-/* Takes over `json`. All answers but 405 go this way. */
+/* Sends an answer, and takes ownership of `json`. All answers but 405 go through this function. */
 void sharded_answer(struct http_session *http, int status, json_t *json);
 /* {"error": text} */
 void sharded_answer_error(struct http_session *http, int status, const char *text);
 /* {"result": text} */
 void sharded_answer_result(struct http_session *http, int status, const char *text);
 
-/* Finds members of the request's body; an empty body has none. False: answered. */
+/* Looks up members of the JSON body; an empty body has none. Returns false after answering with an
+ * error. */
 bool sharded_read_body(struct http_session *http, struct json_member *members, size_t count);
 
-/* sharded_view.c: what is below /view and /shard/. False: there is no such page. */
+/* sharded_view.c: serves the paths below /view and /shard/. Returns false for any other path. */
 bool sharded_view_serve(struct http_session *http, struct bytes path);
 const char *sharded_method_name(enum http_method method);
 /* sharded_change.c: changes of the view and of the shards; each answers when it is done. */
@@ -62,9 +64,8 @@ void sharded_add_member(struct http_session *http,
                         struct bytes address);
 void sharded_reshard(struct http_session *http, int64_t shard_count);
 
-/* sharded_plan.c: each is a `plan` of struct manual_placement. When it evicts, the change is not
- * made yet.
- */
+/* sharded_plan.c: `plan` callbacks for struct manual_placement. A plan that evicts silent nodes
+ * does only that; the requested change needs another plan afterwards. */
 int sharded_plan_addition(const struct node *node, node_id id, struct manual_placement *seating);
 int sharded_plan_removal(const struct node *node, struct manual_placement *seating);
 int sharded_plan_member(const struct node *node,
@@ -75,9 +76,10 @@ int sharded_plan_reshard(const struct node *node,
                          int64_t shard_count,
                          struct manual_placement *seating);
 
-/* sharded_legacy.c: the path of today for an older one, appended; false when it is none. */
+/* sharded_legacy.c: appends the current equivalent of a legacy path. Returns false if `path` is not
+ * a legacy path. */
 bool sharded_legacy_path(struct bytes path, struct buf *out_path);
-/* Puts an answer of today to the method into the older words. Returns its status. */
+/* Rewrites an answer in place into the legacy format. Returns the legacy status. */
 int sharded_legacy_answer(enum http_method method, int status, json_t *json);
 
 #endif

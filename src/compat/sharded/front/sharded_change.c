@@ -1,6 +1,6 @@
-/* Changes of the view and of the shards, from the request to the answer: it comes when the replicas
- * are where they are to be, and the other nodes know it (compat/common/node/manual_placement.h).
- * What is to be where is decided in sharded_plan.c. */
+/* Carries out changes of the view (the node list) and of the shards for the dialect `sharded`. The
+ * client is answered when the replicas are in place and the other nodes have the new map
+ * (compat/common/node/manual_placement.h). sharded_plan.c decides where the replicas go. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -18,23 +18,25 @@
 
 #define SEAT_MS    10000
 #define RESHARD_MS 20000
-/* For a node to answer an invitation, before its address is added without it. */
+/* Time for a node to answer an invitation. After that, its address is reserved as a member without
+ * it. */
 #define INVITE_MS 500
-/* The profile's dead-after-ms: from then on a node that is deleted is not waited for. */
+/* Equals the profile's dead-after-ms: a node being removed is not waited for after this much
+ * silence. */
 #define DEAD_MS 2000
 enum change_kind { ADD_NODE, REMOVE_NODE, ADD_MEMBER, RESHARD };
 
 struct view_change {
     struct http_task task;
-    struct http_session *http; /* Borrowed: waits for it. */
+    struct http_session *http; /* Borrowed: the session that waits for the answer. */
     enum change_kind kind;
-    node_id node;       /* That is added, to the view or to a shard. */
-    int64_t number;     /* The index of that shard, or the number of shards. */
-    int status;         /* Of the answer when all is well, and ... */
-    const char *result; /* ... its text. */
+    node_id node;       /* The node being added to the view or to a shard. */
+    int64_t number;     /* ADD_MEMBER: the shard's index. RESHARD: the number of shards. */
+    int status;         /* HTTP status of the answer on success. */
+    const char *result; /* Text of the answer on success. */
     uint64_t until_ms;
     bool was_valid; /* An earlier plan was made, and may have been carried out in part. */
-    char peer[NODE_ADDRESS_SIZE_MAX]; /* That is added to the view. */
+    char peer[NODE_ADDRESS_SIZE_MAX]; /* Peer address of the node being added to the view. */
     uint64_t reserve_at_ms;
     struct node_invitation invitation;
     struct reservation reservation;
@@ -65,7 +67,7 @@ static void abandon(struct http_task *task)
     heap_free(change);
 }
 
-/* What cannot be done now may be done later; what was refused will be again. */
+/* Answers the client. A refused change (Q_EINVAL) is a 400; any other failure may succeed later. */
 static void finish_change(struct view_change *change, int result, const char *text)
 {
     struct http_session *http = change->http;
@@ -85,7 +87,7 @@ static void finish_change(struct view_change *change, int result, const char *te
     session_wake(http->session);
 }
 
-/* --- Without the only other node -------------------------------------------------------------- */
+/* --- Removing the only voter of a two-node cluster --- */
 
 static void on_alone(struct force_single_node *going, bool is_alone)
 {
@@ -93,8 +95,8 @@ static void on_alone(struct force_single_node *going, bool is_alone)
                   VIEW_NO_QUORUM);
 }
 
-/* The node that is to leave had the only vote on the cluster map. False: that is not so, or
- * somebody votes. */
+/* Starts shrinking the cluster to this node if the leaving node is unreachable and is the only
+ * voter on the cluster map (force_single_node.h). Returns whether it started. */
 static bool try_single_node(struct view_change *change)
 {
     struct front *front = front_of(change);
@@ -111,9 +113,10 @@ static bool try_single_node(struct view_change *change)
     return true;
 }
 
-/* --- Seats ------------------------------------------------------------------------------------ */
+/* --- Placement --- */
 
-/* A node that waits at the address joins by the invitation. Otherwise its seat is reserved. */
+/* A node that waits at the address joins by invitation. Otherwise the address is reserved as a
+ * member. */
 static int plan_addition(struct view_change *change, struct manual_placement *seating)
 {
     struct front *front = front_of(change);
@@ -159,7 +162,8 @@ static int plan(struct manual_placement *seating)
     struct view_change *change = seating->owner;
     int result = plan_seats(change, seating);
     if (result == Q_EINVAL && change->was_valid) {
-        /* 400 would say that nothing has changed. A node that restarts empty may soon be back. */
+        /* A 400 would claim that nothing has changed, so retry: a node that restarts empty may soon
+         * be back. */
         (void)snprintf(seating->text, sizeof seating->text,
                        "The view has changed meanwhile, and a part of this may be done");
         result = Q_EAGAIN;
@@ -168,7 +172,7 @@ static int plan(struct manual_placement *seating)
     if (node_sees_majority(front_of(change)->node->control)) {
         return result;
     }
-    /* Only these two answers stand without a quorum. */
+    /* Without a quorum, only "already a member" and a refused removal are valid answers. */
     if (change->kind == ADD_NODE && change->node != NODE_NONE) {
         return Q_OK;
     }
@@ -188,13 +192,13 @@ static void on_seated(struct manual_placement *seating)
     struct view_change *change = seating->owner;
     const bool has_evicted = seating->result == Q_OK && seating->evicted_count > 0;
     if (has_evicted || seating->result == Q_ESTALE) {
-        place_replicas(change); /* It ends at once when the time is up. */
+        place_replicas(change); /* Plans again; fails at once if the time is up. */
     } else if (seating->result == Q_OK || seating->result == Q_EINVAL || !try_single_node(change)) {
         finish_change(change, seating->result, seating->text);
     }
 }
 
-/* The session waits from here on. */
+/* Allocates a change, and makes the session wait for it. */
 static struct view_change *begin_change(struct http_session *http,
                                         enum change_kind kind,
                                         int status,
@@ -218,7 +222,8 @@ static struct view_change *begin_change(struct http_session *http,
     return change;
 }
 
-/* False: answered. Without `leaving` there may be a quorum. */
+/* Returns whether the map has a quorum, or this node can go on alone without `leaving`. Otherwise
+ * answers 503. */
 static bool has_quorum(struct http_session *http, node_id leaving)
 {
     const struct node *node = http->session->front->node;
@@ -232,7 +237,7 @@ static bool has_quorum(struct http_session *http, node_id leaving)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-/* The plan waits for a member at the address, so a refusal needs no answer of its own. */
+/* A failed invitation needs no answer here: the plan keeps waiting for a member at the address. */
 static void on_invited(struct node_invitation *invitation)
 {
     struct view_change *change = invitation->owner;
@@ -253,7 +258,7 @@ void sharded_add_node(struct http_session *http, struct bytes address)
     } else if (has_quorum(http, NODE_NONE)) {
         struct view_change *change = begin_change(http, ADD_NODE, 201, "added");
         const bool is_address = view_peer_address(address, change->peer);
-        Q_CHECK(is_address); /* Who calls has looked at it. */
+        Q_CHECK(is_address); /* The caller has validated it. */
         change->reserve_at_ms = now_ms(front_of(change)) + INVITE_MS;
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
         node_invite(node->control, &change->invitation, change->peer);

@@ -1,7 +1,6 @@
-/* The dialect `sharded` as clients of other years spoke it: the same pages at longer paths, and
- * each answer in other words. Nothing else differs: a request becomes one of today, and so it is
- * served; its answer is put into the older words on its way out.
- */
+/* The legacy API of the dialect `sharded`: the same operations under longer paths, with differently
+ * worded answers. A legacy path is translated to the current one and served as usual, and the
+ * answer is then translated to the legacy format. */
 #include "base/check.h"
 #include "compat/sharded/front/sharded.h"
 
@@ -9,7 +8,7 @@
 #include <string.h>
 
 struct legacy_page {
-    const char *older; /* One that ends with '/' goes on with a key or an id. */
+    const char *older; /* A trailing '/' means that a key or an id follows. */
     const char *path;
 };
 
@@ -40,11 +39,11 @@ bool sharded_legacy_path(struct bytes path, struct buf *out_path)
     return false;
 }
 
-/* What an answer of today has, and what stands there instead. */
+/* Maps a member of a current answer to its legacy form. */
 struct legacy_words {
     const char *member;
-    const char *text;  /* NULL: it has a value, which is kept ... */
-    const char *older; /* ... by this name; else NULL. */
+    const char *text;  /* The value that `member` must have; NULL = any. */
+    const char *older; /* Legacy name under which the value is kept; NULL = drop it. */
     const char *message;
 };
 
@@ -69,7 +68,7 @@ static const struct legacy_words of_pages[] = {
     {NULL, NULL, NULL, NULL},
 };
 
-/* Errors that had another text; the others have theirs. */
+/* Pairs of current and legacy error texts. Other errors are unchanged. */
 static const char *const errors[][2] = {
     {"PUT request does not specify a value", "Value is missing"},
     {"View has no such replica", "Socket address does not exist in the view"},
@@ -115,7 +114,7 @@ static void reword_success(json_t *json, const struct legacy_words *words)
                                 : json_object_get(json, words->member) == NULL)) {
         words++;
     }
-    Q_CHECK(words->member != NULL); /* There is a row for each answer of today. */
+    Q_CHECK(words->member != NULL); /* The tables have a row for every current answer. */
     if (words->older != NULL) {
         json_t *value = json_incref(json_object_get(json, words->member));
         (void)json_object_del(json, words->member);

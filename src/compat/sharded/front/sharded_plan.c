@@ -1,12 +1,11 @@
-/* Who is to be in which shard after a change, given who is alive: the plans of
- * compat/common/node/manual_placement.h.
+/* Plans which nodes go in which shard after a change in the dialect `sharded`, given which nodes
+ * are alive. These are the `plan` callbacks of compat/common/node/manual_placement.h.
  *
  * A shard cannot lose a member or be resharded while a replica is silent, nor gain one while most
- * are. The two requests that restore fault tolerance, reshard and add-member, therefore first evict
- * the replicas in their way that are no longer in the view. That is a step of its own, after which
- * the request is planned again. An eviction loses the writes that only that node has, so a replica
- * that is in nobody's way stays, and so does the last complete one
- * (core/cluster/planner/last_replica.h).
+ * are silent. So the two requests that restore fault tolerance, reshard and add-member, first evict
+ * the silent replicas that block them. That is a step of its own, after which the request is
+ * planned again. An eviction loses the writes that only that node has. So a replica that blocks
+ * nothing stays, and so does a shard's last complete replica (core/cluster/planner/last_replica.h).
  */
 #include "base/err.h"
 #include "compat/common/front/view.h"
@@ -19,7 +18,7 @@
 
 /* A shard without a second node has no fault tolerance. */
 #define SHARD_NODES_MIN 2
-/* For a connection to an address that was just added, where a node may be starting. */
+/* Time allowed for connecting to a newly added address, where a node may be starting. */
 #define DIAL_MS 500
 
 #define IS_BUSY "A reshard is under way; try again later"
@@ -73,7 +72,7 @@ static const struct cluster_keyspace *keyspace_of(const struct node_context *ctx
     return node_keyspace_by_name(ctx, bytes_of_text(SHARDED_KEYSPACE));
 }
 
-/* A live node is about to take the seat of one whose disk it has lost. */
+/* Returns whether a live node that lost its disk is about to replace its predecessor in a shard. */
 static bool is_any_seat_changing_hands(const struct node *node, struct manual_placement *seating)
 {
     const struct cluster_map *map = node_map(node->ctx);
@@ -88,7 +87,7 @@ static bool is_any_seat_changing_hands(const struct node *node, struct manual_pl
     return false;
 }
 
-/* Fills in the shards as they are, or are about to be. */
+/* Fills in each shard's current target members. */
 static int read_seats(const struct node *node, struct manual_placement *seating)
 {
     const struct cluster_keyspace *keyspace = keyspace_of(node->ctx);
@@ -122,7 +121,7 @@ static const struct cluster_shard *shard_at(const struct node_context *ctx, uint
     return &map->shards[at];
 }
 
-/* Q_OK if the shard has a complete replica that answers, or nobody is silent in it. */
+/* Returns Q_OK if no replica of the shard is silent, or a complete replica answers. */
 static int check_survivor(const struct node *node, struct manual_placement *seating, uint16_t index)
 {
     const struct cluster_members *seats = &seating->shards[index];

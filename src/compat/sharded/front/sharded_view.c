@@ -1,4 +1,5 @@
-/* What the dialect `sharded` tells of the view and the shards, and the way to their changes. */
+/* Serves /view (the node list) and /shard/ for the dialect `sharded`: answers the queries, and
+ * parses the change requests for sharded_change.c. */
 #include "compat/common/front/view.h"
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
@@ -50,7 +51,7 @@ static json_t *address_of(const struct node *node, node_id id)
     return json_string(address);
 }
 
-/* Those that the node's replicas are with, or are about to be; ids of all shards with `id` none. */
+/* Returns the ids of the shards whose target includes the node, or of all shards for NODE_NONE. */
 static json_t *ids_of_shards(const struct http_session *http, node_id id)
 {
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
@@ -127,7 +128,7 @@ static void serve_key_count(struct http_session *http, const struct cluster_shar
 
 /* --- The view --------------------------------------------------------------------------------- */
 
-/* A node that is cut off may hear nobody, and knows from their reports who is up. */
+/* If this node is cut off, it cannot judge by silence, and relies on the other nodes' reports. */
 static bool is_in_reach(const struct node *node, node_id id)
 {
     if (node_is_cut_off(node->control, node_self(node->ctx))) {
@@ -155,7 +156,7 @@ static void serve_view(struct http_session *http)
 
 /* --- Changes ---------------------------------------------------------------------------------- */
 
-/* Appends the body's address. False: answered. */
+/* Appends the body's socket-address. Returns false after answering with an error. */
 static bool take_address(struct http_session *http, struct buf *out_address)
 {
     struct json_member member = {.name = "socket-address"};
@@ -207,7 +208,7 @@ static void serve_reshard(struct http_session *http)
 /* --- Pages ------------------------------------------------------------------------------------ */
 
 struct sharded_page {
-    const char *path; /* One that ends with '/' goes on with the id of a shard. */
+    const char *path; /* A trailing '/' means that a shard id follows. */
     enum http_method method;
     void (*serve)(struct http_session *http);
     void (*serve_shard)(struct http_session *http, const struct cluster_shard *shard);

@@ -1,8 +1,9 @@
-/* The profile `sharded`: nodes that are told by their environment who they are.
+/* The profile `sharded`: each node reads its own address and the cluster's layout from the
+ * environment.
  *
  *   SOCKET_ADDRESS=10.0.0.2:8090 VIEW=10.0.0.2:8090,10.0.0.3:8090,... SHARD_COUNT=2 quorate serve
  *
- * A node that is added later has no SHARD_COUNT, and joins those of its VIEW.
+ * A node that is added later has no SHARD_COUNT, and joins the nodes in its VIEW.
  */
 #include "compat/common/front/view.h"
 #include "compat/common/server/profile.h"
@@ -12,17 +13,20 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A cut of the network is to be noticed, and to be over, within half a second. */
+/* Interval of liveness probes. The start and the end of a network partition must be noticed within
+ * half a second. */
 #define WATCH_MS 100
-/* Clients expect that a replica which was cut off for a second is still behind right after. */
+/* Delay before a node accepts replicated writes from a peer that has reconnected. Clients expect a
+ * replica that was cut off for a second to still be behind right afterwards. */
 #define RESUME_DELAY_MS 2000
 
 static const struct profile_setting settings[] = {
     {"bootstrap", "majority"},
     {"resume-alone", "true"}, /* A restarted replica serves although its partners are down. */
-    {"shards", "1"},          /* Of the keyspace that this profile does not use. */
+    {"shards", "1"},          /* For the default keyspace, which this profile does not use. */
     {"replication", "3"},
-    {"dead-after-ms", "2000"}, /* Then a node that is removed or replaced is not waited for. */
+    {"dead-after-ms",
+     "2000"}, /* After this silence, a removed or replaced node is not waited for. */
 };
 
 static bool is_meant(const struct options *options)
@@ -58,8 +62,8 @@ static bool has_address(const struct sharded_view *view, const char *peer)
     return false;
 }
 
-/* The peer addresses of VIEW. A node that comes later needs only some of them, and has itself in
- * front; the first ones need all, in the order in which everybody has them. */
+/* Parses VIEW into peer addresses. A node that is added later (`is_late`) needs only some of them,
+ * and puts itself first. Founding nodes need all of them, in the same order on every node. */
 static bool read_view(const char *text,
                       const char *self,
                       bool is_late,
@@ -91,7 +95,7 @@ static bool read_view(const char *text,
     return true;
 }
 
-/* Each shard needs a second node, but for a single node that somebody tries out. */
+/* Parses SHARD_COUNT. Each shard needs two nodes, except that a single node may run alone. */
 static bool read_shard_count(const char *text,
                              size_t node_count,
                              size_t *out_count,
@@ -147,7 +151,7 @@ static bool read_start(const struct options *options,
             return false;
         }
     }
-    /* Without SHARD_COUNT there is one shard, and nodes beyond its size are in none. */
+    /* Without SHARD_COUNT there is one shard, and nodes beyond its maximum size are in none. */
     const size_t seats = shard_count * CLUSTER_REPLICAS_MAX;
     sharded_describe(view.count < seats ? view.count : seats, shard_count,
                      &out_start->own_keyspace);

@@ -10,7 +10,7 @@
 #include "node/router/keyspaces.h"
 
 struct log_task {
-    struct http_task task; /* First. */
+    struct http_task task; /* Must be the first member. */
     struct http_session *http;
     struct log_read read;
 };
@@ -20,7 +20,7 @@ static void refuse(struct http_session *http, int status, const char *error, con
     http_answer_error(http, status, error, message, bytes_of(NULL, 0));
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool is_available(struct http_session *http)
 {
     const struct node_context *ctx = http->session->front->node->ctx;
@@ -36,7 +36,7 @@ static bool is_available(struct http_session *http)
     return true;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool read_name(struct http_session *http, struct bytes word, struct cluster_name *out_name)
 {
     if (word.size == 0 || cluster_name_set(out_name, word) != Q_OK) {

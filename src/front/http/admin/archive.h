@@ -1,4 +1,5 @@
-/* The routes and metrics of archives (docs/reference/http.md). */
+/* HTTP routes and metrics for archivers, which continuously copy the log for point-in-time restore
+ * (docs/reference/http.md). */
 #ifndef Q_FRONT_HTTP_ADMIN_ARCHIVE_H
 #define Q_FRONT_HTTP_ADMIN_ARCHIVE_H
 

@@ -16,20 +16,20 @@
 #include "node/router/cross_shard/pause.h"
 #include "node/router/keyspaces.h"
 
-/* A pause lasts at most so long, and so much longer for each shard that is to be cut. Its caller
- * may multiply that. */
+/* Timeout of a write pause: a base, plus an allowance for each shard's snapshot. The client may
+ * multiply it with ?factor. */
 #define PAUSE_MS           3000
 #define PAUSE_MS_PER_SHARD 20
 #define PAUSE_FACTOR_MAX   16
 /* Enough for PLACE_RANGES_MAX in base64. */
 #define RANGES_BODY_MAX ((size_t)1024 * 1024)
 
-/* What a connection waits for: one of the three. */
+/* A pending request: opening a backup snapshot (a "cut"), reading a page, or pausing writes. */
 struct http_snapshot {
-    struct http_session *http; /* Borrowed: its owner. */
+    struct http_session *http; /* Borrowed: the session that owns this. */
     bool is_opening;
     struct backup_opening opening;
-    uint16_t *passed; /* Owned: for `opening`. */
+    uint16_t *passed; /* Owned: the array behind opening.passed. */
     struct backup_page page;
     struct write_pause pause;
 };
@@ -50,7 +50,7 @@ void http_snapshot_free(struct http_snapshot *cut)
     heap_free(cut);
 }
 
-/* The session waits from here on, perhaps not for long. */
+/* Makes the session wait until end_task. */
 static struct http_snapshot *begin_task(struct http_session *http, bool is_opening)
 {
     struct http_snapshot *cut = heap_alloc(sizeof *cut);
@@ -61,7 +61,7 @@ static struct http_snapshot *begin_task(struct http_session *http, bool is_openi
     return cut;
 }
 
-/* It is answered. */
+/* Call after answering. Frees the request and wakes the session. */
 static void end_task(struct http_snapshot *cut)
 {
     struct http_session *http = cut->http;
@@ -73,7 +73,7 @@ static void end_task(struct http_snapshot *cut)
     session_wake(http->session);
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool read_number(struct http_session *http, struct bytes word, uint64_t *out_number)
 {
     int64_t number = 0;
@@ -86,7 +86,8 @@ static bool read_number(struct http_session *http, struct bytes word, uint64_t *
     return true;
 }
 
-/* The number of a cut that the user may have. False: answered. */
+/* Parses a snapshot's number, and checks that the user may access its shard. Returns false after
+ * answering with an error. */
 static bool read_snapshot(struct http_session *http, struct bytes word, uint64_t *out_number)
 {
     const struct front *front = http->session->front;
@@ -167,7 +168,7 @@ static void on_opened(struct backup_opening *opening)
     end_task(cut);
 }
 
-/* Reads the body into the opening. False: it is malformed. */
+/* Parses the body into cut->opening. Returns false if it is malformed. */
 static bool read_share(struct http_snapshot *cut, struct bytes body)
 {
     json_t *json = body.size > 0 ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES)
@@ -213,7 +214,7 @@ void http_snapshot_open(struct http_session *http, struct bytes id)
     }
 }
 
-/* ---- what there is ---- */
+/* ---- renewing and closing ---- */
 
 static void answer_gone(struct http_session *http)
 {
@@ -281,7 +282,8 @@ static void on_page(struct backup_page *page)
     end_task(cut);
 }
 
-/* A number of the query, or what is in *out_number. False: answered. */
+/* Parses a numeric query parameter; if it is absent, `out_number` is unchanged. Returns false after
+ * answering with an error. */
 static bool take_number(struct http_session *http,
                         const char *name,
                         uint64_t max,
@@ -304,7 +306,8 @@ static bool take_number(struct http_session *http,
     return true;
 }
 
-/* The ranges in the body, which the caller owns. NULL: answered. */
+/* Parses the key ranges in the body. The caller owns the result. Returns NULL after answering with
+ * an error. */
 static struct place_range *read_ranges(struct http_session *http, size_t *out_count)
 {
     const struct bytes body = http->request.body;
@@ -408,7 +411,7 @@ static void on_paused(struct write_pause *pause)
     end_task(cut);
 }
 
-/* NULL: answered. */
+/* Returns the Raft keyspace of the named shard, or NULL after answering with an error. */
 static const struct cluster_keyspace *read_pausable(struct http_session *http, struct bytes word)
 {
     const struct front *front = http->session->front;

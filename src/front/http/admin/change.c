@@ -55,7 +55,7 @@ static void refuse_change(struct http_change *change,
     end_change(change);
 }
 
-/* "2, 3": the voters of group 0 of which nothing is heard. */
+/* Lists the silent voters of group 0, each with its number and address. */
 static void name_silent(const struct front *front, struct buf *out)
 {
     const struct cluster_map *map = node_map(front->node->ctx);
@@ -71,7 +71,7 @@ static void name_silent(const struct front *front, struct buf *out)
     }
 }
 
-/* Who has to come back for the map to be changed: what an operator needs first. */
+/* Answers with an error that names the silent voters, which the operator must bring back. */
 static void refuse_with_silent(struct http_change *change,
                                int status,
                                const char *error,
@@ -128,7 +128,7 @@ static void invite_node(struct http_change *change, struct control *control)
     node_invite(control, &change->invitation, change->address.text);
 }
 
-/* --- Tries ------------------------------------------------------------------------------------ */
+/* --- Attempts --- */
 
 static void start_try(struct http_change *change);
 
@@ -171,7 +171,8 @@ static void on_counted(struct node_request *request, struct bytes reply)
     end_change(change);
 }
 
-/* False: first its keys are counted. */
+/* Builds the DROP command. Returns false if the keys must be counted first; the change is then
+ * tried again. */
 static bool decide_drop(struct http_change *change,
                         const struct cluster_keyspace *keyspace,
                         struct cluster_command *out_command)
@@ -195,7 +196,7 @@ static bool decide_drop(struct http_change *change,
     return true;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool decide_finalize(struct http_change *change, struct cluster_command *out_command)
 {
     struct buf why = {0};
@@ -230,7 +231,7 @@ static bool decide_reshard(struct http_change *change,
     return true;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool decide_cross_slot(struct http_change *change,
                               const struct cluster_map *map,
                               const struct cluster_keyspace *keyspace,
@@ -246,7 +247,7 @@ static bool decide_cross_slot(struct http_change *change,
     return true;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool decide_leader(struct http_change *change,
                           const struct cluster_map *map,
                           struct cluster_command *out_command)
@@ -274,8 +275,8 @@ static bool decide_leader(struct http_change *change,
     return true;
 }
 
-/* The command for the map as it is now. False: it comes later, or what it is about is not there and
- * this is answered. */
+/* Builds the command for the current map. Returns false if it has answered with an error, or must
+ * first wait for a key count. */
 static bool build_command(struct http_change *change,
                           const struct cluster_map *map,
                           struct cluster_command *out_command)
@@ -296,7 +297,7 @@ static bool build_command(struct http_change *change,
         out_command->made_for = node != NULL ? node->changed : map->version;
         out_command->node.id = change->node;
         out_command->node.state = change->state;
-        /* Of one that is not there the map itself says whether it was. */
+        /* For an unknown node, applying the command reports whether it was once a member. */
         return true;
     }
     const struct bytes name = cluster_name_bytes(&change->name);

@@ -47,7 +47,7 @@ static void answer_bad_field(struct http_session *http, const struct http_fields
     http_answer_error(http, 400, "bad_field", error->message, bytes_of_text(error->field));
 }
 
-/* True when the body has no members; else it is answered. */
+/* Returns whether the body has no members, and otherwise answers with an error. */
 static bool takes_no_fields(struct http_session *http)
 {
     struct http_fields_error error;
@@ -60,7 +60,7 @@ static bool takes_no_fields(struct http_session *http)
 
 /* --- Nodes ------------------------------------------------------------------------------------ */
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool read_node(struct http_session *http, struct bytes word, node_id *out_node)
 {
     int64_t number = 0;
@@ -80,7 +80,7 @@ static bool take_address(const json_t *value, void *out)
                out, bytes_of(json_string_value(value), json_string_length(value))) == Q_OK;
 }
 
-/* `replaced` is NODE_NONE for one more node. */
+/* `replaced` is NODE_NONE to add a node without replacing one. */
 static void invite_node(struct http_session *http, node_id replaced)
 {
     static const struct http_field fields[] = {
@@ -204,7 +204,7 @@ void http_cluster_pin(struct http_session *http, const struct http_words *words)
 
 /* --- Keyspaces -------------------------------------------------------------------------------- */
 
-/* False: answered; nothing can be called that. */
+/* Returns false, after answering 404, if `word` is not a valid keyspace name. */
 static bool read_name(struct http_session *http, struct bytes word, struct cluster_name *out_name)
 {
     if (word.size > 0 && cluster_name_set(out_name, word) == Q_OK) {
@@ -334,7 +334,7 @@ void http_cluster_drop_keyspace(struct http_session *http, const struct http_wor
     http_change_start(change);
 }
 
-/* --- Cuts ------------------------------------------------------------------------------------- */
+/* --- Backup snapshots --- */
 
 void http_cluster_snapshot(struct http_session *http, const struct http_words *words)
 {

@@ -1,20 +1,21 @@
-/* /v1/cluster: how administration sees and changes the cluster (docs/reference/http.md).
+/* The administrative routes under /v1/cluster, which show and change the cluster
+ * (docs/reference/http.md).
  *
- *   GET    /v1/cluster                     the cluster map, and what this node knows of the others
- *   POST   /v1/cluster/nodes               {"address"}: a node that waits for an invitation joins
- *   POST   /v1/cluster/nodes/N/drain       what it holds is moved away; resume takes that back
- *   POST   /v1/cluster/nodes/N/remove      likewise, and then it leaves
- *   POST   /v1/cluster/nodes/N/replace     {"address"}: that node takes its place
- *   POST   /v1/cluster/keyspaces           {"name", ...}
- *   PATCH  /v1/cluster/keyspaces/NAME      what is to be different
- *   DELETE /v1/cluster/keyspaces/NAME      ?force=true: whatever is in it
- *   GET    /v1/cluster/upgrade             the cluster version, and what each member supports
- *   POST   /v1/cluster/upgrade/finalize    raises it, if all members support this node's
+ *   GET    /v1/cluster                    the cluster map, and this node's view of the others
+ *   POST   /v1/cluster/nodes              {"address"}: invites a waiting node
+ *   POST   /v1/cluster/nodes/N/drain      moves its replicas away; resume undoes that
+ *   POST   /v1/cluster/nodes/N/remove     drains the node, and then removes it
+ *   POST   /v1/cluster/nodes/N/replace    {"address"}: that node takes N's place
+ *   POST   /v1/cluster/keyspaces          {"name", ...}
+ *   PATCH  /v1/cluster/keyspaces/NAME     the settings to change
+ *   DELETE /v1/cluster/keyspaces/NAME     ?force=true: even if it has keys
+ *   GET    /v1/cluster/upgrade            the cluster version, and what each member supports
+ *   POST   /v1/cluster/upgrade/finalize   raises it, if all members support this node's
  *
- * Cuts of shards are front/http/admin/backup_snapshot's. A change goes to group 0 from whichever
- * node is asked (node/router/map_change); the connection waits for its answer, the loop does not.
- * When somebody else changed the same thing meanwhile it is decided again on the new map, some
- * times.
+ * Backup snapshots are in front/http/admin/backup_snapshot.h. Any node accepts a change and
+ * forwards it to group 0 (node/router/map_change.h). The connection waits for the answer, but the
+ * event loop does not. If a concurrent change made the command stale, it is rebuilt from the new
+ * map a limited number of times.
  */
 #ifndef Q_FRONT_HTTP_ADMIN_CLUSTER_H
 #define Q_FRONT_HTTP_ADMIN_CLUSTER_H
@@ -27,12 +28,13 @@
 struct http_change;
 struct http_keyspace;
 
-/* As http_keyspace_read of the body, within the cluster version. False: answered. */
+/* Parses the body with http_keyspace_read, and refuses settings that the cluster version lacks.
+ * Returns false after answering with an error. */
 bool http_cluster_read_keyspace(struct http_session *http,
                                 bool is_new,
                                 struct http_keyspace *out_keyspace);
 
-/* What the rows of the table of routes point at. */
+/* Handlers for the route table. */
 void http_cluster_map(struct http_session *http, const struct http_words *words);
 void http_cluster_events(struct http_session *http, const struct http_words *words);
 void http_cluster_conflicts(struct http_session *http, const struct http_words *words);
@@ -56,15 +58,16 @@ void http_cluster_snapshot_close(struct http_session *http, const struct http_wo
 void http_cluster_snapshot_records(struct http_session *http, const struct http_words *words);
 void http_cluster_snapshot_slots(struct http_session *http, const struct http_words *words);
 
-/* Appends the JSON of GET /v1/cluster (cluster_page.c). The map is known. */
+/* Appends the JSON of GET /v1/cluster (cluster_page.c). The node must have a map. */
 void http_cluster_print(struct buf *out, const struct front *front);
-/* A keyspace, as that page and /status have it. The caller owns the result. */
+/* Returns a keyspace's JSON, as in /v1/cluster and /status. The caller owns the result. */
 json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace);
-/* This node has a cluster map. False: answered. */
+/* Returns whether this node has a cluster map, and otherwise answers 503. */
 bool http_cluster_is_known(struct http_session *http);
-/* Whether type and size of the body are those of a change, and there is a map. False: answered. */
+/* Checks the body's type and size for a change, and that the node has a map. Returns false after
+ * answering with an error. */
 bool http_cluster_may_change(struct http_session *http);
 /* GET /v1/cluster/events */
 void http_events_print(struct buf *out, const struct front *front);

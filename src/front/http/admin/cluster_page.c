@@ -1,4 +1,5 @@
-/* The JSON of GET /v1/cluster: the cluster map, and what this node knows beyond it. */
+/* Prints the JSON of GET /v1/cluster (the cluster map, and what this node knows beyond it) and of
+ * /v1/cluster/events. */
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "node/control/map/events.h"
@@ -25,7 +26,7 @@ static json_t *make_number_or_null(uint64_t number, bool is_there)
     return is_there ? http_json_of_count(number) : json_null();
 }
 
-/* What is counted of each node while the shards are gone through. */
+/* The numbers of replicas and leaderships, by the node's index in the map. */
 struct tally {
     size_t replicas[CLUSTER_NODES_MAX];
     size_t leads[CLUSTER_NODES_MAX];
@@ -116,7 +117,7 @@ static void set_prefixes(json_t *json, const struct prefix_rules *rules)
     (void)json_object_set_new(json, "prefixes", list);
 }
 
-/* How far a reshard is, as the map knows it; null when there is none. */
+/* Returns the progress of a reshard according to the map; JSON null if there is none. */
 static json_t *make_reshard(const struct control *control,
                             const struct cluster_map *map,
                             const struct cluster_keyspace *keyspace)
@@ -198,7 +199,7 @@ json_t *http_keyspace_json(const struct control *control,
     return json;
 }
 
-/* The first key of a range. It came as a text, and leaves as the same. */
+/* Returns the first key of a range, exactly as the client gave it if it is UTF-8. */
 static json_t *make_split(const struct cluster_shard *shard)
 {
     json_t *exact = json_stringn((const char *)shard->split.bytes, shard->split.size);
@@ -239,7 +240,7 @@ static json_t *make_shards(const struct front *front,
         const struct cluster_shard *shard = &map->shards[i];
         const node_id leader = node_group_leader(front->node->control, shard->group);
         const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
-        if (keyspace->succeeds == KEYSPACE_NONE) { /* Others are of no use to anybody yet. */
+        if (keyspace->succeeds == KEYSPACE_NONE) { /* Skip a reshard's future shards. */
             (void)json_array_append_new(json, make_shard(shard, keyspace, leader));
         }
         count_shard(tally, map, shard, leader);
@@ -257,7 +258,8 @@ void http_cluster_print(struct buf *out, const struct front *front)
         (void)json_array_append_new(nodes, make_node(front->node, map, i, &tally));
     }
     json_t *keyspaces = json_array();
-    /* Backups of every release start over when `keyspaces` changes, so the sizes are not in it. */
+    /* The backup tools of all releases start over when `keyspaces` changes, so the sizes are kept
+     * outside it. */
     json_t *sizes = json_object();
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {

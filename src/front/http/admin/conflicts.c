@@ -1,4 +1,5 @@
-/* GET /v1/cluster/conflicts: what was written to leaderless keyspaces and lost. */
+/* GET /v1/cluster/conflicts: recent writes to leaderless keyspaces that lost to a concurrent
+ * write. */
 #include "node/leaderless/storage/conflicts.h"
 
 #include "base/text/base64.h"
@@ -14,14 +15,14 @@ static struct bytes kept(const uint8_t *bytes, size_t size, size_t room)
     return bytes_of(bytes, size < room ? size : room);
 }
 
-/* Takes over `text`, which is ASCII. */
+/* Frees `text`, which is ASCII. */
 static void set_text(json_t *json, const char *name, struct buf *text)
 {
     (void)json_object_set_new(json, name, json_text_of(buf_bytes(text)));
     buf_deinit(text);
 }
 
-/* `value` is always there; `value_base64` beside it when the bytes are not UTF-8. */
+/* Always sets `value`, and also `value_base64` if the bytes are not UTF-8. */
 static void set_value(json_t *lost, const struct node_conflict *conflict)
 {
     const struct bytes value = kept(conflict->value, conflict->value_size, sizeof conflict->value);

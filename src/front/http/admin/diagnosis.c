@@ -1,4 +1,5 @@
-/* What `quorate doctor` would find at this node, and its history. */
+/* GET /v1/cluster/doctor, the findings of `quorate doctor` for this node, and GET
+ * /v1/cluster/history, its recent metrics. */
 #include "front/acl/directory.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/inspect.h"

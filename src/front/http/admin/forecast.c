@@ -1,5 +1,6 @@
-/* Which of this node's sampled requests would cross shards after a reshard. The reshard is applied
- * to a copy of the map, so it is checked as a real one is. */
+/* POST /v1/cluster/keyspaces/NAME/forecast: shows which of this node's sampled requests would cross
+ * shards after a reshard. The reshard is applied to a copy of the map, so it is validated like a
+ * real one. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -33,7 +34,8 @@ static json_t *make_keys(const struct session *session, keyspace_id keyspace, st
     return list;
 }
 
-/* The reshard has begun in `map`, unless it changes nothing. */
+/* `map` is the copy with the reshard applied. If the reshard changes nothing, the keyspace has no
+ * successor there. */
 static json_t *make_forecast(const struct session *session,
                              const struct cluster_map *map,
                              keyspace_id id)

@@ -16,10 +16,10 @@ void http_inspect_lag(struct http_session *http, const struct http_words *words)
 void http_inspect_placement(struct http_session *http, const struct http_words *words);
 void http_inspect_locate(struct http_session *http, const struct http_words *words);
 
-/* diagnosis.c: GET /v1/cluster/doctor, /v1/cluster/history and /v1/cluster/slowlog. */
+/* diagnosis.c: GET /v1/cluster/doctor and /v1/cluster/history. */
 void http_inspect_doctor(struct http_session *http, const struct http_words *words);
 void http_inspect_history(struct http_session *http, const struct http_words *words);
-/* load.c */
+/* load.c: GET /v1/cluster/slowlog and /v1/cluster/top-keys. */
 void http_inspect_slow_log(struct http_session *http, const struct http_words *words);
 void http_inspect_top_keys(struct http_session *http, const struct http_words *words);
 /* The encoded key, or null if the session may not read it. The caller owns the result. */
@@ -34,9 +34,9 @@ void http_inspect_copy(struct http_session *http, const struct http_words *words
 /* GET /v1/cluster/shards/{shard}/trace */
 void http_inspect_trace(struct http_session *http, const struct http_words *words);
 
-/* Reads the id of a shard or of the cluster map's group. False: the request has been answered. */
+/* Parses the id of a shard or of group 0. Returns false after answering with an error. */
 bool http_inspect_find_group(struct http_session *http, struct bytes text, group_id *out_group);
-/* Appends the key that ?for names. False: the request has been answered. */
+/* Appends the key in the query parameter `for`. Returns false after answering with an error. */
 bool http_inspect_read_key(struct http_session *http, struct buf *out_key);
 
 #endif

@@ -6,13 +6,13 @@
 #include "front/session/session.h"
 #include "node/control/health/local_status.h"
 
-/* Where a keyspace says nothing. */
+/* Defaults for settings that the request omits. */
 #define DEFAULT_REPLICATION   3
 #define DEFAULT_SHARDS        16
 #define DEFAULT_VIRTUAL_NODES 64
 
-#define QUOTA_MAX      (UINT64_C(1) << 50) /* Every reader of JSON keeps such a number exact. */
-#define RESTORE_ID_MAX ((UINT64_C(1) << 53) - 1) /* Likewise. */
+#define QUOTA_MAX      (UINT64_C(1) << 50) /* All JSON readers keep numbers this small exact. */
+#define RESTORE_ID_MAX ((UINT64_C(1) << 53) - 1) /* The largest exact one. */
 
 void http_keyspace_deinit(struct http_keyspace *keyspace)
 {
@@ -282,7 +282,8 @@ bool http_keyspace_is_reshard(const struct http_keyspace *wanted)
     return wanted->has_shards || wanted->split_count > 0 || wanted->has_prefixes;
 }
 
-/* ... than a number of shards, split points and prefix rules. */
+/* Returns whether the request has settings other than the number of shards, split points and prefix
+ * rules. */
 static bool has_other_settings(const struct http_keyspace *wanted)
 {
     return wanted->has_name || wanted->has_number || wanted->has_replication ||
@@ -352,7 +353,7 @@ static uint16_t shards_wanted(const struct http_keyspace *wanted, enum cluster_p
     return placement == CLUSTER_PLACEMENT_FULL ? 1 : DEFAULT_SHARDS;
 }
 
-/* As many as there may be, up to the default. */
+/* Without an explicit factor, uses the default, or the number of nodes if that is lower. */
 static uint8_t replication_wanted(const struct http_keyspace *wanted, const struct cluster_map *map)
 {
     if (wanted->has_replication) {
@@ -456,7 +457,7 @@ void http_keyspace_reshard(const struct http_keyspace *wanted,
     if (wanted->has_prefixes) {
         out_command->keyspace.prefixes = wanted->said.prefixes;
     } else if (count == present->next_count && count != present->shard_count) {
-        out_command->keyspace.prefixes = present->next_prefixes; /* It joins the running reshard. */
+        out_command->keyspace.prefixes = present->next_prefixes; /* Joins the running reshard. */
     }
     dead_nodes_name(front->node->control, map, out_command);
 }

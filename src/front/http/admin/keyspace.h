@@ -1,4 +1,5 @@
-/* What a client wants of a keyspace: the body of a request, and the command that it makes. */
+/* Parses the keyspace settings in a request's body, and builds the map command that creates, alters
+ * or reshards the keyspace. */
 #ifndef Q_FRONT_HTTP_ADMIN_KEYSPACE_H
 #define Q_FRONT_HTTP_ADMIN_KEYSPACE_H
 
@@ -8,7 +9,7 @@
 
 struct front;
 
-/* Only what was said: the rest is a default (create), or stays as it is (alter). */
+/* The settings that the client gave. Others get a default (create) or stay unchanged (alter). */
 struct http_keyspace {
     bool has_name;
     bool has_number;
@@ -27,20 +28,21 @@ struct http_keyspace {
     bool has_script_numbers;
     bool has_cross_shard;
     bool has_prefixes;
-    bool is_forced;               /* Of a reshard: although cross-slot operations will fail. */
-    struct cluster_keyspace said; /* The fields that are there. */
+    bool is_forced;               /* Reshard even though cross-slot operations will then fail. */
+    struct cluster_keyspace said; /* The values of the given settings. */
     size_t split_count;
-    struct buf splits; /* Owned: as cluster_command.splits. */
+    struct buf splits; /* Owned; encoded as in cluster_command.splits. */
 };
 
 void http_keyspace_deinit(struct http_keyspace *keyspace);
-/* As http_fields_read; *out_keyspace is zeroed before, and the caller deinits it in any case. */
+/* Parses the body. Returns false with `out_error` filled in if it is invalid. The caller must
+ * deinit `out_keyspace` in either case. */
 bool http_keyspace_read(struct bytes body,
                         bool is_new,
                         struct http_keyspace *out_keyspace,
                         struct http_fields_error *out_error);
 
-/* The commands, made for this map. `command` borrows the splits. */
+/* These build the commands for the current map. `out_command` borrows the splits. */
 void http_keyspace_create(const struct http_keyspace *wanted,
                           const struct front *front,
                           const struct cluster_map *map,
@@ -49,7 +51,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
                          const struct cluster_keyspace *present,
                          struct cluster_command *out_command);
 
-/* It asks for another number of shards or other prefix rules, and for nothing else. */
+/* Returns whether the request sets the number of shards, split points or prefix rules. */
 bool http_keyspace_is_reshard(const struct http_keyspace *wanted);
 void http_keyspace_reshard(const struct http_keyspace *wanted,
                            const struct front *front,

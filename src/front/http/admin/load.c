@@ -1,4 +1,5 @@
-/* What loads a node: its slow commands, and its busiest, most contended and largest keys. */
+/* Routes that show what loads a node: its slow commands, and its busiest, most contended and
+ * largest keys. */
 #include "front/acl/directory.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/inspect.h"
@@ -25,7 +26,7 @@ static json_t *make_key(struct bytes key)
     return json;
 }
 
-/* null if it was dropped. */
+/* Returns the keyspace's name, or JSON null if it was dropped. */
 static json_t *make_keyspace(const struct front *front, keyspace_id id)
 {
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, id);

@@ -1,5 +1,5 @@
-/* GET /v1/cluster/nodes/N/may-stop: whether every shard would still take writes without N's
- * process. */
+/* GET /v1/cluster/nodes/N/may-stop: reports whether every shard would still accept writes if node
+ * N's process stopped. */
 #ifndef Q_FRONT_HTTP_ADMIN_MAY_STOP_H
 #define Q_FRONT_HTTP_ADMIN_MAY_STOP_H
 

@@ -9,7 +9,7 @@
 #include "node/router/keyspaces.h"
 
 #define METRIC "quorate_backup_incomplete_timestamp_seconds"
-/* Below the time for which the tool waits. */
+/* Shorter than the tool's own timeout. */
 #define FETCH_TIMEOUT_MS 2000
 
 static bool is_sent_by(const struct http_session *http, const char *pattern)
@@ -19,7 +19,7 @@ static bool is_sent_by(const struct http_session *http, const char *pattern)
            glob_matches(bytes_of_text(pattern), agent, GLOB_EXACT);
 }
 
-/* A restore reads cuts too, to verify what it has written. */
+/* A restore also reads backup snapshots, to verify what it has written. */
 static bool is_restoring(const struct node_context *ctx)
 {
     for (size_t i = 0; i < node_keyspace_count(ctx); i++) {
@@ -45,7 +45,7 @@ static void on_functions(struct node_request *request, struct bytes reply)
     for (size_t i = 0; i < 3; i++) {
         (void)reply_read(&r, &item); /* The array, the generation and the catalog. */
     }
-    /* After an error there may be libraries. */
+    /* After an error, assume that libraries exist. */
     if (reply_error_text(reply).size > 0 || reader_left(&r) > 0) {
         front->metrics->backup_lacked_functions_ms = front->env->wall_ms(front->env->context);
     }

@@ -1,7 +1,7 @@
 /* Notices backups by tools that are too old to copy all of the cluster: those before 0.3.0 leave
  * out the functions, and 0.1.0 also the users. They never report a backup as complete, so they are
- * recognised by their User-Agent when they close a cut. `quorate doctor` reads the metric.
- */
+ * recognised by their User-Agent when they close a backup snapshot. `quorate doctor` reads the
+ * metric. */
 #ifndef Q_FRONT_HTTP_ADMIN_OUTDATED_BACKUP_H
 #define Q_FRONT_HTTP_ADMIN_OUTDATED_BACKUP_H
 
@@ -10,7 +10,7 @@
 struct http_session;
 struct metrics;
 
-/* Answers a request that has closed a cut, after noting what its tool leaves out. */
+/* Answers a request that has closed a backup snapshot, after recording what its tool leaves out. */
 void outdated_backup_answer_close(struct http_session *http);
 void outdated_backup_print_metrics(struct buf *out, const struct metrics *metrics);
 

@@ -1,5 +1,6 @@
-/* How a keyspace divides its keys among shards, and where one key is. Points are decimal strings:
- * those of a ring have more digits than a double. */
+/* Routes that show how a keyspace divides its keys among shards, and where one key is. Positions in
+ * the hash space ("points") are printed as decimal strings, because those of a ring do not fit a
+ * double. */
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/inspect.h"
 #include "front/http/answer.h"
@@ -9,13 +10,13 @@
 #include "node/control/health/placement_view.h"
 #include "node/router/keyspaces.h"
 
-/* NULL: answered. */
+/* Returns NULL after answering with an error. */
 static const struct cluster_keyspace *find_keyspace(struct http_session *http, struct bytes name)
 {
     return http_cluster_is_known(http) ? http_options_keyspace(http, name) : NULL;
 }
 
-/* Not through a tree of jansson's: a ring has up to 65,536 ranges. */
+/* Prints directly, without a jansson tree, because a ring has up to 65,536 ranges. */
 static void print_ranges(struct buf *out, const struct placement *placement)
 {
     for (size_t i = 0; i < placement->count; i++) {
@@ -83,7 +84,7 @@ bool http_inspect_read_key(struct http_session *http, struct buf *out_key)
     return false;
 }
 
-/* `profile` encodes the key; NULL = it is the stored one. */
+/* If `profile` is not NULL, it converts the client's key to the stored key. */
 static void locate(struct http_session *http,
                    struct bytes name,
                    const struct console_profile *profile)

@@ -50,7 +50,8 @@ static void abandon(struct http_task *task)
     heap_free(check);
 }
 
-/* False after answering: the level is unknown, or the node has not started. */
+/* Returns false after answering with an error: the level is unknown, or the node is not ready to be
+ * probed. */
 static bool may_probe(struct http_session *http, enum level *out_level)
 {
     struct bytes level = bytes_of_text("linearizable");

@@ -1,4 +1,4 @@
-/* GET /readyz and /readyz/{keyspace}, with ?level=linearizable or local. */
+/* The readiness routes GET /readyz and /readyz/{keyspace}, with ?level=linearizable or local. */
 #ifndef Q_FRONT_HTTP_ADMIN_READINESS_H
 #define Q_FRONT_HTTP_ADMIN_READINESS_H
 

@@ -26,7 +26,7 @@ static json_t *make_base64(struct bytes bytes)
     return json;
 }
 
-/* `texts` stands at the first library. */
+/* `texts` is positioned at the first library. */
 static json_t *make_functions(struct reader *texts)
 {
     if (reader_left(texts) == 0) {
@@ -39,7 +39,7 @@ static json_t *make_functions(struct reader *texts)
     return json;
 }
 
-/* Takes over `functions` and `scripts`. `next` is 0 on the last page. */
+/* Takes ownership of `functions` and `scripts`. `next` is 0 on the last page. */
 static json_t *make_page(json_t *functions, json_t *scripts, uint64_t next)
 {
     return json_pack("{s:o, s:o, s:o}", "functions", functions, "scripts", scripts, "cursor",

@@ -7,9 +7,10 @@
 
 #include <jansson.h>
 
-/* The read of group 0 for the page at a cursor. The first is 0. */
+/* Returns the request to group 0 for the page at `cursor`. The first page has cursor 0. */
 struct request http_scripts_request(uint64_t cursor);
-/* The page for its reply, which the caller owns. *out_next is 0 on the last one. */
+/* Builds the page from the reply to that request. The caller owns the result. `out_next` gets the
+ * next cursor, or 0 after the last page. */
 json_t *http_scripts_page(const struct request *asked, struct bytes reply, uint64_t *out_next);
 
 void http_scripts_export(struct http_session *http, const struct http_words *words);

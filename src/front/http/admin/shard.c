@@ -1,4 +1,4 @@
-/* This node's replica of one shard, and the replicas that lag behind this node. */
+/* Routes that show this node's replica of one shard, and the replicas that lag behind this node. */
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/inspect.h"
 #include "front/http/answer.h"
@@ -36,7 +36,7 @@ static json_t *make_log_tail(const struct session *session,
     return entries;
 }
 
-/* Only a leader knows how far the others are. */
+/* Only a leader knows its followers' progress. */
 static json_t *make_followers(const struct raft *raft)
 {
     static const char *const states[] = {

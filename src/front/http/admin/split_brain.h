@@ -1,5 +1,6 @@
-/* What /status and /metrics say about other clusters and ignored lists, and the operator's decision
- * between two clusters (node/control/membership/split_brain.h). */
+/* Reports split brain over HTTP: other clusters that share a peer address with this one, and
+ * --cluster lists that were ignored. Also lets the operator choose which cluster to keep
+ * (node/control/membership/split_brain.h). */
 #ifndef Q_FRONT_HTTP_ADMIN_SPLIT_BRAIN_H
 #define Q_FRONT_HTTP_ADMIN_SPLIT_BRAIN_H
 
@@ -10,7 +11,7 @@
 
 /* Adds cluster_id, refuses_writes, foreign_clusters and ignored_list to a status document. */
 void http_split_brain_add(json_t *status, const struct front *front);
-/* Appends "; ..." to the verdict if another cluster is involved. */
+/* Appends "; ..." to the one-line summary of /status if another cluster is involved. */
 void http_split_brain_print_verdict(struct buf *out, const struct node *node);
 void http_split_brain_print_metrics(struct buf *out, const struct node *node);
 /* POST /v1/cluster/split-brain/keep */

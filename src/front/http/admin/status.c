@@ -17,31 +17,33 @@
 
 #include <stdio.h>
 
-/* What is found out while the shards are gone through. */
+/* Totals gathered in one pass over the shards. */
 struct overview {
     const struct front *front;
     const struct cluster_map *map; /* NULL while the cluster is not known. */
     struct node_status status;
     size_t alive;
-    size_t leaderless; /* Groups that are here, and have no leader that this node knows. */
+    size_t leaderless; /* Local Raft groups without a known leader. */
     group_id leaderless_first;
     size_t moving;
     size_t unavailable; /* Shards with too few running replicas. */
     struct fault_tolerance tolerance;
-    /* The fewest running replicas that a group has beyond a majority; below 0: no majority. */
+    /* The fewest running replicas that any group has beyond a majority; negative = no majority. */
     int spare;
     group_id spare_group;
-    bool leads;     /* Some group. */
-    bool has_cells; /* Some process has several. */
-    /* By place in the map. */
-    json_t *led[CLUSTER_NODES_MAX]; /* Owned until they are part of the page. */
-    /* Of groups that this node leads, the largest. */
+    bool leads;     /* This node leads some group. */
+    bool has_cells; /* Some process runs several nodes (--cells). */
+    /* The arrays are indexed like the map's nodes. */
+    /* The shards that each node leads; owned until added to the page. */
+    json_t *led[CLUSTER_NODES_MAX];
+    /* `lags` has each node's largest lag in the groups that this node leads, where `has_lag` is
+     * set. */
     bool has_lag[CLUSTER_NODES_MAX];
-    const struct cluster_shard *stalled_shard; /* The first below a majority, or NULL. */
+    const struct cluster_shard *stalled_shard; /* The first shard without a majority, or NULL. */
     uint64_t lags[CLUSTER_NODES_MAX];
 };
 
-/* --- Looking ---------------------------------------------------------------------------------- */
+/* --- Gathering the overview --- */
 
 static void add_group(struct overview *overview, const struct cluster_shard *shard)
 {
@@ -108,7 +110,7 @@ static void fill_overview(struct overview *overview)
     }
 }
 
-/* --- The verdict ------------------------------------------------------------------------------ */
+/* --- The verdict: a one-line summary --- */
 
 static void print_group(struct buf *out, group_id group)
 {
@@ -119,7 +121,7 @@ static void print_group(struct buf *out, group_id group)
     }
 }
 
-/* What goes on although a majority of its replicas cannot be reached. */
+/* Describes what still works in a group whose majority is unreachable. */
 static const char *what_is_left(const struct overview *overview, group_id group)
 {
     if (group == CLUSTER_GROUP_ROOT) {
@@ -136,7 +138,8 @@ static const char *what_is_left(const struct overview *overview, group_id group)
 
 static void print_spare(struct buf *out, const struct overview *overview)
 {
-    /* A process has one replica of a group at most, so the number holds for whole processes. */
+    /* A process has at most one replica of a group, so the number also holds for whole
+     * processes. */
     const bool has_cells = overview->has_cells;
     if (overview->spare < 0) {
         buf_append_text(out, ", ");
@@ -254,7 +257,7 @@ static json_t *make_set_aside(const struct control *control)
     return list;
 }
 
-/* By name of the listener; "peer" is the one for other nodes. */
+/* Returns a node's addresses by listener name; "peer" is the address for other nodes. */
 static json_t *make_addresses(const struct front *front, node_id id, const char *peer_address)
 {
     json_t *json = json_pack("{s:s}", "peer", peer_address);
@@ -270,7 +273,7 @@ static json_t *make_addresses(const struct front *front, node_id id, const char 
     return json;
 }
 
-/* A normal member that can be reached is "up": what operators look for first. */
+/* A reachable member in the normal state is shown as "up". */
 static const char *state_text(const struct overview *overview, const struct cluster_node *node)
 {
     if (!node_is_up(overview->front->node->control, node->id)) {
@@ -310,7 +313,7 @@ static json_t *make_member(const struct overview *overview, size_t at)
     return json;
 }
 
-/* While the cluster forms: of the list, who has a connection. */
+/* Describes a node of the founding list while the cluster forms: it is "up" if connected. */
 static json_t *make_listed(const struct overview *overview, const struct node_peer_status *peer)
 {
     const bool is_up = peer->connected || peer->id == overview->status.self;
@@ -363,7 +366,7 @@ static json_t *make_keyspaces(const struct overview *overview)
     return keyspaces;
 }
 
-/* A number that only a node with a replica knows. */
+/* Returns the number, or JSON null if it is not known here. */
 static json_t *make_known(uint64_t value, bool is_known)
 {
     return is_known ? http_json_of_count(value) : json_null();
@@ -403,7 +406,7 @@ static json_t *make_shard(const struct overview *overview,
     return json;
 }
 
-/* Shards, and the groups that are here, are both in order of id. */
+/* Merges the map's shards with the local groups; both are sorted by id. */
 static json_t *make_shards(const struct overview *overview, json_t **out_root)
 {
     json_t *shards = json_array();
@@ -426,7 +429,7 @@ static json_t *make_shards(const struct overview *overview, json_t **out_root)
         }
         const struct cluster_keyspace *of = cluster_map_keyspace(map, shard->keyspace);
         if (of != NULL && of->succeeds != KEYSPACE_NONE) {
-            continue; /* Of no use to anybody yet. */
+            continue; /* Skip a reshard's future shards. */
         }
         json_t *json = make_shard(overview, shard, &here);
         if (i == 0) {
@@ -438,7 +441,7 @@ static json_t *make_shards(const struct overview *overview, json_t **out_root)
     return shards;
 }
 
-/* A string: it has more digits than a double. */
+/* A timestamp is printed as a string, because it does not fit a double. */
 static json_t *make_stamp(hlc_time time)
 {
     return json_sprintf("%llu", (unsigned long long)time);
@@ -458,7 +461,7 @@ static json_t *make_vector(const struct leaderless_status *status)
                      "last_write", last_write);
 }
 
-/* The version vector of each complete copy, by shard. */
+/* Returns the version vector of each complete leaderless replica, by shard. */
 static json_t *make_vectors(const struct leaderless_shards *leaderless, size_t count)
 {
     json_t *vectors = json_object();
@@ -474,7 +477,7 @@ static json_t *make_vectors(const struct leaderless_shards *leaderless, size_t c
     return vectors;
 }
 
-/* Of keyspaces without a leader: who has not got yet what was written here. */
+/* Returns the state of the leaderless shards, including which nodes still lack writes made here. */
 static json_t *make_copies(const struct leaderless_shards *leaderless)
 {
     struct leaderless_summary summary;
@@ -521,7 +524,7 @@ static json_t *make_listener(const struct front_listener *listener)
     return json;
 }
 
-/* Replicas on their way to other nodes; null when all are where they are to be. */
+/* Returns the progress of replica moves; JSON null if there are none. */
 static json_t *make_moves(const struct overview *overview)
 {
     const struct control *control = overview->front->node->control;
@@ -551,8 +554,8 @@ static json_t *make_moves(const struct overview *overview)
     return json;
 }
 
-/* What this node has handed over in reshards since its start, and how long keys were on their way.
- */
+/* Returns what this node has migrated in reshards since its start, and how long keys were paused
+ * for that. */
 static json_t *make_handed_over(const struct control *control)
 {
     const struct resharding_stats *stats = node_resharding_stats(control);

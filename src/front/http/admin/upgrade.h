@@ -1,4 +1,5 @@
-/* How far a rolling upgrade is, as JSON: GET /v1/cluster/upgrade, and `upgrade` in /status. */
+/* Prints the progress of a rolling upgrade as JSON, for GET /v1/cluster/upgrade and for `upgrade`
+ * in /status. */
 #ifndef Q_FRONT_HTTP_ADMIN_UPGRADE_H
 #define Q_FRONT_HTTP_ADMIN_UPGRADE_H
 

@@ -1,4 +1,5 @@
-/* This node's copy of one leaderless key, and its pending hints for that key. */
+/* GET /v1/cluster/keyspaces/NAME/copy: shows this node's copy of one leaderless key, and its
+ * pending hints (writes kept for other replicas) for that key. */
 #include "node/leaderless/inspect/key_copy.h"
 
 #include "base/err.h"
@@ -21,7 +22,8 @@ struct answer {
     json_t *json;
 };
 
-/* The route needs GET, which shows only a string's newest value. */
+/* Checks a further command's permission. The route itself needs only GET, which would show just a
+ * string's newest value. */
 static bool may_run(const struct answer *answer, const char *command)
 {
     return !answer->session->front->checks_access ||
@@ -29,7 +31,7 @@ static bool may_run(const struct answer *answer, const char *command)
                                KEY_ACCESS_READ);
 }
 
-/* Returns whether the part was cut. */
+/* Returns whether the part was truncated. */
 static bool add_part(json_t *values, struct bytes part)
 {
     const bool is_cut = part.size > PREVIEW_SIZE_MAX;

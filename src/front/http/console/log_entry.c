@@ -5,7 +5,7 @@
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 
-/* An entry may hold data of any type, so its reader needs the command that reads each. */
+/* An entry may hold data of any type, so the user needs the read command of every type. */
 static const char *const READ_COMMANDS[] = {"get",      "lrange", "hgetall",
                                             "smembers", "zrange", "xrange"};
 

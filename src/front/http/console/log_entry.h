@@ -1,4 +1,4 @@
-/* An entry of a Raft log as JSON. It has its command only if the user may read the keys. */
+/* Converts a Raft log entry to JSON. The command is included only if the user may read its keys. */
 #ifndef Q_FRONT_HTTP_CONSOLE_LOG_ENTRY_H
 #define Q_FRONT_HTTP_CONSOLE_LOG_ENTRY_H
 

@@ -1,4 +1,5 @@
-/* Describes a cluster in the terms of the older system that it replaces. */
+/* Describes a cluster to the web console in the terms of the older system that its profile
+ * imitates. */
 #ifndef Q_FRONT_HTTP_CONSOLE_PROFILE_H
 #define Q_FRONT_HTTP_CONSOLE_PROFILE_H
 
@@ -14,7 +15,7 @@ struct console_profile {
     const char *shard_noun;
     /* Returns the system's number for a node, or -1 if the node is known by its address. */
     int (*node_number)(const struct front *front, const struct cluster_node *node);
-    /* Writes the address that clients know the node by. NULL: that is its peer address. */
+    /* Writes the address that clients know the node by. If NULL, they use its peer address. */
     void (*node_address)(const struct control *control,
                          const struct cluster_node *node,
                          char out[NODE_ADDRESS_SIZE_MAX]);
@@ -25,7 +26,8 @@ struct console_profile {
     const char *(*encode_key)(struct bytes key, struct buf *out);
 };
 
-/* These add the member `profile` to the session and to the status, if the node has a profile. */
+/* If the node has a profile, these add the member `profile` to the JSON of /v1/cluster/session and
+ * of /status. */
 void console_profile_add_terms(json_t *session, const struct front *front);
 void console_profile_add_status(json_t *status, const struct front *front);
 

@@ -20,7 +20,7 @@ static const char without_console[] =
 static bool lists(const struct http_request *request, const char *header, const char *upper_word)
 {
     struct bytes value = {0};
-    (void)http_header_find(request, header, &value); /* Absent, it lists nothing. */
+    (void)http_header_find(request, header, &value); /* If absent, `value` stays empty. */
     size_t start = 0;
     for (size_t i = 0; value.size > 0 && i <= value.size; i++) {
         if (i == value.size || strchr(", ;\t", value.data[i]) != NULL) {
@@ -33,7 +33,8 @@ static bool lists(const struct http_request *request, const char *header, const 
     return false;
 }
 
-/* A policy cannot name an IPv6 address, and anything else that is no host name must not get in. */
+/* A Content-Security-Policy cannot name an IPv6 address, and anything but a plain host name could
+ * inject directives. */
 static bool fits_policy(const char *host)
 {
     return host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-")] ==

@@ -1,4 +1,5 @@
-/* The web console's files, and the routes that tell a page who it is and where the lab is.
+/* Serves the web console's files, and the routes that tell the page its user and the address of the
+ * lab (the fault-injection API of `quorate dev`).
  *
  * The files need no login: they hold no data, and the page asks for the password itself.
  */
@@ -7,7 +8,8 @@
 
 #include "front/http/routes.h"
 
-/* Answers GET of a file, or of / if HTML is asked for. False: the request is for neither. */
+/* Answers a GET of a console file, or of / if HTML is requested. Returns false for any other
+ * request. */
 bool http_console_serve_file(struct http_session *http);
 
 /* GET /v1/cluster/session */

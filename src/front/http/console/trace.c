@@ -1,4 +1,5 @@
-/* This node's record of a Raft group (node/raft/inspect/trace.h), from a cursor on. */
+/* GET /v1/cluster/shards/ID/trace: this node's recorded events of a Raft group
+ * (node/raft/inspect/trace.h), from a cursor on. */
 #include "node/raft/inspect/trace.h"
 
 #include "front/http/admin/inspect.h"

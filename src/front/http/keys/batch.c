@@ -15,7 +15,7 @@
 
 #include <stdio.h>
 
-/* Requests of one batch that the node has at a time. */
+/* Most requests of one batch in flight at a time. */
 #define IN_FLIGHT_MAX 16
 
 /* ---- results ---- */
@@ -94,7 +94,7 @@ void batch_answer(struct http_session *http, struct batch *batch)
     buf_deinit(&body);
 }
 
-/* ---- one request each ---- */
+/* ---- a non-atomic batch: one request per operation ---- */
 
 struct run;
 
@@ -110,14 +110,14 @@ struct run {
     struct http_task task;
     struct http_session *http;
     struct batch batch;
-    struct node_request read; /* As each is asked for, but for what the operation says. */
+    struct node_request read; /* Templates with the options for reads and for writes. */
     struct node_request write;
-    uint64_t deadline_ms;             /* Of the whole; monotonic. */
-    char id[REQUEST_ID_SIZE_MAX + 1]; /* Of the whole; empty = none. */
+    uint64_t deadline_ms;             /* Monotonic deadline of the whole batch. */
+    char id[REQUEST_ID_SIZE_MAX + 1]; /* The batch's request id; empty = none. */
     size_t next;                      /* The first operation that was not begun. */
     size_t in_flight;
-    bool is_writing; /* What is in flight writes. */
-    bool is_walking; /* An answer that comes meanwhile is looked at afterwards. */
+    bool is_writing; /* The requests in flight are writes. */
+    bool is_walking; /* `walk` is on the stack, and must not be re-entered. */
     struct place places[IN_FLIGHT_MAX];
 };
 
@@ -140,7 +140,8 @@ static void abandon(struct http_task *task)
 
 static void on_reply(struct node_request *ask, struct bytes reply);
 
-/* Each operation has an id of its own: two in one hash slot would else be taken for one. */
+/* Derives a request id for each operation. With a shared id, two operations in one hash slot would
+ * be taken for duplicates. */
 static struct bytes print_id(const struct run *run, char out[REQUEST_ID_SIZE_MAX + 1])
 {
     const int size = run->id[0] != '\0'
@@ -157,8 +158,8 @@ static uint32_t time_left(const struct run *run)
     return now_ms < run->deadline_ms ? (uint32_t)(run->deadline_ms - now_ms) : 0;
 }
 
-/* Nothing begins after the time that the client gave: by then it may have written elsewhere what a
- * late write would undo. */
+/* Refuses the operations that have not begun by the client's deadline. The client may have written
+ * elsewhere by then, and a late write could undo that. */
 static void refuse_rest(struct run *run)
 {
     static const struct http_refusal late = {503, "unavailable", "nothing was done; try again"};
@@ -241,7 +242,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     place->is_busy = false;
     run->in_flight--;
     run->task.memory = run->batch.size + run->batch.results_size;
-    session_wake(run->http->session); /* Its memory is looked at. */
+    session_wake(run->http->session); /* Makes the session recheck its memory use. */
     if (!run->is_walking) {
         walk(run);
     }
@@ -258,7 +259,7 @@ static void set_deadline(struct run *run)
         (any->timeout_ms > 0 ? any->timeout_ms : node_request_timeout_ms(front->node->ctx));
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool take_options(struct run *run, const struct cluster_keyspace *keyspace)
 {
     run->read.request.op = OP_GET;

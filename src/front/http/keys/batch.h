@@ -3,12 +3,13 @@
  *   [{"op":"put","key":"a","value":"x"}, ...]
  *   {"atomic":true,"operations":[...]}
  *
- * Without `atomic` each is a request of its own and has a result of its own. They take effect in
- * their order as those of a connection do: writes are in flight together, and reads are, never
- * both. With `atomic` they are one transaction (db/transaction.h), which may cross shards: all
- * conditions are compared before the first operation, and one that fails undoes the others.
+ * Without `atomic`, each operation is a separate request with its own result. They take effect in
+ * order, like pipelined commands: several writes or several reads may be in flight at once, but
+ * never both. With `atomic` they are one transaction (db/transaction.h), which may cross shards:
+ * all conditions are compared before the first operation, and an operation that fails undoes the
+ * others.
  *
- * The whole body is understood before anything is done.
+ * The whole body is validated before any operation runs.
  */
 #ifndef Q_FRONT_HTTP_KEYS_BATCH_H
 #define Q_FRONT_HTTP_KEYS_BATCH_H
@@ -17,7 +18,7 @@
 #include "front/http/routes.h"
 
 #define BATCH_OPERATIONS_MAX 1000
-/* Of all results: those of further reads are refused. */
+/* Limit on the total size of the results. Reads beyond it are refused. */
 #define BATCH_RESULTS_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
 void http_batch_post(struct http_session *http, const struct http_words *words);
@@ -27,9 +28,9 @@ void http_batch_post(struct http_session *http, const struct http_words *words);
 struct batch_operation {
     enum op op;
     uint32_t flags;
-    int64_t number;    /* a: what is added, or after how many ms the key expires. */
-    int64_t condition; /* b */
-    struct bytes key;  /* In the batch's memory, ... */
+    int64_t number;    /* request.a: the increment, or the time to live in ms. */
+    int64_t condition; /* request.b: the version that the key must have. */
+    struct bytes key;  /* `key` and `value` point into batch.memory. */
     struct bytes value;
     bool has_value;
     struct buf result; /* Owned: a JSON object, once it is known. */
@@ -40,28 +41,29 @@ struct batch {
     size_t count;
     uint8_t *memory; /* Owned. */
     size_t memory_used;
-    size_t size; /* Of operations and memory. */
+    size_t size; /* Bytes allocated for `operations` and `memory`. */
     size_t results_size;
     bool is_atomic;
-    bool reads; /* There is a read, ... */
+    bool reads; /* The batch has at least one read. */
     bool writes;
 };
 
-/* Reads a body. False: answered, and there is nothing to free. */
+/* Parses the request's body. Returns false after answering with an error; nothing needs freeing
+ * then. */
 bool batch_read(struct http_session *http,
                 const struct cluster_keyspace *keyspace,
                 struct batch *out_batch);
 void batch_deinit(struct batch *batch);
-/* The request of an operation; `args` is for two. */
+/* Returns the node request for an operation. It borrows `args`. */
 struct request batch_request(const struct batch_operation *operation, struct bytes args[2]);
-/* Notes the result of an operation, or that its value would be too much. */
+/* Records an operation's result, or an error if its value would exceed BATCH_RESULTS_SIZE_MAX. */
 void batch_note(struct batch *batch,
                 struct batch_operation *operation,
                 const struct http_outcome *outcome);
 /* Answers with all results. */
 void batch_answer(struct http_session *http, struct batch *batch);
 
-/* Does all as one transaction; takes over the batch (batch_atomic.c). */
+/* Runs the batch as one transaction, and takes ownership of it (batch_atomic.c). */
 void batch_begin_atomic(struct http_session *http,
                         const struct cluster_keyspace *keyspace,
                         struct batch *batch);

@@ -1,4 +1,4 @@
-/* A batch as one transaction: all of it takes effect, or nothing. */
+/* Runs an HTTP batch as one transaction: all of it takes effect, or nothing. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/text/version_text.h"
@@ -37,7 +37,7 @@ static void abandon(struct http_task *task)
 
 /* ---- the answer ---- */
 
-/* The operation whose condition is the watched key number `watch`. */
+/* Returns the index of the operation that has the transaction's condition number `watch`. */
 static size_t find_condition(const struct batch *batch, size_t watch)
 {
     size_t at = 0;
@@ -73,7 +73,8 @@ static void answer_failed(struct http_session *http, size_t place, struct bytes 
     http_answer_error(http, refusal.status, refusal.error, refusal.message, bytes_of_text(detail));
 }
 
-/* [[replies]], or who is to blame: db/transaction.h. */
+/* The reply is [[replies]] on success, or else the index and cause of the failure
+ * (db/transaction.h). */
 static void answer(struct atomic *atomic, struct bytes reply)
 {
     struct http_session *http = atomic->http;
@@ -93,7 +94,8 @@ static void answer(struct atomic *atomic, struct bytes reply)
     if (item.integer == 1) {
         for (size_t i = 0; i < batch->count; i++) {
             struct batch_operation *operation = &batch->operations[i];
-            /* The condition of each was compared before: nil is no sign that it failed. */
+            /* All conditions were checked beforehand, so a nil reply does not mean that one
+             * failed. */
             const struct http_outcome outcome =
                 http_outcome_read(&r, REQUEST_SAY_VERSION, (struct dot){0});
             batch_note(batch, operation, &outcome);
@@ -124,8 +126,10 @@ static void on_reply(struct node_request *ask, struct bytes reply)
 
 /* ---- the request ---- */
 
-/* Where all keys are is for one shard to say; what became of an id is remembered in one hash slot,
- * which elsewhere than in slots may differ all the same. False: answered. */
+/* Checks that the keys may be in one transaction, and otherwise answers 400. Where transactions
+ * cannot cross shards, all keys must have the same position in the keyspace's placement. With a
+ * request id they must also share a hash slot, because ids are remembered per slot; under a
+ * placement other than slots, that is a separate condition. */
 static bool are_together(struct atomic *atomic, const struct cluster_keyspace *keyspace)
 {
     const struct node_context *ctx = atomic->http->session->front->node->ctx;
@@ -152,7 +156,7 @@ static bool are_together(struct atomic *atomic, const struct cluster_keyspace *k
     return true;
 }
 
-/* As it stands in the transaction, which has the condition in front. */
+/* Returns the operation without its condition, which the transaction lists before the commands. */
 static struct request command_of(const struct batch_operation *operation, struct bytes args[2])
 {
     struct request command = batch_request(operation, args);
@@ -172,7 +176,7 @@ static size_t size_of_commands(const struct batch *batch)
     return size;
 }
 
-/* What the arguments of the transaction borrow. */
+/* The buffers that the transaction's arguments point into. */
 struct encoding {
     struct bytes *args;
     size_t arg_count;
@@ -226,7 +230,7 @@ static void submit(struct atomic *atomic)
     exec->args = encoding.args;
     exec->arg_count = encoding.arg_count;
     http_timer_start(atomic->http, &atomic->timer, &atomic->ask);
-    /* It may end at once, and then the batch is gone. */
+    /* The request may complete within router_submit, which frees the batch. */
     atomic->ask.pipeline = &atomic->http->session->pipeline;
     router_submit(atomic->http->session->front->node->router, &atomic->ask);
     heap_free(encoding.commands);

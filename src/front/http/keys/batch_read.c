@@ -1,4 +1,4 @@
-/* The body of a batch, from JSON to operations. */
+/* Parses the JSON body of an HTTP batch into operations. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/text/base64.h"
@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-/* What the members of an operation are taken into. */
+/* State while the members of one operation are parsed. */
 struct reading {
     struct batch *batch;
     struct batch_operation operation;
@@ -22,8 +22,8 @@ struct reading {
     bool has_ttl;
 };
 
-/* Decoded texts are not larger than what they are in the body, and that is how much memory there
- * is. */
+/* Copies bytes into the batch's memory. That has the size of the body, which suffices because
+ * decoding never makes a text larger. */
 static struct bytes keep(struct batch *batch, const uint8_t *data, size_t size)
 {
     uint8_t *place = batch->memory + batch->memory_used;
@@ -152,7 +152,7 @@ static const struct http_field members[] = {
     {"if_none_match", "\"*\", without if_match", take_none_match},
 };
 
-/* What the members say in sum. NULL: it is an operation. */
+/* Checks the combination of an operation's members. Returns what is wrong, or NULL. */
 static const char *why_not(const struct reading *reading, const struct cluster_keyspace *keyspace)
 {
     const struct batch_operation *operation = &reading->operation;
@@ -185,7 +185,7 @@ static bool refuse(struct http_session *http, size_t place, const char *why, con
     return false;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool read_operation(struct http_session *http,
                            const struct cluster_keyspace *keyspace,
                            json_t *json,
@@ -220,7 +220,7 @@ static bool read_operation(struct http_session *http,
     return true;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool count_fits(struct http_session *http, size_t count)
 {
     if (count > BATCH_OPERATIONS_MAX) {
@@ -234,7 +234,8 @@ static void refuse_body(struct http_session *http, const struct json_fault *faul
 {
     char message[sizeof fault->text + 64];
     char place[JSON_TEXT_PLACE_SIZE];
-    (void)json_text_place(text_skip_mark(http->request.body), fault->at, place); /* Is `place`. */
+    /* Fills `place`. */
+    (void)json_text_place(text_skip_mark(http->request.body), fault->at, place);
     (void)snprintf(message, sizeof message, "%s: %s",
                    fault->is_limit ? "the body exceeds a limit" : "the body must be JSON",
                    fault->text);
@@ -242,7 +243,8 @@ static void refuse_body(struct http_session *http, const struct json_fault *faul
                       message, bytes_of_text(fault->is_limit ? "" : place));
 }
 
-/* The caller owns the result; NULL: answered. Operations are counted before a tree is built. */
+/* Returns the body's JSON, which the caller owns, or NULL after answering with an error. Operations
+ * are counted before a tree is built. */
 static json_t *parse_body(struct http_session *http)
 {
     const struct bytes body = text_skip_mark(http->request.body);
@@ -268,7 +270,7 @@ static json_t *parse_body(struct http_session *http)
     return json;
 }
 
-/* The list of operations; NULL: answered. */
+/* Returns the list of operations, or NULL after answering with an error. */
 static json_t *find_list(struct http_session *http, json_t *json, struct batch *batch)
 {
     json_t *list = json;

@@ -17,7 +17,7 @@
 
 /* How long a browser waits before it asks for more. */
 #define RETRY_MS 100
-/* What it may wait for an event without asking for it. */
+/* Default wait of an event stream. */
 #define STREAM_WAIT_MS 20000
 
 struct changes {
@@ -34,7 +34,7 @@ static void abandon(struct http_task *task)
     heap_free(changes);
 }
 
-/* The next change as an object; false at the end. */
+/* Prints the next change as a JSON object. Returns false at the end. */
 static bool print_change(struct reader *r, struct buf *out)
 {
     struct change_event event;
@@ -64,7 +64,8 @@ static void print_page(const struct changes *changes, struct bytes position, str
     buf_append_text(out, "]}\n");
 }
 
-/* Events `change`, and last `position`, which the browser repeats when it comes again. */
+/* Prints a `change` event for each change, and then a `position` event, whose id the browser sends
+ * back when it reconnects. */
 static void print_events(const struct changes *changes, struct bytes position, struct buf *out)
 {
     struct reader r = reader_of(buf_bytes(&changes->feed.found));
@@ -104,7 +105,7 @@ static void on_done(struct feed *feed, struct bytes error)
     session_wake(http->session);
 }
 
-/* ---- the question ---- */
+/* ---- the request ---- */
 
 static bool take_query(struct changes *changes, struct buf *prefix, struct buf *position)
 {
@@ -121,19 +122,19 @@ static bool take_query(struct changes *changes, struct buf *prefix, struct buf *
         buf_clear(position);
         buf_append(position, last);
     }
-    /* The position of many shards does not fit into a head. */
+    /* A position for many shards is too large for the request head, so it may come in the body. */
     const struct form form = form_of(bytes_of_text(""), http->request.body);
     if (buf_size(position) == 0 &&
         form_get(&form, "from", HTTP_BODY_MAX, position) == FORM_TOO_LARGE) {
         return false;
     }
     changes->feed.count_max = (size_t)limit;
-    /* Whoever has no position wants one now. */
+    /* A client without a position gets one at once. */
     changes->feed.wait_ms = buf_size(position) > 0 ? (uint64_t)wait_ms : 0;
     return is_sound;
 }
 
-/* False after answering. */
+/* Returns false after answering with an error. */
 static bool begin(struct changes *changes, const struct cluster_keyspace *keyspace)
 {
     struct http_session *http = changes->http;

@@ -3,7 +3,8 @@
 #include "base/os/heap.h"
 #include "front/resp/options.h"
 
-/* XREAD and XREADGROUP block only with BLOCK. Any word that is not known here might be that. */
+/* XREAD and XREADGROUP block only with BLOCK. Any unknown option is treated as possibly
+ * blocking. */
 static bool reads_streams_at_once(const struct call *call)
 {
     if (call->command->id != CMD_XREAD && call->command->id != CMD_XREADGROUP) {
@@ -81,7 +82,7 @@ struct command_verdict command_filter_check(const json_t *line, bool allows_serv
         return refuse_command(
             "a command is a list that begins with its name, such as [\"GET\", \"key\"]");
     }
-    /* A word that is no string stays empty: it names no command and no option. */
+    /* An argument that is not a string stays empty, so it names no command and no option. */
     struct call call = {.arg_count = json_array_size(line)};
     struct bytes *words = heap_alloc(call.arg_count * sizeof *words);
     for (size_t i = 0; i < call.arg_count; i++) {

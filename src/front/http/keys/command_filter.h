@@ -1,4 +1,4 @@
-/* Which Redis commands may be sent as JSON (commands.h).
+/* Decides which Redis commands may be sent over HTTP as JSON (commands.h).
  *
  * Their session ends with the request, so nothing may wait for another client, or set or read the
  * state of a connection. Permissions are not checked here: the session does that.
@@ -12,8 +12,9 @@
 struct command;
 
 struct command_verdict {
-    const char *refusal; /* Static; NULL = it may be sent. */
-    /* Its row, if it is a command on data and has no Q.WITH of its own; else NULL. */
+    const char *refusal; /* Static reason; NULL = the command is allowed. */
+    /* The command's row in the table, if it is a command on data without its own Q.WITH; else
+     * NULL. */
     const struct command *on_data;
 };
 

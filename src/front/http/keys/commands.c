@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 struct commands {
-    struct http_task task; /* First, so that a task is its struct commands. */
+    struct http_task task; /* Must be first: the task is cast to struct commands. */
     struct http_session *http;
     struct session *inner; /* Owned. */
     struct front_listener listener;
@@ -29,13 +29,13 @@ struct commands {
 
 /* What the commands of one request have in common. */
 struct translation {
-    struct bytes level; /* Of ?level=; empty = none. */
+    struct bytes level; /* The value of ?level=; empty = none. */
     uint16_t database;
     bool allows_server;
     struct buf scratch; /* Owned. */
 };
 
-/* A string, an integer, or {"base64": ...}. The word is borrowed until `scratch` changes. */
+/* Decodes a string, an integer, or {"base64": ...}. The result is valid until `scratch` changes. */
 static bool decode_argument(const json_t *argument, struct buf *scratch, struct bytes *out_word)
 {
     if (json_is_string(argument)) {
@@ -70,7 +70,7 @@ static struct bytes argument_at(const void *list, size_t index)
 {
     const struct arguments *arguments = list;
     struct bytes word = {0};
-    /* A malformed one is reported when it is printed. */
+    /* A malformed argument is reported later, by print_command. */
     (void)decode_argument(json_array_get(arguments->line, index + 1), arguments->scratch, &word);
     return word;
 }
@@ -112,14 +112,14 @@ static const char *print_command(struct buf *out,
     return NULL;
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool print_commands(struct http_session *http,
                            const json_t *lines,
                            struct translation *translation,
                            struct buf *out)
 {
     (void)http_query_find(http->request.query, "level",
-                          &translation->level); /* Q.WITH judges it. */
+                          &translation->level); /* Q.WITH checks it. */
     struct bytes allow = bytes_of_text("data");
     (void)http_query_find(http->request.query, "allow", &allow);
     translation->allows_server = bytes_equal(allow, bytes_of_text("server"));
@@ -183,7 +183,7 @@ static void print_item(struct buf *out, const struct resp_reply_item *item)
     }
 }
 
-/* `reply` is one that resp_reply_scan has found. */
+/* `reply` has been validated by resp_reply_scan. */
 static void print_reply(struct buf *out, struct bytes reply)
 {
     int64_t left[RESP_DEPTH_MAX + 1];
@@ -217,7 +217,8 @@ static void begin_result(struct commands *commands)
     commands->answered++;
 }
 
-/* Q_EAGAIN when all that the inner session has printed is taken; else a reply cannot be read. */
+/* Converts the inner session's replies to JSON. Returns Q_EAGAIN when all available ones are taken;
+ * any other result means an unreadable reply. */
 static int take_replies(struct commands *commands)
 {
     struct buf *output = session_output(commands->inner);

@@ -5,8 +5,8 @@
 
 /* --- Tags --- */
 
-/* Takes the next tag of a list, without its quotes. A weak one (W/"...") stands for the same value:
- * it is what a proxy makes of ours when it compresses a body. */
+/* Takes the next entity tag from a list, without its quotes. A weak tag (W/"...") counts as the
+ * same version, because a proxy weakens our tags when it compresses a body. */
 static bool next_tag(struct bytes *list, struct bytes *out_tag)
 {
     size_t at = 0;
@@ -123,7 +123,7 @@ bool http_condition_take(struct http_session *http,
     buf_clear(&http->kept);
     if (has_match || has_none_match) {
         buf_append(&http->kept, match);
-        buf_append_text(&http->kept, "\n"); /* No header has a line end in it. */
+        buf_append_text(&http->kept, "\n"); /* No header value contains a newline. */
         buf_append(&http->kept, none_match);
     }
     return true;
@@ -138,7 +138,7 @@ struct http_outcome http_outcome_read(struct reader *r, uint32_t flags, struct d
     outcome.is_read = reply_read(r, &outcome.item);
     if (!outcome.is_read || (flags & REQUEST_SAY_VERSION) == 0 ||
         outcome.item.kind != REPLY_ARRAY) {
-        return outcome; /* An error of the node stands alone. */
+        return outcome; /* An error reply comes without a version. */
     }
     outcome.is_read = reply_read(r, &outcome.item) && reply_read(r, &told);
     outcome.version =
@@ -151,8 +151,8 @@ struct http_outcome http_outcome_of(const struct node_request *request, struct b
     struct reader r = reader_of(reply);
     const struct request *asked = &request->request;
     struct http_outcome outcome = http_outcome_read(&r, asked->flags, request->version);
-    /* A write is nil only when a condition has failed, maybe that of the first try of its id. A
-     * read is nil also when there is no key. */
+    /* A write's reply is nil only if a condition failed, possibly in an earlier attempt with the
+     * same request id. A read's reply is also nil if the key does not exist. */
     const bool has_failed = op_writes(asked->op) || ((asked->flags & REQUEST_IF_VERSION) != 0 &&
                                                      !version_fits(outcome.version.hlc, asked->b));
     outcome.is_refused = outcome.is_read && outcome.item.kind == REPLY_NIL && has_failed;

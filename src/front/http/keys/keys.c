@@ -16,7 +16,7 @@ static void answer_no_key(struct http_session *http)
     http_answer_error(http, 404, "no_key", "there is no such key", bytes_of(NULL, 0));
 }
 
-/* Names and values, one after the other, as an object. */
+/* Converts alternating names and values to a JSON object. */
 static json_t *object_of(struct reader *r, int64_t count)
 {
     json_t *object = json_object();
@@ -34,7 +34,7 @@ static json_t *object_of(struct reader *r, int64_t count)
     return object;
 }
 
-/* {replicas: [...]}: what each holds. */
+/* Answers with {replicas: [...]}: what each replica holds. */
 static void answer_inspection(struct http_session *http, struct bytes reply)
 {
     json_t *replicas = json_array();
@@ -57,7 +57,7 @@ static void answer_found(struct http_session *http, const struct http_outcome *o
     }
 }
 
-/* {done: true}, and what APPEND and INCRBY return. */
+/* Answers with {done: true}, plus the result of APPEND or INCRBY. */
 static void answer_written(struct http_session *http,
                            enum op op,
                            const struct http_outcome *outcome)
@@ -90,7 +90,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     } else if (op == OP_GET && item->kind == REPLY_BULK) {
         answer_found(http, &outcome);
     } else if (op == OP_GET && http_condition_stops_read(http, (struct dot){0})) {
-        /* Only if there is one, and there is none. */
+        /* Already answered 412: If-Match needs the key, which does not exist. */
     } else if (op == OP_GET || (op == OP_DEL && item->integer == 0)) {
         answer_no_key(http);
     } else {
@@ -101,15 +101,15 @@ static void on_reply(struct node_request *request, struct bytes reply)
 
 /* --- Requests --- */
 
-/* HTTP/1.0 has no chunks, so a value without Content-Length would be taken for an empty one. False
- * after answering. */
+/* HTTP/1.0 has no chunked encoding, so a value without Content-Length would be taken as empty.
+ * Returns false after answering 411. */
 static bool has_length(struct http_session *http)
 {
     struct bytes length;
     if (http->request.minor > 0 || http_header_find(&http->request, "CONTENT-LENGTH", &length)) {
         return true;
     }
-    http->close_after = true; /* What follows may be the body. */
+    http->close_after = true; /* The bytes that follow may be the body. */
     http_answer_error(http, 411, "length_required",
                       "nothing was done: in HTTP/1.0 a value needs a Content-Length",
                       bytes_of_text("Content-Length"));

@@ -1,12 +1,12 @@
-/* /v1/{keyspace}/{key}: one key (docs/reference/http.md).
+/* /v1/{keyspace}/{key}: reads and writes one key (docs/reference/http.md).
  *
- *   GET, HEAD  the value, as it is; ?inspect=1: what each replica holds
- *   PUT        the body is the value, whatever was there; the key does not expire, but for ?ttl=MS
- *   POST       the body is appended to the value; or ?increment=N, without a body, adds to a number
- *   DELETE     the key goes
+ *   GET, HEAD  returns the raw value; with ?inspect=1, what each replica holds
+ *   PUT        sets the value to the body; the key expires only with ?ttl=MS
+ *   POST       appends the body to the value; ?increment=N, without a body, adds to a number
+ *   DELETE     deletes the key
  *
- * The key is all that follows the second slash, percent-decoded: it may have slashes itself.
- * Options are those of options.h, conditions those of condition.h.
+ * The key is the rest of the path after the keyspace, percent-decoded, and may contain slashes.
+ * options.h describes the options, and condition.h the conditions.
  */
 #ifndef Q_FRONT_HTTP_KEYS_KEYS_H
 #define Q_FRONT_HTTP_KEYS_KEYS_H

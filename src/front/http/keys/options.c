@@ -46,7 +46,7 @@ static void refuse_level(struct http_session *http,
     http_answer_error(http, 400, "bad_level", message, level);
 }
 
-/* False: answered. */
+/* Returns false after answering with an error. */
 static bool take_level(struct http_session *http,
                        const struct cluster_keyspace *keyspace,
                        struct request *request)
@@ -73,7 +73,7 @@ static bool take_level(struct http_session *http,
     return true;
 }
 
-/* Of a read. False: answered. */
+/* For a read. Returns false after answering with an error. */
 static bool take_max_stale(struct http_session *http, struct request *request)
 {
     struct bytes text = {0};
@@ -90,7 +90,7 @@ static bool take_max_stale(struct http_session *http, struct request *request)
     return true;
 }
 
-/* Of a write. False: answered. */
+/* For a write. Returns false after answering with an error. */
 static bool take_id(struct http_session *http, struct request *request)
 {
     struct bytes text = {0};

@@ -24,34 +24,34 @@
 
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX     10000
-/* Keys of which the node is asked for at once, where all are wanted. */
+/* Keys requested per page of a stream. */
 #define LINES_AT_ONCE 1000
-/* With a prefix, at least so many keys are looked at in one go, however few are wanted. */
+/* With a prefix, each request examines at least this many keys, however few are wanted. */
 #define FILTERED_AT_ONCE 1000
 
 struct scan {
     struct http_task task;
     struct http_session *http;
-    struct scan_snapshot *snapshot; /* Owned; NULL = pages are of the newest state. */
+    struct scan_snapshot *snapshot; /* Owned; NULL = each page reads the newest state. */
     struct node_request ask;
-    struct request request; /* As each page is asked for, but for the cursor. */
+    struct request request; /* Template for each page's request, without the cursor. */
     struct buf pattern;     /* Owned. */
-    struct buf after;       /* Owned: keys up to this one are not told. */
+    struct buf after;       /* Owned: keys up to this one are skipped. */
     bool has_after;
     bool has_prefix;
     bool was_short; /* A page had fewer keys than were wanted. */
     bool has_values;
     bool is_lines;
     bool wants_snapshot;
-    bool is_begun;      /* The head of the lines has been sent. */
-    bool is_asking;     /* The node has `ask`. */
-    bool is_submitting; /* An answer that comes meanwhile is looked at afterwards. */
+    bool is_begun;      /* The stream's HTTP head has been sent. */
+    bool is_asking;     /* `ask` is in flight. */
+    bool is_submitting; /* A reply that comes during the submit call is handled after it. */
     bool is_over;
     int64_t left; /* Keys that are still wanted. */
     struct http_timer timer;
     uint64_t cursor;
-    enum scan_order order; /* Of the page that was asked for last. */
-    struct buf reply;      /* Of the node, as long as it is not looked at. */
+    enum scan_order order; /* Key order of the last requested page. */
+    struct buf reply;      /* The node's reply, until it is handled. */
 };
 
 static void scan_free(struct scan *scan)
@@ -74,9 +74,9 @@ static void abandon(struct http_task *task)
     scan_free(scan);
 }
 
-/* ---- what is told ---- */
+/* ---- printing ---- */
 
-/* {"key":..., "value":..., "version":"..."}; what is no string has no value. */
+/* Prints {"key":..., "value":..., "version":"..."}. A value that is not a string is null. */
 static void print_item(struct buf *out,
                        struct bytes key,
                        const struct reply_item *value,
@@ -98,7 +98,7 @@ static void print_item(struct buf *out,
     buf_append_text(out, "}");
 }
 
-/* The cursor from which on a key is found. */
+/* Returns the cursor at which a scan resumes with this key. */
 static uint64_t cursor_of_key(const struct scan *scan, struct bytes key)
 {
     const struct node_context *ctx = scan->http->session->front->node->ctx;
@@ -110,7 +110,8 @@ static uint64_t cursor_of_key(const struct scan *scan, struct bytes key)
     return scan_cursor_at(scan->order, shard != NULL ? shard->index : 0, key_place(key));
 }
 
-/* The scan begins at the place of `after`, where that key and others before it may be. */
+/* Returns whether the client already has the key. The scan resumes at the hash position of `after`,
+ * which that key and earlier ones may share. */
 static bool was_told(const struct scan *scan, struct bytes key)
 {
     const struct bytes after = buf_bytes(&scan->after);
@@ -118,8 +119,8 @@ static bool was_told(const struct scan *scan, struct bytes key)
            !scan_is_behind(key, after);
 }
 
-/* Reads the keys of a page and appends those that are wanted, each with its separator. Where there
- * are more, the cursor is moved back to the first of them. */
+/* Reads the keys of a page and appends the wanted ones, each with its separator. If the page has
+ * more than are wanted, the cursor is moved back to the first unused key. */
 static void print_items(struct scan *scan, struct reader *r, int64_t count, struct buf *out)
 {
     struct reply_item key;
@@ -165,9 +166,9 @@ static void print_cursor(struct buf *out, const struct scan *scan)
     }
 }
 
-/* ---- the end ---- */
+/* ---- finishing ---- */
 
-/* The session has its answer; the scan is no more. */
+/* Call after answering. Frees the scan. */
 static void end_scan(struct scan *scan)
 {
     struct http_session *http = scan->http;
@@ -176,7 +177,8 @@ static void end_scan(struct scan *scan)
     session_wake(http->session);
 }
 
-/* What went wrong after the first lines is the last one: its cursor says where to go on. */
+/* Ends a stream with a last line that has the cursor to resume from, and the error if there was
+ * one. */
 static void end_lines(struct scan *scan, const struct bytes *error)
 {
     struct buf line = {0};
@@ -207,9 +209,10 @@ static void answer_page(struct scan *scan, struct bytes items)
     end_scan(scan);
 }
 
-/* ---- the walk ---- */
+/* ---- fetching pages ---- */
 
-/* [cursor, keys], of which the keys are left in `r`. Else *out_error says what it was. */
+/* Parses the reply [cursor, keys], leaving the keys in `r`. Returns false with the reason in
+ * `out_error`. */
 static bool read_page(struct reader *r,
                       int64_t *out_cursor,
                       int64_t *out_count,
@@ -229,8 +232,8 @@ static bool read_page(struct reader *r,
     return item.kind == REPLY_ARRAY;
 }
 
-/* A JSON page is empty only at the end, so that there always is a key to go on behind. False: the
- * scan is over, and gone. */
+/* Sends a page's items. A JSON page may be empty only at the end, so that the client always has a
+ * key for ?after. Returns false if the scan has ended and is freed. */
 static bool send_items(struct scan *scan, struct bytes items)
 {
     if (!scan->is_lines) {
@@ -252,7 +255,7 @@ static bool send_items(struct scan *scan, struct bytes items)
     return true;
 }
 
-/* Looks at the node's answer. False: the scan is over, and gone. */
+/* Handles the node's reply. Returns false if the scan has ended and is freed. */
 static bool take_reply(struct scan *scan)
 {
     struct reader r = reader_of(buf_bytes(&scan->reply));
@@ -285,8 +288,9 @@ static bool has_room(const struct scan *scan)
     return buf_size(&scan->http->output) < SESSION_OUTPUT_MAX;
 }
 
-/* How many keys the node is to look at. That is the number wanted only while every key is expected
- * to fit; else a small limit would take one request for every few keys that do not. */
+/* Returns how many keys the node should examine. That is the number wanted only while every key is
+ * expected to match; otherwise a small limit would need a request for every few keys that do
+ * not. */
 static int64_t count_to_ask(const struct scan *scan)
 {
     const int64_t most = scan->is_lines ? LINES_AT_ONCE : LIMIT_MAX;
@@ -297,7 +301,7 @@ static int64_t count_to_ask(const struct scan *scan)
     return scan->has_prefix && wanted < FILTERED_AT_ONCE ? FILTERED_AT_ONCE : wanted;
 }
 
-/* The order in which the node will go on from the cursor. */
+/* Records the key order that the node will use from the current cursor. */
 static void note_order(struct scan *scan)
 {
     const struct node_context *ctx = scan->http->session->front->node->ctx;
@@ -307,8 +311,8 @@ static void note_order(struct scan *scan)
     }
 }
 
-/* Asks for one page. The next one waits for the next turn of the loop, however soon this one comes:
- * a walk through many keys of which few are told would else keep everybody waiting. */
+/* Requests one page. The next page waits for the next turn of the loop, even if this one arrives at
+ * once. Otherwise a scan of many keys with few matches would block all other clients. */
 static void request_page(struct scan *scan)
 {
     const struct front *front = scan->http->session->front;
@@ -364,7 +368,7 @@ static void advance(struct http_task *task)
 
 /* ---- the request ---- */
 
-/* What keys have to match. False: it is no text of a query. */
+/* Builds the glob pattern from ?prefix. Returns false if the parameter is malformed. */
 static bool take_prefix(struct scan *scan)
 {
     struct buf prefix = {0};
@@ -384,7 +388,8 @@ static bool take_after(struct scan *scan)
     return is_sound;
 }
 
-/* Sets the cursor to the key that the client had last. False: the client has been told why not. */
+/* Sets the cursor from ?after, the client's last key. Returns false after answering with an
+ * error. */
 static bool begin_after(struct scan *scan, const struct cluster_keyspace *keyspace)
 {
     if (!scan_order_is_stable(keyspace,
@@ -424,7 +429,7 @@ static bool take_query(struct scan *scan)
     return true;
 }
 
-/* False: the client has been told why not. */
+/* Returns false after answering with an error. */
 static bool may_have_snapshot(const struct scan *scan, const struct cluster_keyspace *keyspace)
 {
     struct http_session *http = scan->http;

@@ -11,7 +11,7 @@
 
 void cluster_node_id(uint64_t cluster_id, node_id id, char out[CLUSTER_NODE_ID_SIZE])
 {
-    /* The number comes first: tools cut ids after eight digits. */
+    /* The number comes first, because tools truncate ids to eight digits. */
     const struct bytes cluster = bytes_of(&cluster_id, sizeof cluster_id);
     const int size = snprintf(out, CLUSTER_NODE_ID_SIZE, "%08x%016llx%016llx", id,
                               (unsigned long long)cluster_id,
@@ -19,29 +19,29 @@ void cluster_node_id(uint64_t cluster_id, node_id id, char out[CLUSTER_NODE_ID_S
     Q_CHECK(size == CLUSTER_NODE_ID_SIZE - 1);
 }
 
-/* --- The cluster as this client may see it --- */
+/* --- The cluster as shown to this client. A "run" is a range of hash slots in one shard --- */
 
 struct shown_node {
     node_id id;
     bool is_shown; /* An address is known. */
     bool is_up;
     unsigned peer_port;
-    node_id follows; /* Leads nothing: the leader of the first run it has a replica of. */
-    uint64_t term;   /* Largest of the runs it leads; 0 = leads nothing. */
+    node_id follows; /* If it leads nothing: the leader of the first run that it replicates. */
+    uint64_t term;   /* Highest term of the runs that it leads; 0 = it leads nothing. */
     struct client_address address;
 };
 
 struct picture {
     const struct front *front;
     const struct topology *topology; /* With mode=redis-cluster it decides the roles; else NULL. */
-    keyspace_id keyspace;            /* That the connection has selected. */
+    keyspace_id keyspace;            /* The connection's selected keyspace. */
     uint64_t cluster_id;
     node_id self;
     node_id borrower; /* Shown as the master of CLUSTER_LENT_SLOT; NODE_NONE = nobody is. */
     size_t view_count;
     size_t node_count;
-    /* By id, which may have gaps; the one after them stands for whoever is no member, e.g. a leader
-     * that has left, and is shown nowhere. */
+    /* Sorted by id. An extra last element stands for any non-member, such as a leader that has
+     * left, and is never shown. */
     struct shown_node nodes[];
 };
 
@@ -63,8 +63,8 @@ static struct shown_node *node_of(struct picture *picture, node_id id)
     return &picture->nodes[place];
 }
 
-/* Whom a client should ask for a run of slots: the leader, else this node, which will find it; but
- * one that has a replica is closer. */
+/* Returns the node that a client should ask for a run of slots: the leader if it can be shown, else
+ * a live replica, preferably this node, else this node, which forwards. */
 static node_id shown_leader(struct picture *picture, const struct node_shard_view *view)
 {
     if (view->leader != NODE_NONE && node_of(picture, view->leader)->is_shown) {
@@ -116,7 +116,7 @@ static void show_roles(struct picture *picture)
     }
 }
 
-/* The caller owns the result: heap_free. */
+/* The caller frees the result with heap_free. */
 static struct picture *picture_new(const struct call *call)
 {
     const struct front *front = call->resp->session->front;
@@ -158,8 +158,9 @@ static void learnt_of_cluster(struct call *call)
 
 /* --- SLOTS --- */
 
-/* Clients know no node that leads some slots and follows in others: to valkey-glide all runs of a
- * node that was a replica in one would be that one's leader's. */
+/* A node that leads any slots is never listed as a replica, because clients assume one role per
+ * node. valkey-glide would otherwise send all of that node's slots to the master that it
+ * follows. */
 static bool is_shown_replica(struct picture *picture, node_id id)
 {
     const struct shown_node *node = node_of(picture, id);
@@ -198,7 +199,7 @@ void answer_cluster_slots(struct call *call)
 {
     learnt_of_cluster(call);
     struct picture *picture = picture_new(call);
-    /* Only a node that tells nobody where it is has no address of its own to show. */
+    /* If this node advertises no address of its own, no slots are listed. */
     const bool is_blind = picture->view_count == 0 || !node_of(picture, picture->self)->is_shown;
     resp_print_array(call->out, is_blind ? 0 : picture->view_count);
     for (size_t i = 0; i < picture->view_count && !is_blind; i++) {
@@ -264,7 +265,7 @@ static bool is_in_shard_of(const struct shown_node *node, node_id leader)
     return node->is_shown && !is_leading(node) && node->follows == leader;
 }
 
-/* As Redis means the word, a leader with all that it leads and those who only follow it. */
+/* Prints a shard in Redis's sense: a leader, all its slots, and the nodes that only follow it. */
 static void print_shard(struct call *call, struct picture *picture, node_id leader)
 {
     resp_print_map(call->out, call->protocol, 2);
@@ -306,7 +307,7 @@ void answer_cluster_shards(struct call *call)
 
 static bool is_master(const struct shown_node *node)
 {
-    /* A node that leads nothing and follows nobody waits for work: Redis calls that a master. */
+    /* Redis shows a node that leads nothing and follows nobody as a master without slots. */
     return is_leading(node) || node->follows == NODE_NONE;
 }
 
@@ -319,7 +320,7 @@ static void append_run(struct buf *out, unsigned first, unsigned last)
     }
 }
 
-/* The runs of a leader, neighbours joined. */
+/* Appends a leader's slot ranges, merging adjacent ones. */
 static void append_slots(struct buf *out, struct picture *picture, node_id leader)
 {
     struct node_shard_view view;
@@ -398,7 +399,7 @@ void answer_cluster_nodes(struct call *call)
     heap_free(picture);
 }
 
-/* NODE_NONE: there is no such node. */
+/* Returns NODE_NONE if no node has that id. */
 static node_id find_id(const struct picture *picture, struct bytes text)
 {
     char id[CLUSTER_NODE_ID_SIZE];
@@ -520,7 +521,7 @@ static bool is_linked(const struct picture *picture, const struct shown_node *no
     return node->id != picture->self && node->is_up;
 }
 
-/* Each node writes only on connections that it dialled, so each of ours leads "to" somebody. */
+/* A node writes only on peer connections that it dialled, so every link has the direction "to". */
 void answer_cluster_links(struct call *call)
 {
     struct picture *picture = picture_new(call);
@@ -543,8 +544,6 @@ void answer_cluster_links(struct call *call)
     }
     heap_free(picture);
 }
-
-/* --- Slots by way of the node --- */
 
 /* --- The connection's mode --- */
 

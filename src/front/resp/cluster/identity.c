@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-/* An empty string if it is unknown. */
+/* Prints a node's client address, or an empty string if it is unknown. */
 static void print_address(struct call *call, node_id id)
 {
     const struct session *session = call->resp->session;

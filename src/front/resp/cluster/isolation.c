@@ -73,7 +73,7 @@ static bool waits_in_vain(const struct slot *slot)
            is_unreachable(slot->resp->session->front, request->keyspace);
 }
 
-/* The front cannot tell whether a write has reached a log. */
+/* Fails a request. A write gets OUTCOMEUNKNOWN, because it may already have reached a log. */
 static void fail_slot(struct slot *slot)
 {
     struct node_request *request = &slot->node_request;
@@ -94,7 +94,7 @@ static void end_waits(struct resp_session *resp)
         reply_queue_close(resp);
         (void)resp_blocking_refuse(resp, "CLUSTERDOWN", CAUSE "nothing was done");
     }
-    /* The newest first: it must not be started when the one before it ends. */
+    /* Fail the newest first, so that failing an earlier request does not start a later one. */
     for (size_t i = resp->slot_count; i > 0; i--) {
         if (i <= resp->slot_count && waits_in_vain(slot_at(resp, i - 1))) {
             reply_queue_close(resp);
@@ -112,7 +112,8 @@ void isolation_end_waits(struct front *front, bool is_new)
             continue;
         }
         end_waits(resp);
-        /* Keyspace notifications are not lost: they go on when the node has caught up. */
+        /* Subscribers to keyspace notifications stay: those resume without loss when the node has
+         * caught up. */
         if (is_new && resp->subscriber != NULL && resp->subscriber->notifier == NULL &&
             isolation_affects(resp)) {
             resp_drop(resp, DROP_ISOLATED, "this node cannot reach a majority");

@@ -1,4 +1,5 @@
-/* MOVED and CROSSSLOT. */
+/* Decides when a cluster-aware client gets MOVED or CROSSSLOT instead of having its command
+ * forwarded. */
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/keys/same_point.h"
@@ -47,7 +48,8 @@ bool cluster_lends_slot(const struct call *call)
            keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace_has_several_shards(keyspace);
 }
 
-/* Those who sent a cluster command know MOVED; to anybody else it is an error. */
+/* By default, only clients that have sent a cluster command get MOVED. Others would take it for an
+ * error. */
 static bool understands_moved(const struct resp_session *resp)
 {
     switch (resp->session->listener->moved) {
@@ -58,8 +60,8 @@ static bool understands_moved(const struct resp_session *resp)
     return resp->knows_cluster;
 }
 
-/* The node that MOVED should name; NODE_NONE = this one is as good. A read that a client sends to a
- * replica on purpose is served there, or it would be redirected for ever. */
+/* Returns the node that MOVED should name, or NODE_NONE to serve the command here. A read that a
+ * client deliberately sends to a replica is served there, or it would be redirected forever. */
 static node_id redirect_target(const struct call *call, uint16_t slot)
 {
     const struct session *session = call->resp->session;
@@ -107,7 +109,7 @@ Q_NOINLINE bool call_redirects(struct call *call)
     if (keyspace_has_several_shards(call->keyspace) &&
         keyspace_crosses_shards(front->node->ctx, call->keyspace) &&
         (!is_one_slot || leaves_transaction_slot(call, slot))) {
-        return false; /* No node is a better place than this one. */
+        return false; /* The keys span shards, so no other node is a better choice. */
     }
     if (!is_one_slot && keyspace_has_several_shards(call->keyspace)) {
         resp_print_error_format(call->out, "CROSSSLOT",
@@ -120,7 +122,8 @@ Q_NOINLINE bool call_redirects(struct call *call)
     if (target == NODE_NONE || !cluster_address(front, listener, target, &address)) {
         return false;
     }
-    /* A client cannot learn where a prefix is, so such keys are forwarded. */
+    /* Clients cannot compute the shard of a key that a prefix rule places, so such keys are
+     * forwarded. */
     if (!command_each_key(call->command, call->args, call->arg_count, is_placed_by_slot, call)) {
         return false;
     }
@@ -132,7 +135,7 @@ Q_NOINLINE bool call_redirects(struct call *call)
 
 bool call_may_redirect(const struct call *call)
 {
-    /* Who computes slots where keys do not go by them would be sent the wrong way. */
+    /* Clients route by hash slot, which would be wrong in a keyspace with another placement. */
     return understands_moved(call->resp) && call->keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
            (call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS ||
             call->resp->session->listener->mode == LISTENER_REDIS_CLUSTER);

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #define SWITCH_CHANNEL "+switch-master"
-/* node-redis listens to this one only. */
+/* node-redis listens only to this channel. */
 #define DOWN_CHANNEL "+odown"
 
 /* NODE_NONE when no live leader is known: the client then asks the next node. */
@@ -20,7 +20,8 @@ static node_id current_master(const struct front *front)
     if (keyspace == NULL || !node_shard_view_of(front->node->control, KEYSPACE_NONE, 0, &view)) {
         return NODE_NONE;
     }
-    /* In other placements than slots the view names this node, whoever leads. */
+    /* With a placement other than slots, `view.leader` is always this node, so look up the real
+     * leader. */
     const bool is_raft = keyspace->engine == CLUSTER_ENGINE_RAFT;
     const node_id known = is_raft ? node_group_leader(front->node->control, view.group) : NODE_NONE;
     const node_id leader = known != NODE_NONE ? known : view.leader;
@@ -31,7 +32,7 @@ static node_id current_master(const struct front *front)
                : NODE_NONE;
 }
 
-/* Where this session's client reaches that node as its master. */
+/* Gets the address at which this session's client reaches that node as its master. */
 static bool master_address(const struct session *session,
                            node_id id,
                            struct client_address *out_address)
@@ -54,7 +55,8 @@ static size_t count_names(const struct failover *failover)
     return failover->name_count < FAILOVER_NAMES_MAX ? failover->name_count : FAILOVER_NAMES_MAX;
 }
 
-/* An event is a line of words, so a name with a blank could forge the addresses in it. */
+/* Remembers a master name that a client asked for, so that events are sent under it too. Names with
+ * blanks are ignored: an event is a line of words, so they could forge its addresses. */
 static void remember_name(struct failover *failover, struct bytes name)
 {
     bool is_new = name.size > 0 && name.size < FAILOVER_NAME_SIZE &&
@@ -71,7 +73,8 @@ static void remember_name(struct failover *failover, struct bytes name)
     }
 }
 
-/* On a port that serves data, a pattern like `*` is an application's, which expects no events. */
+/* On a port that serves data, a pattern like `*` belongs to an application, which expects no
+ * Sentinel events. */
 static bool wants_event(const struct session *session, struct bytes pattern, struct bytes channel)
 {
     return glob_matches(pattern, channel, GLOB_EXACT) &&
@@ -103,7 +106,7 @@ static void announce_to(const struct subscriber *subscriber, node_id former, nod
         return;
     }
     struct client_address from = to;
-    (void)master_address(session, former, &from); /* The first master follows itself. */
+    (void)master_address(session, former, &from); /* Without a former master, `from` = `to`. */
     for (size_t i = 0; i <= count_names(failover); i++) {
         const char *name = i == 0 ? SENTINEL_MASTER_NAME : failover->names[i - 1];
         char text[FAILOVER_NAME_SIZE + 2 * CLIENT_HOST_SIZE + 32];

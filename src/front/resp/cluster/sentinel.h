@@ -12,18 +12,20 @@
 struct front;
 struct session;
 
-/* What SENTINEL MASTERS lists. Commands that take a name accept any. */
+/* The name that SENTINEL MASTERS lists. Commands that take a name accept any. */
 #define SENTINEL_MASTER_NAME "mymaster"
 
-/* NODE_NONE unless a live one, and its address, are known. */
+/* Returns the node to announce as the master, or NODE_NONE unless a live one and its address are
+ * known. */
 node_id sentinel_master(const struct front *front);
-/* Publishes the change in front->failover to this node's subscribers. */
+/* Publishes the change of master recorded in front->failover to this node's subscribers. */
 void sentinel_announce(struct front *front);
-/* Clients cannot publish to this channel: libraries connect to the address in its messages. */
+/* Returns whether clients are forbidden to publish to the channel, because libraries connect to the
+ * address in its messages. */
 bool sentinel_reserves(struct bytes channel);
 /* Whether a listener of the mode `sentinel` has the command. */
 bool sentinel_has_command(const struct command *command);
-/* The section of INFO. */
+/* Prints the Sentinel section of INFO. */
 void sentinel_print_info(const struct session *session, struct buf *out);
 
 #endif

@@ -11,15 +11,15 @@
 
 /* How often a topology checks which nodes are up. */
 #define REFRESH_MS 250
-/* After a change, commands are forwarded for so long. A node that has not seen the change yet would
- * redirect the client back. */
+/* After a change, commands are forwarded instead of redirected for this long, because a node that
+ * has not seen the change yet would redirect the client back. */
 #define SETTLE_MS 1000
 /* Sets of slots that are kept for scans in progress. */
 #define SCAN_SETS_MAX 8
 
 struct member {
     node_id id;
-    node_id master; /* Its own id if it is one. */
+    node_id master; /* The member's own id if it is a master. */
     bool is_up;
 };
 
@@ -33,7 +33,7 @@ struct slot_run {
 struct scan_set {
     struct slot_set slots;
     uint8_t tag;      /* 0 = unused. */
-    uint64_t used_at; /* By topology.scan_count. */
+    uint64_t used_at; /* Value of topology.scan_count at the last use. */
 };
 
 struct topology {
@@ -50,7 +50,7 @@ struct topology {
     size_t member_count;
     struct slot_run *runs; /* Owned. */
     size_t run_count;
-    struct slot_set slots; /* That this node answers for. */
+    struct slot_set slots; /* The slots that this node answers for. */
     bool has_all_slots;
     bool is_master;
 
@@ -131,7 +131,7 @@ static bool assign_masters(struct topology *topology, size_t count)
     return has_changed;
 }
 
-/* The master of the first shard of which the node has a copy, or else that of slot 0. */
+/* Returns the master of the first shard that the node replicates, or else the master of slot 0. */
 static node_id choose_followed(const struct topology *topology,
                                const struct cluster_map *map,
                                node_id id)
@@ -270,8 +270,8 @@ static const struct slot_set *keep_scan_set(struct topology *topology, const str
     return &kept->slots;
 }
 
-/* Adds every known set with that tag: a scan may repeat keys, but must not miss any. Returns false
- * if there is none. */
+/* Adds every kept set with that tag, a short hash that SCAN cursors carry. A scan may repeat keys,
+ * but must not miss any. Returns false if there is no such set. */
 static bool recall_scan_set(const struct topology *topology, uint8_t tag, struct slot_set *slots)
 {
     bool is_known = false;
@@ -282,13 +282,13 @@ static bool recall_scan_set(const struct topology *topology, uint8_t tag, struct
         }
     }
     if (!is_known && slot_set_tag(&topology->slots) == tag) {
-        *slots = topology->slots; /* The node has restarted, and has its slots again. */
+        *slots = topology->slots; /* The node has restarted with the same slots. */
         is_known = true;
     }
     return is_known;
 }
 
-/* The slots of a SCAN; NULL = all. Removes the tag from its cursor. */
+/* Returns the slots that a SCAN covers; NULL = all. Removes the tag from its cursor. */
 static const struct slot_set *scan_slots(struct topology *topology,
                                          uint64_t session_id,
                                          struct request *scan)

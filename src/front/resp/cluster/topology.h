@@ -13,17 +13,18 @@
 struct slot_set;
 struct topology;
 
-/* For so long after a master's slots have changed, a SCAN on an older connection also covers its
- * former slots: the client may have scanned their new master already, or not know it yet. */
+/* For this long after a master's slots have changed, a SCAN on an older connection also covers its
+ * former slots. The client may have scanned their new master already, or may not know it yet. */
 #define TOPOLOGY_FORMER_SLOTS_MS 60000
 
 /* The connection's topology, valid until the node's next event. NULL on other listeners, for
  * Quorate's own tools, and while the selected keyspace is unknown. */
 struct topology *topology_of(const struct resp_session *resp);
 
-/* The master of the run of slots at `place` (node_shard_view_at). */
+/* Returns the master of the slot range with index `place` (node_shard_view_at). */
 node_id topology_master_at(const struct topology *topology, size_t place);
-/* The node itself if it is a master, else the one it follows. NODE_NONE: it lacks the listener. */
+/* Returns the node itself if it is a master, else the master that it follows; NODE_NONE if it lacks
+ * the listener. */
 node_id topology_master_of(const struct topology *topology, node_id id);
 bool topology_is_up(const struct topology *topology, node_id id);
 /* Rises when a slot gets another master. */
@@ -37,8 +38,8 @@ node_id topology_redirect(const struct resp_session *resp, uint16_t slot, bool m
 /* The slots that the connection's node answers for; NULL = all. The set lives until
  * topologies_stop, and changes with the topology. */
 const struct slot_set *topology_slots(const struct resp_session *resp);
-/* Limits a request to those slots, just before it is submitted. A SCAN keeps the slots with which
- * it began. */
+/* Limits a request to the slots of topology_slots, just before it is submitted. A SCAN keeps the
+ * slots with which it began. */
 void topology_limit_request(const struct resp_session *resp, struct node_request *request);
 
 /* Call it after each turn of the node. */

@@ -1,4 +1,4 @@
-/* KEYS and RANDOMKEY: one SCAN after the other. */
+/* KEYS and RANDOMKEY, implemented as a series of SCAN requests. */
 #include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
@@ -15,13 +15,13 @@
 #include "node/control/health/routing_hints.h"
 #include "node/router/gather_memory.h"
 
-/* Looked at by one request; other clients are served between two. */
+/* Keys examined per request. Other clients are served between requests. */
 #define PAGE_COUNT        1000
 #define ALL_KEYS_SIZE_MAX ((size_t)64 * 1024 * 1024)
-/* RANDOMKEY draws among so many keys that follow a random place. The first of them alone would be
- * as likely as the gap before it is wide. */
+/* RANDOMKEY picks among this many keys after a random position. Taking just the first key would
+ * favour keys that follow large gaps. */
 #define SAMPLE_COUNT 256
-/* ... or among those of so many requests, which each shard needs one of. */
+/* RANDOMKEY stops sampling after this many requests; each shard takes at least one. */
 #define SAMPLE_PAGES_MAX 64
 
 struct key_walk {
@@ -33,20 +33,20 @@ struct key_walk {
     struct buf pattern;     /* Owned; RANDOMKEY has none. */
     struct slot_set *slots; /* Owned; NULL = all. */
     bool wants_one;
-    bool begins_anew; /* At the end RANDOMKEY goes on from the beginning. */
+    bool begins_anew; /* RANDOMKEY has not wrapped around to the beginning yet. */
     int protocol;
     int64_t cursor;
-    struct buf found; /* Printed. */
+    struct buf found; /* The keys found, printed as RESP. */
     size_t count;
     size_t pages;
-    uint64_t memory_max; /* 0 = any. */
-    bool is_asking;      /* An answer that comes meanwhile is looked at afterwards. */
+    uint64_t memory_max; /* 0 = no limit. */
+    bool is_asking;      /* A reply that comes during the submit call is handled after it. */
     struct buf answer;
-    struct gather_memory assembly; /* Of `found`. */
-    /* Of RANDOMKEY. `found` is the pick among the first SAMPLE_COUNT keys that it met. */
+    struct gather_memory assembly; /* Memory reservation for `found`. */
+    /* For RANDOMKEY. `found` is then the pick among the first SAMPLE_COUNT keys seen. */
     struct prng prng;
-    struct buf lap_pick; /* Printed: the pick among the keys met since the beginning, ... */
-    size_t lap_count;    /* ... which are so many. */
+    struct buf lap_pick; /* The printed pick among the keys seen since wrapping around. */
+    size_t lap_count;    /* The number of keys seen since wrapping around. */
 };
 
 static void free_walk(struct key_walk *walk)
@@ -106,8 +106,8 @@ static void sample_key(struct prng *prng, struct buf *pick, size_t *count, struc
     }
 }
 
-/* True when RANDOMKEY has its answer. A walk that wraps around few keys meets some twice, so it
- * goes on to the end and picks from that lap alone. */
+/* Returns true when RANDOMKEY has its answer. With few keys, a walk that wraps around sees some
+ * twice, so it continues to the end and picks from that one full pass. */
 static bool sample_page(struct key_walk *walk, struct reader *keys)
 {
     struct reply_item item;
@@ -130,7 +130,8 @@ static bool sample_page(struct key_walk *walk, struct reader *keys)
     return is_enough || (walk->count > 0 && walk->pages >= SAMPLE_PAGES_MAX);
 }
 
-/* False: the walk waits for memory. One that is queued starts over, and holds nothing meanwhile. */
+/* Returns false if the walk must wait for memory. A queued walk frees its results, and later starts
+ * over. */
 static bool has_memory(struct key_walk *walk)
 {
     const enum gather_memory_verdict verdict = gather_memory_grow(
@@ -150,7 +151,8 @@ static void on_memory(struct gather_memory *assembly)
     resp_task_yield(&LIST_ITEM(assembly, struct key_walk, assembly)->base);
 }
 
-/* [cursor, keys], or an error. False: the walk has ended, or waits for memory. */
+/* Handles a reply, which is [cursor, keys] or an error. Returns false if the walk has ended or
+ * waits for memory. */
 static bool take_page(struct key_walk *walk)
 {
     struct reader r = reader_of(buf_bytes(&walk->answer));
@@ -207,7 +209,8 @@ static void ask_once(struct key_walk *walk)
     walk->is_asking = false;
 }
 
-/* A leaderless copy on this node answers at once: then others are served before the next page. */
+/* A local leaderless replica answers at once. The task then yields, so that other clients are
+ * served before the next page. */
 static void scan_pages(struct key_walk *walk)
 {
     ask_once(walk);

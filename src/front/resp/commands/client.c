@@ -161,7 +161,7 @@ void answer_client_on_error(struct call *call)
     print_ok(call);
 }
 
-/* OFF and SKIP have no reply themselves: OFF's is taken back by the session, SKIP prints none. */
+/* OFF and SKIP have no reply themselves. */
 void answer_client_reply(struct call *call)
 {
     struct resp_session *resp = call->resp;

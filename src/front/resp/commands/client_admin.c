@@ -14,11 +14,11 @@
 
 enum client_type { CLIENT_ANY, CLIENT_NORMAL, CLIENT_PUBSUB, CLIENT_REPLICATION };
 
-/* A parsed command line, which it borrows. Zeroed filters match all connections. */
+/* A parsed command, which borrows its words. Zeroed filters match all connections. */
 struct order {
     enum command_id command;
-    uint64_t caller;  /* Its client id. */
-    bool is_as_redis; /* Else with the lines and defaults of release 0.1.0. */
+    uint64_t caller;  /* The client id of the caller. */
+    bool is_as_redis; /* False = use the format and defaults of release 0.1.0. */
     const struct bytes *ids;
     size_t id_count;
     const struct bytes *address;
@@ -27,19 +27,19 @@ struct order {
     enum client_type type;
     int64_t age_s;
     bool skips_caller;
-    bool is_error; /* UNBLOCK. */
+    bool is_error; /* UNBLOCK with ERROR. */
     int64_t pause_ms;
     bool pauses_all;
 };
 
-/* What the nodes have done. */
+/* The combined result of all nodes. */
 struct outcome {
     uint64_t count;
     struct buf lines; /* Owned. */
     bool is_too_big;
 };
 
-/* ---- parsing; false after printing an error ---- */
+/* ---- parsing; these return false after printing an error ---- */
 
 static bool refuse_call(struct call *call, const char *text)
 {
@@ -54,7 +54,7 @@ static bool refuse_word(struct call *call, const char *text, struct bytes word)
     return false;
 }
 
-/* Other nodes are not clients, so none is a master or a replica. */
+/* Peer nodes are not clients, so the types MASTER and REPLICA match no connection. */
 static bool parse_type(struct call *call, struct bytes word, enum client_type *out_type)
 {
     if (bytes_equal_word(word, "NORMAL") || bytes_equal_word(word, "PUBSUB")) {
@@ -131,7 +131,7 @@ static bool parse_kill(struct call *call, struct order *order)
         }
         skipme = bytes_equal_word(call->args[i], "SKIPME") ? &call->args[i + 1] : skipme;
     }
-    /* In release 0.1.0 a connection that names itself is closed. */
+    /* In release 0.1.0, a caller that names itself by id or address is closed. */
     const bool names_one = order->id_count > 0 || order->address != NULL;
     order->skips_caller =
         skipme != NULL ? bytes_equal_word(*skipme, "YES") : order->is_as_redis || !names_one;
@@ -168,7 +168,7 @@ static bool parse_pause(struct call *call, struct order *order)
     return order->pause_ms >= 0 || refuse_call(call, "timeout is negative");
 }
 
-/* The call is of the subcommand, and its arity fits. It need not have a session. */
+/* `call` must be resolved to the subcommand, with a valid arity. It need not have a session. */
 static bool parse(struct call *call, struct order *order)
 {
     order->command = call->command->id;
@@ -185,7 +185,7 @@ static bool parse(struct call *call, struct order *order)
                                               : order->command == CMD_CLIENT_UNPAUSE;
 }
 
-/* On the node that took the command. */
+/* Parses the command on the node that received it from the client. */
 static bool parse_own(struct call *call, struct order *out_order)
 {
     const struct session *session = call->resp->session;
@@ -241,7 +241,7 @@ static void visit(const struct order *order,
                 : resp_blocking_time_out(resp);
     } else if (client_id(resp) == order->caller) {
         outcome->count++;
-        reply_queue_close(resp); /* It still gets this reply. */
+        reply_queue_close(resp); /* The caller still gets this reply. */
     } else {
         outcome->count++;
         reply_queue_abort(resp);
@@ -263,7 +263,7 @@ static void apply_order(struct front *front,
     }
     for (size_t i = 0; i < order->id_count; i++) {
         int64_t id = 0;
-        (void)bytes_to_int64(order->ids[i], &id); /* It was checked. */
+        (void)bytes_to_int64(order->ids[i], &id); /* The parser has validated it. */
         visit(order, client_find(front, (uint64_t)id), room, outcome);
     }
     const struct list *end = &front->sessions;
@@ -313,7 +313,7 @@ struct form {
     const struct resp_session *resp;
     enum command_id command;
     int protocol;
-    bool is_short_kill; /* CLIENT KILL ip:port. */
+    bool is_short_kill; /* The short form, CLIENT KILL ip:port. */
 };
 
 static struct form form_of(const struct call *call)
@@ -347,7 +347,8 @@ void answer_client_admin(struct call *call)
     }
     const struct form form = form_of(call);
     struct outcome outcome = {0};
-    /* Without a list of ids, which may repeat, the connections bound the reply. */
+    /* A list of ids may repeat ids, so it needs a size limit. Otherwise the number of connections
+     * bounds the reply. */
     apply_order(call->resp->session->front, &order,
                 order.id_count > 0 ? BROADCAST_ANSWERS_MAX : SIZE_MAX, &outcome);
     print_outcome(&form, &outcome, call->out);
@@ -381,8 +382,9 @@ static void on_answer(struct broadcast *broadcast, struct bytes answer)
     buf_append(&outcome->lines, read_bytes(&r, reader_left(&r)));
 }
 
-/* A node whose silence leaves the reply incomplete. One that is disconnected counts as stopped,
- * except for CLIENT KILL: its caller relies on the end of connections that may still be open. */
+/* Returns a node whose missing answer makes the reply incomplete, or NODE_NONE. A disconnected node
+ * counts as stopped, except for CLIENT KILL, whose caller relies on the connections being
+ * closed. */
 static node_id missing_node(const struct survey *survey)
 {
     const struct broadcast *broadcast = &survey->broadcast;

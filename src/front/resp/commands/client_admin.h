@@ -1,9 +1,9 @@
-/* CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE: the subcommands about other connections.
+/* CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE: the subcommands that act on other connections.
  *
- * A stand-alone listener is one server, so there they cover all nodes; a pause does on any
- * listener. The command line is broadcast, each node carries it out on its own connections, and the
- * answers are added up (docs/formats/peer-messages.md). Before cluster version 3 they cover one
- * node.
+ * A stand-alone listener presents the cluster as one server, so there these commands cover all
+ * nodes. PAUSE and UNPAUSE do so on any listener. The command line is broadcast, each node applies
+ * it to its own connections, and the answers are added up (docs/formats/peer-messages.md). Before
+ * cluster version 3 they cover only one node.
  */
 #ifndef Q_FRONT_RESP_COMMANDS_CLIENT_ADMIN_H
 #define Q_FRONT_RESP_COMMANDS_CLIENT_ADMIN_H
@@ -15,7 +15,8 @@ struct front;
 /* The first byte of the broadcast. */
 #define CLIENT_ADMIN_TAG 'C'
 
-/* Of a call of CLIENT: whether start_client_admin serves it, instead of its `answer` handler. */
+/* Returns whether start_client_admin serves this call of CLIENT, instead of its `answer`
+ * handler. */
 bool client_admin_covers_cluster(const struct call *call);
 struct resp_task *start_client_admin(struct call *call);
 /* Appends this node's answer, of about `room` bytes at most; nothing if the message is malformed.

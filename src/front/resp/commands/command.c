@@ -1,4 +1,4 @@
-/* COMMAND and its subcommands: the command table, told to clients. */
+/* COMMAND and its subcommands, which describe the command table to clients. */
 #include "base/check.h"
 #include "base/text/glob.h"
 #include "db/keys/key_access.h"
@@ -22,7 +22,7 @@ static void print_name(struct buf *out, const struct command *parent, const stru
     resp_print_text(out, name);
 }
 
-/* Cluster clients then find the keys with COMMAND GETKEYS. */
+/* For such commands, cluster clients find the keys with COMMAND GETKEYS. */
 static bool has_movable_keys(const struct command *command)
 {
     return command->id == CMD_Q_WITH || command->keys.search != KEY_SEARCH_NONE;
@@ -57,8 +57,8 @@ static void print_flags(struct buf *out, int protocol, const struct command *com
     }
 }
 
-/* Commands that take trailing options have no fixed number of arguments. Only the cluster port says
- * so; other ports give Redis's arity. */
+/* Trailing options make a command's arity variable. Only listeners in cluster mode report that;
+ * others report Redis's arity. */
 static int64_t arity_of(const struct call *call, const struct command *command)
 {
     const bool counts_options = call->resp->session->listener->mode == LISTENER_CLUSTER;
@@ -66,7 +66,8 @@ static int64_t arity_of(const struct call *call, const struct command *command)
                                                                                   : command->arity;
 }
 
-/* One step of a key specification, up to the `field_count` fields of its "spec". */
+/* Prints the start of one step of a key specification. The caller then prints the `field_count`
+ * fields of its "spec". */
 static void print_search_step(struct call *call,
                               const char *step,
                               const char *type,
@@ -100,7 +101,7 @@ static void print_access(const struct call *call, enum key_access access)
     }
 }
 
-/* The same for all keys of a command. */
+/* Starts a key specification with its flags, which are the same for all keys of a command. */
 static void print_key_flags(struct call *call, const struct command *c)
 {
     resp_print_map(call->out, call->protocol, 3);
@@ -111,8 +112,8 @@ static void print_key_flags(struct call *call, const struct command *c)
     resp_print_status(call->out, bytes_of_text(writes ? "update" : "access"));
 }
 
-/* Up to `last` (counted from the first key; negative from the end), every `step`th. With a `limit`
- * of 2, only in the first half of those words. */
+/* Describes keys at every `step`th word up to `last`, which counts from the first key, or from the
+ * end if negative. A `limit` of 2 means only the first half of those words. */
 static void print_key_range(struct call *call, int last, int step, int limit)
 {
     print_search_step(call, "find_keys", "range", 3);
@@ -153,7 +154,7 @@ static void print_key_specifications(struct call *call, const struct command *c)
         print_search_step(call, "begin_search", "keyword", 2);
         resp_print_text(call->out, "keyword");
         resp_print_text(call->out, "STREAMS");
-        print_field(call, "startfrom", -c->arity - 3); /* Behind the words that it must have. */
+        print_field(call, "startfrom", -c->arity - 3); /* After the required words. */
         print_key_range(call, -1, 1, 2);
         break;
     case KEY_SEARCH_STORE:
@@ -180,7 +181,7 @@ static void print_info(struct call *call, const struct command *parent, const st
     resp_print_array(out, parent == NULL ? c->subcommand_count : 0);
 }
 
-/* A command and, as elements of its last array, its subcommands. */
+/* Prints a command, with its subcommands as the elements of its last array. */
 static void print_whole_info(struct call *call, const struct command *command)
 {
     print_info(call, NULL, command);
@@ -242,8 +243,8 @@ void answer_command_info(struct call *call)
     }
 }
 
-/* redis-cli shows the names of arguments as hints: ours is one argument named by its whole syntax.
- */
+/* redis-cli shows argument names as hints, so print a single argument whose name is the whole
+ * syntax. */
 static void print_arguments(struct call *call, const struct buf *syntax)
 {
     struct buf *out = call->out;
@@ -353,7 +354,7 @@ static bool is_filtered_by(const struct call *call, const char *kind)
 void answer_command_list(struct call *call)
 {
     const bool by_pattern = is_filtered_by(call, "PATTERN");
-    struct command_set set = {0}; /* So it stays for a module, or an unknown category. */
+    struct command_set set = {0}; /* Stays empty for MODULE or an unknown category. */
     if (call->arg_count == 2 || by_pattern) {
         (void)command_set_of_category(bytes_of_text("all"), &set);
     } else if (is_filtered_by(call, "ACLCAT")) {
@@ -381,7 +382,7 @@ void answer_command_list(struct call *call)
 /* COMMAND GETKEYS or GETKEYSANDFLAGS, and the command that it asks about. */
 struct key_question {
     const struct call *call;
-    struct key_accesses accesses; /* `first` is that of the next key. */
+    struct key_accesses accesses; /* `first` is the access of the next key to print. */
 };
 
 static bool print_key(void *context, struct bytes key)

@@ -1,8 +1,8 @@
-/* CONFIG: Redis's settings, with the values that are true here.
+/* CONFIG: Redis's settings, with the values that apply to Quorate.
  *
- * A few can be changed, for this node and until it restarts. Those that only choose how Redis lays
- * out its memory are remembered and have no effect. Any other can be set only to the value that it
- * has, so that a program that relies on another one finds out.
+ * A few can be changed, for this node and until it restarts. Those that only tune Redis's memory
+ * layout are remembered but have no effect. Any other can only be set to its current value, so that
+ * a program that relies on a different value gets an error.
  */
 #include "base/text/glob.h"
 #include "front/acl/directory.h"
@@ -15,7 +15,7 @@
 
 #include <inttypes.h>
 
-/* What one CONFIG SET changes together. */
+/* The new values of one CONFIG SET, applied only if all are valid. */
 struct draft {
     struct settings settings;
     uint64_t slow_us;
@@ -80,7 +80,7 @@ static bool parse_bytes(struct bytes text, int64_t *out_value)
     return false;
 }
 
-/* NULL, or why not. */
+/* Returns NULL, or why the value is invalid. */
 static const char *parse_value(enum unit unit, int64_t least, struct bytes text, int64_t *out_value)
 {
     if (unit == UNIT_YES_NO) {
@@ -135,7 +135,7 @@ static const char *set_acl_log_max(struct draft *draft, struct bytes text)
                                                   : NULL;
 }
 
-/* What SELECT takes is below it; not all of that need be there. */
+/* Prints one more than the highest number that SELECT accepts. Not all lower numbers need exist. */
 static void get_databases(const struct front *front, struct buf *out)
 {
     unsigned count = node_has_version(front->node->ctx, CLUSTER_VERSION_2) ? DATABASE_COUNT : 0;
@@ -242,7 +242,7 @@ static const char *set_slow_us(struct draft *draft, struct bytes text)
     if (!bytes_to_int64(text, &us)) {
         return NOT_AN_INTEGER;
     }
-    draft->slow_us = us < 0 ? 0 : us == 0 ? 1 : (uint64_t)us; /* Redis: none, all. */
+    draft->slow_us = us < 0 ? 0 : us == 0 ? 1 : (uint64_t)us; /* Redis: negative = none, 0 = all. */
     return NULL;
 }
 
@@ -290,9 +290,10 @@ static const char BY_FLAG[] = "it is a flag, environment variable or file of `qu
 
 static const struct setting {
     const char *name;
-    const char *value; /* NULL = ask `get`. */
+    const char *value; /* NULL = call `get`. */
     void (*get)(const struct front *front, struct buf *out);
-    /* Returns NULL, or why not. NULL = it keeps its value, for the reason in `why_fixed`. */
+    /* Returns NULL, or why the value is invalid. Without this function the setting is fixed, for
+     * the reason in `why_fixed`. */
     const char *(*set)(struct draft *draft, struct bytes text);
     const char *why_fixed;
 } SETTINGS[] = {
@@ -393,7 +394,7 @@ static bool is_named(struct bytes word, const char *name)
     return name != NULL && glob_matches(bytes_of_text(name), word, GLOB_IGNORE_CASE);
 }
 
-/* False after printing the error; NULL is none. */
+/* If `why` is not NULL, prints it as an error and returns false. */
 static bool report_setting_error(struct call *call, const char *name, const char *why)
 {
     if (why != NULL) {
@@ -420,8 +421,8 @@ static bool keep_fixed(struct call *call, const struct setting *setting, struct 
     return is_same;
 }
 
-/* An OK to the neutral value of these would claim that a protection was removed. NULL for others.
- */
+/* Returns why a security setting is refused even with its current value, or NULL for other
+ * settings. An OK would wrongly claim that a protection was removed. */
 static const char *security_refusal(const char *name)
 {
     if (strcmp(name, "requirepass") == 0) {
@@ -470,7 +471,7 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
     return false;
 }
 
-/* All of them, or none. */
+/* Applies all settings or none. */
 void answer_config_set(struct call *call)
 {
     struct front *front = call->resp->session->front;

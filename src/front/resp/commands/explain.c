@@ -1,4 +1,4 @@
-/* Q.EXPLAIN: what would be done for a command, and by whom, without doing it. */
+/* Q.EXPLAIN: describes how a command would be served, and by which nodes, without running it. */
 #include "base/check.h"
 #include "front/request_level.h"
 #include "front/resp/causal.h"
@@ -71,7 +71,8 @@ static bool print_key(void *context, struct bytes key)
     return true;
 }
 
-/* As the command would be, but what it would depend on (AFTER) is forgotten again. */
+/* Prepares the command as for a real run, but leaves the connection's causal token unchanged by
+ * AFTER. */
 static bool prepare(struct call *asked)
 {
     struct token *token = resp_causal_token(asked->resp);
@@ -104,7 +105,7 @@ void answer_q_explain(struct call *call)
         return;
     }
     if (!prepare(&asked)) {
-        return; /* It would be answered so, too. */
+        return; /* The real command would get the same error. */
     }
     const struct cluster_keyspace *keyspace = asked.keyspace;
     const bool is_leaderless = keyspace->engine == CLUSTER_ENGINE_LEADERLESS;

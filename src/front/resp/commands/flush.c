@@ -1,7 +1,7 @@
-/* FLUSHDB outside a transaction, and FLUSHALL: one keyspace after the other.
+/* FLUSHDB outside a transaction, and FLUSHALL, which empties one keyspace after the other.
  *
- * Each Raft shard is emptied by one log entry. A leaderless keyspace has no order of writes in
- * which such an entry could stand, so its keys are scanned and deleted, on all replicas.
+ * Each Raft shard is emptied by one log entry. A leaderless keyspace has no total order of writes
+ * for such an entry, so its keys are scanned and deleted on all replicas.
  */
 #include "db/types/key/flush.h"
 
@@ -18,9 +18,9 @@ struct flushing {
     struct token *token; /* Borrowed: the session's. */
     struct node_request request;
     struct buf answer;
-    int64_t cursor;  /* In a leaderless keyspace. */
-    bool has_erased; /* Something is gone already. */
-    bool is_asking;  /* An answer that comes meanwhile is looked at afterwards. */
+    int64_t cursor;  /* SCAN cursor in a leaderless keyspace. */
+    bool has_erased; /* Some keys have already been deleted. */
+    bool is_asking;  /* A reply that comes during the submit call is handled after it. */
     size_t done;
     size_t count;
     keyspace_id keyspaces[];
@@ -68,7 +68,8 @@ static void submit_request(struct flushing *flushing, struct request request)
     flushing->is_asking = false;
 }
 
-/* Takes the cursor of a page of SCAN, and deletes its keys. False when it has none. */
+/* Takes the cursor from a SCAN page, and deletes its keys. Returns false if the page has no
+ * keys. */
 static bool delete_page(struct flushing *flushing, struct bytes page)
 {
     struct reader r = reader_of(page);
@@ -93,7 +94,8 @@ static bool delete_page(struct flushing *flushing, struct bytes page)
     return true;
 }
 
-/* Goes on after `answer`, which is empty at first. False: it has ended. */
+/* Takes the next step after `answer`, which is empty at first. Returns false if the flush has
+ * ended. */
 static bool take_step(struct flushing *flushing, struct bytes answer)
 {
     if (reply_error_text(answer).size > 0) {
@@ -122,13 +124,13 @@ static bool take_step(struct flushing *flushing, struct bytes answer)
                                                       .b = PAGE_COUNT});
             return true;
         }
-        flushing->cursor = 0; /* It was dropped. */
+        flushing->cursor = 0; /* The keyspace was dropped. */
     }
     end_flush(flushing, (struct bytes){0});
     return false;
 }
 
-/* Goes on as long as answers come at once. */
+/* Takes steps for as long as replies come at once. */
 static void advance_flush(struct flushing *flushing)
 {
     bool is_answered = true;
@@ -153,8 +155,8 @@ static void run(struct resp_task *base)
     advance_flush(LIST_ITEM(base, struct flushing, base));
 }
 
-/* FLUSHALL is about those that SELECT can reach. Also provisional ones: this node's map may be
- * older than their first write. */
+/* FLUSHALL covers the keyspaces that SELECT can reach. That includes provisional ones, which seem
+ * unwritten: this node's map may predate their first write. */
 static bool is_wanted(const struct call *call,
                       const struct cluster_keyspace *keyspace,
                       bool is_rest)

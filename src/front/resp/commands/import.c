@@ -1,4 +1,5 @@
-/* Q.IMPORT: reads or changes the import record of the selected keyspace. */
+/* Q.IMPORT: reads or changes the selected keyspace's import record, in which `quorate import` notes
+ * its progress. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/text/glob.h"

@@ -19,14 +19,14 @@
 
 #include <inttypes.h>
 
-/* Clients ask for INFO when they connect, so it does not wait long for a shard elsewhere. */
+/* Clients send INFO when they connect, so it waits only briefly for a remote shard. */
 #define COUNT_WAIT_MS 250
 
-/* Among the sections: `keyspaces` was named, which is `keyspace` with their settings on any port.
- */
+/* Extra bit in a set of sections: `keyspaces` was requested, which is the section `keyspace` with
+ * each keyspace's settings, on any listener. */
 #define WITH_SETTINGS (UINT32_C(1) << 31)
 
-/* Of one keyspace. */
+/* The key count of one keyspace. */
 struct key_count {
     struct node_request request;
     int64_t keys;
@@ -65,7 +65,7 @@ static uint64_t wall_ms_of(const struct front *front)
     return front->env->wall_ms(front->env->context);
 }
 
-/* Other listeners keep what release 0.1.0 printed, where Redis differs. */
+/* Listeners in cluster mode keep the output of release 0.1.0 where it differs from Redis's. */
 static bool is_as_redis(const struct report *report)
 {
     return report->listener->mode != LISTENER_CLUSTER;
@@ -181,7 +181,8 @@ static void info_memory(struct buf *out, const struct report *report)
     buf_append_text(out, "maxmemory_policy:noeviction\r\n");
 }
 
-/* All that was acknowledged is on disk, and a node whose log cannot be written stops. */
+/* These values are constant: every acknowledged write is on disk, and a node that cannot write its
+ * log stops. */
 static void info_persistence(struct buf *out, const struct report *report)
 {
     buf_append_text(out, "# Persistence\r\nloading:0\r\naof_enabled:1\r\nasync_loading:0\r\n"
@@ -271,9 +272,8 @@ static void info_errorstats(struct buf *out, const struct report *report)
     command_stats_print_errors(report->stats, out);
 }
 
-/* Every node takes every command, so to a client each one is a master without replicas. One that
- * is isolated is a replica that has lost its master. With mode=redis-cluster the topology decides.
- */
+/* Every node accepts every command, so each appears as a master without replicas. An isolated node
+ * appears as a replica that has lost its master. With mode=redis-cluster the topology decides. */
 static void info_replication(struct buf *out, const struct report *report)
 {
     buf_append_text(out, "# Replication\r\n");
@@ -324,7 +324,7 @@ static void print_description(struct buf *out, const struct cluster_keyspace *ke
                       keyspace->is_fully_ordered ? ",order=full" : "");
 }
 
-/* NULL when it is not known. */
+/* Returns NULL if the count is not known. */
 static const struct key_count *count_of(const struct report *report, keyspace_id keyspace)
 {
     for (size_t i = 0; i < report->count_count; i++) {
@@ -335,9 +335,9 @@ static const struct key_count *count_of(const struct report *report, keyspace_id
     return NULL;
 }
 
-/* Those that can be selected. redis-cli and the Prometheus exporter read only a line that has
- * nothing but the counts, and they ask for several sections. Clients of release 0.1.0 ask for this
- * section alone, and take a keyspace's first line for its description. */
+/* Lists the keyspaces that SELECT can reach. redis-cli and the Prometheus exporter only parse a
+ * line with nothing but the counts, and they request several sections. Clients of release 0.1.0
+ * request this section alone, and take a keyspace's first line as its description. */
 static void info_keyspace(struct buf *out, const struct report *report)
 {
     const uint32_t sections = report->sections & ~WITH_SETTINGS;
@@ -475,7 +475,7 @@ static uint32_t sections_of(const struct call *call)
     return sections;
 }
 
-/* `report` has its sections and counts. */
+/* The caller has set the report's sections and counts. */
 static void print_report(const struct session *session,
                          struct report *report,
                          int protocol,
@@ -514,13 +514,13 @@ void answer_info(struct call *call)
     print_report(call->resp->session, &report, call->protocol, call->out);
 }
 
-/* ---- counting keys: the replicas here answer at once, and no quorum is needed ---- */
+/* ---- counting keys: local replicas answer at once, and no quorum is needed ---- */
 
 struct census {
     struct resp_task base;
     struct session *session;
     uint32_t sections;
-    size_t open_count; /* One more while they are being asked. */
+    size_t open_count; /* Pending requests, plus one while they are being submitted. */
     size_t count;
     struct key_count counts[];
 };

@@ -1,11 +1,15 @@
-/* INFO, when it has to ask the shards how many keys they have. */
+/* The command INFO.
+ *
+ * info_counts_keys returns whether this call must ask the shards for their key counts, and so runs
+ * as a task.
+ */
 #ifndef Q_FRONT_RESP_COMMANDS_INFO_H
 #define Q_FRONT_RESP_COMMANDS_INFO_H
 
 #include "front/commands.h"
 
 bool info_counts_keys(const struct call *call);
-/* As the `start` of a handler. */
+/* Starts that task. */
 struct resp_task *start_info(struct call *call);
 
 struct front;

@@ -4,7 +4,7 @@
 
 static const struct {
     const char *section;
-    const char *fields; /* Each ends in a space. */
+    const char *fields; /* Each field ends with a space. */
 } NEUTRAL_FIELDS[] = {
     {"SERVER",
      "monotonic_clock:POSIX atomicvar_api:c11-builtin gcc_version:0.0.0 process_supervised:no "

@@ -1,6 +1,5 @@
-/* The fields of INFO and the settings of CONFIG that Redis 7.4 has and that describe nothing here.
- * Programs index them by name, so each exists with a constant value. docs/reference/info.md lists
- * them. */
+/* Constant values for the INFO fields and CONFIG settings of Redis 7.4 that have no meaning in
+ * Quorate. Programs look them up by name, so each must exist. docs/reference/info.md lists them. */
 #ifndef Q_FRONT_RESP_COMMANDS_NEUTRAL_VALUES_H
 #define Q_FRONT_RESP_COMMANDS_NEUTRAL_VALUES_H
 

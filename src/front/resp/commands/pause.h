@@ -12,9 +12,11 @@ void pause_end(struct front *front);
 /* Ends a pause whose time is up. */
 void pause_turn(struct front *front, uint64_t now_ms);
 
-/* During a pause. True: the command must wait, and its session is woken when the pause ends. */
+/* Call during a pause. Returns true if the command must wait; its session is woken when the pause
+ * ends. */
 bool pause_holds(const struct call *call);
-/* Whether a pause of writes holds it. EXEC is held if one of its commands would be. */
+/* Returns whether a pause of writes holds the command. EXEC is decided separately, by its queued
+ * commands. */
 bool pause_takes_for_write(const struct command *command);
 /* The session no longer counts as paused. */
 void pause_release(struct resp_session *resp);

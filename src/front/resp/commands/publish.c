@@ -23,9 +23,9 @@ struct delivery {
 struct publishing {
     struct resp_task base;
     struct front *front;
-    struct buf text; /* Owned: the publication, or the reply that holds them. */
+    struct buf text; /* Owned: the publication, or the reply that contains the publications. */
     void (*finish)(struct publishing *publishing);
-    size_t open_count; /* One more while they are being sent. */
+    size_t open_count; /* Pending broadcasts, plus one while they are being sent. */
     size_t count;
     bool pauses_pipeline;
     struct delivery deliveries[];
@@ -123,7 +123,7 @@ Q_NOINLINE void resp_publish_number(struct slot *slot)
         !node_has_version(slot->resp->session->front->node->ctx, CLUSTER_VERSION_4);
 }
 
-/* ---- alone ---- */
+/* ---- outside a transaction ---- */
 
 bool call_can_broadcast(struct call *call, size_t size)
 {
@@ -214,8 +214,8 @@ static void pause_pipeline(struct publishing *publishing, group_id group)
     publishing->pauses_pipeline = true;
 }
 
-/* Other nodes read the message from the log. They learn here that it is due, and count its
- * receivers. */
+/* Broadcasts the log position of a committed message. Other nodes read the message itself from the
+ * log; this tells them to deliver it, and they count its receivers. */
 static void announce(struct publishing *publishing, size_t place, struct publication publication)
 {
     const struct node_request *request = &publishing->base.slot->node_request;
@@ -242,7 +242,7 @@ static void finish_committed(struct publishing *publishing)
     struct reader r = reader_of(buf_bytes(&publishing->text));
     struct reply_item item;
     size_t place = 0;
-    int64_t unseen = 0; /* Publications of a script that are still to come: they have no reply. */
+    int64_t unseen = 0; /* A script's remaining publications; they add nothing to the reply. */
     while (reply_read(&r, &item)) {
         if (item.kind == REPLY_PUBLISHING) {
             unseen = item.integer;
@@ -267,8 +267,10 @@ static void abandon_committed(struct resp_task *base)
     abandon(base);
 }
 
-/* A repeat was published by its first try, unless that was this node's own, whose reply got lost.
- * Before cluster version 4, a script's leader may not have checked its notification channels. */
+/* Publishes one message of a committed reply. If the request was a retry, its first attempt has
+ * already published the message, unless that attempt was this node's own and its reply was lost.
+ * Before cluster version 4 the channel's permission is checked here, because the leader may not
+ * have checked notification channels. */
 static void send_committed(struct publishing *publishing, size_t place, struct bytes encoded)
 {
     struct slot *slot = publishing->base.slot;
@@ -303,7 +305,8 @@ static void run_committed(struct resp_task *base)
     close_one(publishing);
 }
 
-/* The first reply whose messages wait, unless a request before it has no reply yet. */
+/* Returns the first reply whose messages wait to be published, or NULL if an earlier request has no
+ * reply yet. */
 static struct resp_task *next_to_publish(const struct slot *answered)
 {
     const struct resp_session *resp = answered->resp;
@@ -319,12 +322,13 @@ static struct resp_task *next_to_publish(const struct slot *answered)
     return NULL;
 }
 
-/* Replies may come in any order: from several shards, or after a failover. */
+/* Publishes in the order of the commands. Replies may arrive in any order, from several shards or
+ * after a failover. */
 Q_NOINLINE static void publish_in_order(const struct slot *answered)
 {
     struct resp_session *resp = answered->resp;
     if (resp->is_publishing) {
-        return; /* A broadcast has ended within the loop below. */
+        return; /* Re-entered from the loop below. */
     }
     resp->is_publishing = true;
     for (struct resp_task *next = next_to_publish(answered); next != NULL;

@@ -1,4 +1,5 @@
-/* PUBLISH and SPUBLISH: alone, and as part of a transaction or script (db/pubsub/publication.h). */
+/* PUBLISH and SPUBLISH, both as plain commands and inside a transaction or script
+ * (db/pubsub/publication.h). */
 #ifndef Q_FRONT_RESP_COMMANDS_PUBLISH_H
 #define Q_FRONT_RESP_COMMANDS_PUBLISH_H
 
@@ -6,18 +7,19 @@
 
 struct slot;
 
-/* Outside a transaction. As the `start` of a handler. */
+/* Starts PUBLISH or SPUBLISH outside a transaction. */
 struct resp_task *start_publish(struct call *call);
 
-/* For a script or transaction. True: it waits for the replies to earlier ones, whose messages are
- * not numbered. */
+/* Returns whether a script or transaction must wait for earlier ones that began before cluster
+ * version 4, whose messages have no sequence numbers. */
 bool resp_publish_holds(const struct resp_session *resp);
-/* Sets the sender of a script or transaction that is about to be submitted. */
+/* Gives a script or transaction its sender and sequence number, just before it is submitted. */
 void resp_publish_number(struct slot *slot);
 
-/* For every reply of the node. True when it holds publications. They are announced (pubsub/inbox.h)
- * or broadcast once the connection's earlier requests have their replies, and the request's `done`
- * is then called again, with their receiver counts in their place. */
+/* Call with every reply of the node. Returns true if the reply contains publications. These are
+ * announced (pubsub/inbox.h) or broadcast once the connection's earlier requests have their
+ * replies. The request's `done` is then called again, with receiver counts in place of the
+ * publications. */
 bool resp_publish_committed(struct slot *slot, struct bytes reply);
 
 /* Whether a message of this size can be broadcast now. False after printing why not. */

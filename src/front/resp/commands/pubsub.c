@@ -14,9 +14,9 @@ struct survey {
     struct broadcast broadcast;
     struct links *links;
     struct buf question; /* Owned. */
-    uint64_t *counts;    /* Owned: NUMSUB's, one for each name. */
+    uint64_t *counts;    /* Owned: for NUMSUB, a count for each name. */
     size_t name_count;
-    struct buf names; /* Owned: of all nodes, each with its size. */
+    struct buf names; /* Owned: the names from all nodes, each after its size. */
     bool wants_count; /* NUMPAT. */
     bool is_too_big;
 };
@@ -62,7 +62,7 @@ static int compare_names(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-/* Each once, though several nodes may have it. */
+/* Prints each name once, though several nodes may have it. */
 static void print_names(const struct survey *survey, struct buf *out)
 {
     struct bytes *names = heap_alloc_raw((buf_size(&survey->names) / 4 + 1) * sizeof *names);

@@ -17,7 +17,7 @@ struct database_change {
     struct session *session;
     uint64_t until_ms;
     bool is_under_way;
-    bool avoids_dead_nodes; /* The last change did. */
+    bool avoids_dead_nodes; /* The last proposed change excluded dead nodes. */
 };
 
 static const struct cluster_keyspace *keyspace_numbered(const struct node_context *ctx,
@@ -43,7 +43,7 @@ void answer_select(struct call *call)
                                                   ? keyspace_numbered(ctx, number)
                                                   : node_keyspace_by_name(ctx, call->args[1]);
     if (keyspace == NULL && !call_integer(call, call->args[1], &number)) {
-        return; /* An unknown name gets the error of Redis. */
+        return; /* An unknown name gets Redis's error. */
     }
     if (keyspace == NULL) {
         resp_print_error_format(call->out, "ERR",
@@ -56,7 +56,7 @@ void answer_select(struct call *call)
     resp_print_status(call->out, bytes_of_text("OK"));
 }
 
-/* "db3", or with a suffix if a keyspace with another number has that name. */
+/* Names the keyspace like "db3", with a suffix if another keyspace already has that name. */
 static void name_database(const struct cluster_map *map, struct cluster_keyspace *keyspace)
 {
     char *name = keyspace->name.text;
@@ -67,7 +67,7 @@ static void name_database(const struct cluster_map *map, struct cluster_keyspace
     }
 }
 
-/* One shard, and otherwise like keyspace 0. */
+/* Builds the command for a provisional keyspace with one shard and keyspace 0's other settings. */
 static void fill_create(const struct node *node, uint16_t number, struct cluster_command *command)
 {
     const struct cluster_map *map = node_map(node->ctx);
@@ -98,7 +98,7 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
     }
 }
 
-/* The change of the map that the command must wait for. False: there is none. */
+/* Finds the map change that the command must wait for. Returns false if there is none. */
 static bool find_change(struct call *call, struct cluster_command *out_command)
 {
     struct resp_session *resp = call->resp;
@@ -115,7 +115,8 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
         }
         return is_missing;
     }
-    /* It may have been claimed meanwhile, or replaced by `quorate keyspace create`. */
+    /* The provisional keyspace may have been claimed by a write meanwhile, or replaced by `quorate
+     * keyspace create`. */
     const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, resp->keyspace);
     keyspace = keyspace != NULL ? keyspace : keyspace_numbered(node->ctx, resp->keyspace_number);
     if (keyspace == NULL) {
@@ -128,7 +129,7 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
     return keyspace->is_provisional && (call->command->flags & COMMAND_WRITE) != 0;
 }
 
-/* Likewise, for the database that MOVE, COPY or SWAPDB writes to. */
+/* Like find_change, for the database that MOVE, COPY or SWAPDB writes to. */
 static bool find_target_change(const struct node *node,
                                int64_t number,
                                struct cluster_command *out_command)
@@ -154,7 +155,8 @@ static void on_map_changed(struct map_change *change)
     session_wake(database->session);
 }
 
-/* A change that is done is repeated, without effect, until this node's map shows it. */
+/* Proposes the change and holds the command. A committed change is proposed again, harmlessly,
+ * until this node's map shows it. */
 static enum access_verdict request_map_change(struct resp_session *resp,
                                               struct cluster_command *command)
 {
@@ -167,7 +169,7 @@ static enum access_verdict request_map_change(struct resp_session *resp,
     }
     struct database_change *database = resp->database;
     const int result = database->change.result;
-    /* A claim is refused if the keyspace was replaced, which the next map will show. */
+    /* A refused claim is no error: the keyspace was replaced, and the next map will show that. */
     const bool is_refused = result == Q_EINVAL && command->kind == CLUSTER_COMMAND_CREATE;
     if (is_refused && database->avoids_dead_nodes && now_ms < database->until_ms) {
         command->dead_count = 0; /* A drain may have left too few live nodes since fill_create. */
@@ -191,7 +193,7 @@ static enum access_verdict request_map_change(struct resp_session *resp,
 /* The databases that a command needs set up. */
 struct needs {
     bool selected;
-    size_t named_count; /* By MOVE, COPY or SWAPDB. */
+    size_t named_count; /* Databases named by MOVE, COPY or SWAPDB. */
     int64_t named[2];
 };
 

@@ -1,7 +1,8 @@
-/* SELECT, and the databases 1 to 15 that need no set-up (docs/decisions/0058).
+/* SELECT, and the automatic creation of databases 1 to 15 (docs/decisions/0058).
  *
- * SELECT of such a number creates a provisional keyspace, and the first write claims it. Both are
- * changes of the cluster map, and the command that needs one is held until this node has it.
+ * SELECT of such a number creates a provisional keyspace, and the first write makes it permanent
+ * ("claims" it). Both are changes of the cluster map, and the command that needs one is held until
+ * this node's map has it.
  */
 #ifndef Q_FRONT_RESP_COMMANDS_SELECT_H
 #define Q_FRONT_RESP_COMMANDS_SELECT_H
@@ -10,10 +11,10 @@
 
 #define DATABASE_COUNT 16
 
-/* Before a known command is served. Held: the session is woken later. Refused: the error is in
- * resp->scratch. */
+/* Call before a known command is served. After ACCESS_HELD the session is woken later. After
+ * ACCESS_REFUSED the error is in resp->scratch. */
 enum access_verdict resp_select_prepare(struct call *call);
-/* Abandons a change that is under way. */
+/* Abandons a map change in progress. */
 void resp_select_free(struct resp_session *resp);
 
 #endif

@@ -34,7 +34,7 @@ void answer_role(struct call *call)
         resp_print_text(call->out, SENTINEL_MASTER_NAME);
         return;
     }
-    /* An isolated node is a replica that has lost its master. */
+    /* An isolated node appears as a replica that has lost its master. */
     struct client_address master = {.host = "?"};
     const bool is_isolated = isolation_affects(call->resp);
     if (is_isolated || topology_is_replica(call->resp, &master)) {
@@ -96,7 +96,7 @@ void answer_lastsave(struct call *call)
     resp_print_integer(call->out, (int64_t)(env->wall_ms(env->context) / 1000));
 }
 
-/* `started` is Redis's reply, which libraries compare with. */
+/* `started` is Redis's exact reply, which libraries check for. */
 static void begin_checkpoint(struct call *call, const char *started)
 {
     const int err = node_checkpoint(call->resp->session->front->node->control);

@@ -1,6 +1,6 @@
-/* These commands wait for all earlier ones of their connection, so their confirmations
- * are sent at once. Hence no message overtakes its confirmation, and CLIENT REPLY OFF does not
- * hide them, as in Redis. */
+/* Handlers of the SUBSCRIBE and UNSUBSCRIBE commands. They wait for all earlier commands of their
+ * connection, so their confirmations are sent at once. So no message overtakes its confirmation
+ * and, as in Redis, CLIENT REPLY OFF does not hide confirmations. */
 #include "front/resp/commands/subscribe.h"
 
 #include "base/check.h"
@@ -9,7 +9,7 @@
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
 
-/* A key, and what stands before it in a notification's channel. */
+/* Room for a key and the prefix of a notification's channel. */
 #define NAME_SIZE_MAX (KEY_SIZE_MAX + 64)
 
 void subscriptions_end(struct resp_session *resp)

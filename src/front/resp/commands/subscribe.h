@@ -1,4 +1,5 @@
-/* SUBSCRIBE and its kin: a connection's subscriptions (front/pubsub/channels.h). */
+/* The SUBSCRIBE and UNSUBSCRIBE commands of all kinds, and a connection's subscriptions
+ * (front/pubsub/channels.h). */
 #ifndef Q_FRONT_RESP_COMMANDS_SUBSCRIBE_H
 #define Q_FRONT_RESP_COMMANDS_SUBSCRIBE_H
 
@@ -7,16 +8,16 @@
 struct resp_session;
 struct subscriber;
 
-/* One connection's subscriptions, at about 130 bytes and its name for each, may take half of
- * client-memory-max, or this if it is more. */
+/* One connection's subscriptions may use half of client-memory-max, or this much if that is more.
+ * Each takes about 130 bytes plus its name. */
 #define SUBSCRIPTIONS_BYTES_LEAST ((size_t)32 * 1024 * 1024)
 
-/* Ends all without a word. */
+/* Ends all subscriptions without telling the client. */
 void subscriptions_end(struct resp_session *resp);
-/* Goes on with notifications that wait for the client to read. */
+/* Resumes the notifications that were waiting for the client to read. */
 void subscriptions_resume(struct resp_session *resp);
 bool subscriptions_are_there(const struct resp_session *resp);
-/* Notifications wait until the client has read those before them. */
+/* Returns whether notifications are waiting for the client to read earlier ones. */
 bool subscriptions_are_paused(const struct resp_session *resp);
 size_t subscriptions_memory(const struct resp_session *resp);
 

@@ -10,27 +10,28 @@
 #include "node/links/peers.h"
 #include "node/router/map_change.h"
 
-/* For all nodes to drain, and again for all to get the map. */
+/* Timeout for all nodes to finish their commands, and again for all to get the new map. */
 #define STAGE_MS     3000
 #define ASK_EVERY_MS 5
 
 enum stage { STAGE_CLOSE, STAGE_CHANGE, STAGE_OPEN };
 
-/* It outlives its client, because the gates must be opened again. */
+/* One SWAPDB in progress. It outlives its client, because every node's gate, which holds commands
+ * meanwhile, must be opened again. */
 struct swap {
     struct resp_task base;
     struct front *front;
     struct broadcast broadcast;
     struct map_change change;
-    struct buf error; /* Owned, printed: the first one. */
+    struct buf error; /* Owned: the first error, printed. */
     uint64_t client;
-    uint64_t version;    /* Of the map with the swap; 0 = none is known. */
-    uint64_t until_ms;   /* Of the stage. */
+    uint64_t version;    /* Version of the map with the swap; 0 = not known. */
+    uint64_t until_ms;   /* Deadline of the current stage. */
     uint64_t step_at_ms; /* UINT64_MAX while an answer is awaited. */
     keyspace_id ids[2];
     uint16_t numbers[2];
     enum stage stage;
-    bool is_ready; /* All nodes have said so to the last broadcast. */
+    bool is_ready; /* All nodes answered the last broadcast with SWAP_READY. */
     bool is_occupied;
     bool has_client;
 };
@@ -153,7 +154,7 @@ void swap_turn(struct front *front, uint64_t now_ms)
         enter_stage(swap, STAGE_OPEN);
     } else if (swap->stage == STAGE_OPEN) {
         (swap->is_ready || is_late || swap->version == 0 ? finish_swap : ask_nodes)(swap);
-    } else if (swap->is_ready && !is_late) { /* Else a gate might open before the change ends. */
+    } else if (swap->is_ready && !is_late) { /* If late, a gate might time out mid-change. */
         change_map(swap);
     } else if (swap->is_occupied || is_late) {
         fail_swap(swap, "TRYAGAIN",
@@ -228,7 +229,8 @@ static const struct cluster_keyspace *find_database(struct call *call, size_t pl
     return keyspace;
 }
 
-/* So that no client is held for a swap that cannot succeed. False after printing an error. */
+/* Checks this first, so that no client is held for a swap that cannot succeed. Returns false after
+ * printing an error. */
 static bool all_nodes_can_take_part(struct call *call)
 {
     const struct node *node = call->resp->session->front->node;

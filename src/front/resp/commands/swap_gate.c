@@ -6,7 +6,7 @@
 #include "front/resp/session.h"
 #include "front/tracking/tracking.h"
 
-/* No key has this version, so a watch that has it fails. */
+/* No key has this version, so a WATCH with it makes EXEC fail. */
 #define VERSION_OF_NO_KEY 1
 
 static struct session *session_at(struct list *link)
@@ -16,7 +16,8 @@ static struct session *session_at(struct list *link)
 
 /* ---- following the map ---- */
 
-/* The queued commands were checked against the shards of the former keyspace. */
+/* Moves a transaction to the swapped keyspace. Its watches fail. It is aborted if its keys, which
+ * were checked against the former keyspace's shards, may span shards in the new one. */
 static void move_transaction(const struct node_context *ctx,
                              struct transaction *transaction,
                              const struct cluster_keyspace *to)
@@ -30,7 +31,7 @@ static void move_transaction(const struct node_context *ctx,
     }
 }
 
-/* The keyspace that has taken over the number and the name of that one; NULL = none. */
+/* Returns the keyspace that has taken over the number and name of keyspace `id`, or NULL. */
 static const struct cluster_keyspace *heir_of(const struct front *front, keyspace_id id)
 {
     for (size_t i = 0; i < front->swapping.known_count; i++) {
@@ -115,7 +116,7 @@ static bool slot_is_busy(const struct front *front, const struct slot *slot)
            swap_gate_is_closed(front, slot->node_request.request.keyspace);
 }
 
-/* Also ends its blocking command, which might never end by itself. */
+/* Also ends the connection's blocking command, which might otherwise never end. */
 static bool resp_is_busy(const struct front *front, struct resp_session *resp)
 {
     if (resp->blocking.slot != NULL && slot_is_busy(front, resp->blocking.slot)) {

@@ -1,6 +1,6 @@
-/* Each node's part in SWAPDB (swap.c): holds the commands and HTTP requests on the two
- * keyspaces while the cluster map changes, and then moves each RESP connection to the keyspace that
- * has its number.
+/* Each node's part in SWAPDB (swap.c). While the cluster map changes, the node's gate is closed:
+ * commands and HTTP requests on the two keyspaces are held. Afterwards each RESP connection moves
+ * to the keyspace that has its selected number.
  *
  *   message                                    answer
  *   'W', 1, client u64, two keyspace ids u32   SWAP_READY once no command is in flight
@@ -12,7 +12,8 @@
 #include "front/commands.h"
 
 #define SWAP_TAG 'W'
-/* Longer than the coordinator takes to drain the nodes and to change the map. */
+/* A closed gate opens by itself after this time, which is longer than the coordinator needs to
+ * drain the nodes and change the map. */
 #define SWAP_CLOSED_MS_MAX 10000
 enum swap_message { SWAP_CLOSE = 1, SWAP_OPEN };
 enum swap_answer { SWAP_READY = 1, SWAP_NOT_YET, SWAP_OCCUPIED };
@@ -23,9 +24,9 @@ void swap_gate_receive(struct front *front, struct bytes message, struct buf *an
 /* Moves the connections if the node's map shows a swap. A map can arrive between turns, so call it
  * before a connection chooses its keyspace. */
 void swap_gate_follow_map(struct front *front);
-/* Whether requests on that keyspace must wait. KEYSPACE_NONE = the one of number 0. */
+/* Returns whether requests on that keyspace must wait. KEYSPACE_NONE = keyspace 0. */
 bool swap_gate_is_closed(const struct front *front, keyspace_id id);
-/* True: the command must wait, and its session is woken. */
+/* Returns true if the command must wait; its session is woken later. */
 bool swap_gate_holds(const struct call *call);
 /* Lets held commands try again. */
 void swap_gate_wake(struct front *front);

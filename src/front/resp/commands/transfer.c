@@ -13,13 +13,13 @@
 #include <stdio.h>
 
 #define ATTEMPTS_MAX 8
-/* A step whose outcome is open is repeated under its request id, for well less than ids are kept.
- */
+/* A step with an unknown outcome is repeated with the same request id, for much less time than ids
+ * are remembered. */
 #define REPEAT_EVERY_MS 250
 #define REPEAT_FOR_MS   300000
-/* The client is told of an outage after so long. The move is finished all the same. */
+/* After this time the client gets an error, but the move continues. */
 #define CLIENT_WAIT_MS 10000
-/* It leaves room in the request for a key and the options. */
+/* Leaves room in the request for a key and the options. */
 #define PAYLOAD_SIZE_MAX (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX)
 
 enum stage { STAGE_READ, STAGE_WRITE, STAGE_DELETE, STAGE_UNDO };
@@ -36,24 +36,24 @@ struct transfer {
     struct buf from;
     struct buf to;
     struct buf payload;
-    char id[REQUEST_ID_SIZE_MAX + 1]; /* Of the step. */
+    char id[REQUEST_ID_SIZE_MAX + 1]; /* Request id of the current step. */
     uint64_t random;
     uint64_t began_ms;
-    uint64_t repeat_at_ms; /* 0 = a request is in flight. */
+    uint64_t repeat_at_ms; /* When to repeat the step; 0 = a request is in flight. */
     uint32_t step_count;
     bool is_in_doubt; /* An earlier try of the step may have taken effect. */
     bool has_client;
     keyspace_id source;
     keyspace_id target;
-    uint64_t value_size_max; /* Of the target. */
+    uint64_t value_size_max; /* The target keyspace's limit. */
     int64_t source_version;
     int64_t target_version;
-    int64_t expires_ms; /* Of the copy; 0 or less = never. */
+    int64_t expires_ms; /* Expiry of the copy; 0 or less = never. */
     enum stage stage;
     uint32_t attempts;
     bool moves;
     bool replaces;
-    bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
+    bool is_asking; /* A reply that comes during the submit call is handled after it. */
 };
 
 static void free_transfer(struct transfer *transfer)
@@ -74,8 +74,8 @@ static void cancel(struct transfer *transfer)
     free_transfer(transfer);
 }
 
-/* A MOVE that may have written its copy goes on. The request in flight borrows the session's token,
- * so it is cancelled and repeated. */
+/* A MOVE that may have written its copy continues without its client. The request in flight borrows
+ * the session's token, so it is cancelled and repeated. */
 static void abandon(struct resp_task *base)
 {
     struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
@@ -141,7 +141,8 @@ static void write_target(struct transfer *transfer)
                                   .arg_count = transfer->replaces ? 5 : 4});
 }
 
-/* MOVE keeps the name of the key, so this serves both databases. */
+/* Deletes the key if it has that version. MOVE keeps the key's name, so this works in both
+ * databases. */
 static void delete_version(struct transfer *transfer, enum stage stage, int64_t version)
 {
     const struct bytes key = buf_bytes(&transfer->from);
@@ -218,7 +219,8 @@ static void after_undo(struct transfer *transfer, struct reader *r, struct buf *
     }
 }
 
-/* Whether giving up could leave the key in both databases, and another try can succeed. */
+/* Returns whether to repeat the step: giving up could leave the key in both databases, and a retry
+ * can succeed. */
 static bool must_repeat(const struct transfer *transfer, enum reply_outcome outcome)
 {
     const bool may_pass = reply_outcome_is_transient(outcome) && outcome != REPLY_OUTCOME_REFUSED;
@@ -260,7 +262,7 @@ static void take_step(struct transfer *transfer, struct bytes answer, struct buf
     }
 }
 
-/* Goes on as long as answers come at once. */
+/* Takes steps for as long as replies come at once. */
 static void advance_transfer(struct transfer *transfer)
 {
     struct buf out = {0};
@@ -441,7 +443,7 @@ struct resp_task *start_transfer(struct call *call)
         return NULL;
     }
     if (!destination.is_named) {
-        /* It prints the error of MOVE. */
+        /* This prints MOVE's error for an invalid number. */
         (void)call_integer(call, call->args[2], &destination.database);
         return NULL;
     }

@@ -1,9 +1,9 @@
-/* WAIT and WAITAOF: on how many replicas besides the leader's the writes of this connection are.
+/* WAIT and WAITAOF: report how many replicas besides the leader have this connection's writes.
  *
- * Whatever was answered is on the disks of a majority, so half of the others have it for sure, and
- * nobody need be asked about those. For more the shard's leader is asked, and answers when that
- * many have all it had committed by then, or when the time is up. All that counts is on disk, so
- * WAITAOF counts the same.
+ * An acknowledged write is on the disks of a majority, so a count up to that needs no request. For
+ * a higher count the shard's leader is asked. It answers when that many replicas have everything
+ * that it had committed, or when the time is up. Replicas only count what is on disk, so WAITAOF
+ * gives the same result.
  */
 #include "front/resp/commands/wait.h"
 
@@ -41,7 +41,7 @@ void written_note(struct written *written,
         written->has_leaderless = true;
         return;
     }
-    /* One that was parted has no group of its own. */
+    /* A request that was split across shards has no single group, and counts as all shards. */
     for (size_t i = 0; i < written->count; i++) {
         if (written->groups[i] == request->group) {
             return;
@@ -59,13 +59,13 @@ struct wait_task {
     struct front *front;
     struct node_request request;
     keyspace_id keyspace;
-    group_id *groups; /* Owned: left to ask. */
+    group_id *groups; /* Owned: the shards left to ask. */
     size_t group_count;
     int64_t wanted;
-    int64_t least; /* Of all shards so far. */
+    int64_t least; /* The lowest count of all shards so far. */
     uint64_t until_ms;
     bool is_aof;
-    bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
+    bool is_asking; /* A reply that comes during the submit call is handled after it. */
     bool is_answered;
 };
 
@@ -95,7 +95,8 @@ static void end_wait(struct wait_task *task)
     free_task(task);
 }
 
-/* What any answered write of the shard is on, besides its leader. */
+/* Returns how many replicas besides the leader are certain to have any acknowledged write of the
+ * shard. */
 static int64_t sure_of(const struct front *front, group_id group)
 {
     const struct cluster_shard *shard = cluster_map_shard(node_map(front->node->ctx), group);
@@ -141,7 +142,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     struct reply_item item = {0};
     (void)reply_read(&r, &item);
     const int64_t sure = sure_of(task->front, task->groups[--task->group_count]);
-    /* No leader answers: what is sure stays so. */
+    /* If the leader does not answer, the certain count still holds. */
     const int64_t have = item.kind == REPLY_INTEGER && item.integer > sure ? item.integer : sure;
     task->least = have < task->least ? have : task->least;
     task->is_answered = true;
@@ -155,8 +156,9 @@ static void run(struct resp_task *base)
     advance_wait(LIST_ITEM(base, struct wait_task, base));
 }
 
-/* The shards that this connection has written to; all of its keyspace when they were too many, or
- * none: then it is about what others have written. */
+/* Chooses the shards that this connection has written to. If there were too many, or none, it
+ * chooses all shards of the keyspace; without own writes, WAIT then covers other clients'
+ * writes. */
 static void take_groups(struct wait_task *task, const struct written *written)
 {
     const struct cluster_map *map = node_map(task->front->node->ctx);
@@ -198,7 +200,7 @@ static struct resp_task *new_wait_task(struct call *call, size_t at, bool is_aof
     task->keyspace = call->keyspace->id;
     task->wanted = wanted;
     task->is_aof = is_aof;
-    /* 0 is for ever, as far as anybody waits. */
+    /* A timeout of 0 means forever, which is capped like any other. */
     task->until_ms = env->monotonic_ms(env->context) +
                      (uint64_t)(ms == 0 || ms > WAIT_MS_MAX ? WAIT_MS_MAX : ms);
     take_groups(task, &call->resp->written);

@@ -1,4 +1,4 @@
-/* What a connection has written, for WAIT. */
+/* Records which shards a connection has written to, for WAIT. */
 #ifndef Q_FRONT_RESP_COMMANDS_WAIT_H
 #define Q_FRONT_RESP_COMMANDS_WAIT_H
 
@@ -6,16 +6,17 @@
 
 #define WRITTEN_GROUPS_MAX 16
 
-/* Since the connection began. Zeroed: nothing. */
+/* The writes since the connection began. Zeroed = none. */
 struct written {
-    group_id groups[WRITTEN_GROUPS_MAX]; /* Of raft keyspaces. */
-    size_t count;                        /* WRITTEN_GROUPS_MAX: maybe others, too. */
-    /* Of leaderless ones: the fewest replicas besides the first that a write is sure to be on. */
+    group_id groups[WRITTEN_GROUPS_MAX]; /* The Raft shards written to. */
+    size_t count;                        /* If WRITTEN_GROUPS_MAX, there may be more. */
+    /* For leaderless writes: `sure` is the number of replicas, besides the first, that all of them
+     * are known to have reached. */
     bool has_leaderless;
     uint32_t sure;
 };
 
-/* A write was answered, and not with an error. */
+/* Records a write that has succeeded. */
 void written_note(struct written *written,
                   const struct node_context *ctx,
                   const struct node_request *request,

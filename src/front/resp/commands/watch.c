@@ -1,4 +1,4 @@
-/* Q.WATCH: what has changed, from a position on. */
+/* Q.WATCH: lists the keys that have changed since a position, optionally waiting for a change. */
 #include "base/os/heap.h"
 #include "front/http/long_poll.h"
 #include "front/resp/causal.h"

@@ -50,7 +50,8 @@ void function_cache_answer(struct function_cache *cache,
     }
     const uint64_t generation = (uint64_t)item.integer;
     const bool is_leased = asked->level != LEVEL_LOCAL;
-    /* Replies can overtake each other. The generation itself goes back only in a recovery. */
+    /* Replies can overtake each other, so an older generation is normally ignored. The catalog's
+     * generation really goes back only in a disaster recovery. */
     const bool has_gone_back = is_leased && generation < (uint64_t)asked->a;
     if ((generation > cache->generation || has_gone_back) && reply_read(&r, &item) &&
         item.kind == REPLY_BULK) {

@@ -1,10 +1,11 @@
-/* A front's copy of the catalog of function libraries, so that FCALL seldom asks group 0.
+/* The front end's cached copy of the catalog of function libraries, so that FCALL seldom asks group
+ * 0.
  *
- * The copy is leased: it is good for FUNCTION_LEASE_MS from the moment at which a linearizable read
- * of it was sent. A change is acknowledged only after FUNCTION_LEASE_WAIT_MS, when every lease on
- * the old catalog has ended. So an FCALL that begins after that reply sees the change, on any node.
- * From cluster version 4 on the long times apply, unless all nodes confirm a revocation
- * (script_caches.h).
+ * The copy is leased: it is valid for FUNCTION_LEASE_MS from the time at which a linearizable read
+ * of the catalog was sent. A change is acknowledged only after FUNCTION_LEASE_WAIT_MS, when every
+ * lease on the old catalog has ended. So an FCALL that begins after that reply sees the change, on
+ * any node. From cluster version 4 on, the FUNCTION_LONG_ times apply instead, but the wait ends
+ * early if all nodes confirm a revocation of their leases (script_caches.h).
  */
 #ifndef Q_FRONT_RESP_SCRIPTS_FUNCTION_CACHE_H
 #define Q_FRONT_RESP_SCRIPTS_FUNCTION_CACHE_H
@@ -24,22 +25,24 @@ struct function_cache {
     struct buf catalog;
     struct function_index index;
     uint64_t generation;
-    uint64_t settled_generation; /* This front has waited for all leases on older ones to end. */
+    /* This front end has waited out all leases on older generations. */
+    uint64_t settled_generation;
     uint64_t leased_until_ms;
     uint64_t leases_from_ms;    /* A read that was sent earlier grants no lease. */
-    uint32_t lease_ms;          /* What a later read grants. */
+    uint32_t lease_ms;          /* Lease granted by reads sent from then on. */
     uint64_t local_check_at_ms; /* When a local read next asks the nearest replica. */
 };
 
 struct front;
 
-/* Borrowed while the front has a session. It is kept with the scripts, in script_caches.c. */
+/* The result is valid while the front end has a session. Defined in script_caches.c. */
 struct function_cache *front_function_cache(struct front *front);
 
 void function_cache_deinit(struct function_cache *cache);
-/* Whether a call that needs no lease (LEVEL local), or one that does, can use the copy as it is. */
+/* Returns whether a call can use the copy without a refresh. A call at LEVEL local (`is_local`)
+ * needs no lease. */
 bool function_cache_is_fresh(const struct function_cache *cache, bool is_local, uint64_t now_ms);
-/* The request that refreshes the copy, to be sent at once. */
+/* Returns the request that refreshes the copy. Send it at once. */
 struct request function_cache_ask(struct function_cache *cache,
                                   bool is_local,
                                   uint64_t now_ms,

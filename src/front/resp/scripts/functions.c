@@ -22,16 +22,19 @@ struct function_task {
     enum command_id id;
     int protocol;
     struct node_request request;
-    struct bytes *args; /* Owned. They borrow from the command or from `texts`, until `run` ends. */
-    struct buf texts;   /* Of RESTORE. */
-    struct buf name;    /* LOAD: the library. LIST: the pattern. STATS: the oldest function. */
+    /* Owned array. Its elements borrow from the command or from `texts` until `run` ends. */
+    struct bytes *args;
+    struct buf texts; /* The library texts of RESTORE. */
+    /* LOAD: the library. LIST: the pattern. STATS: the longest-running function. */
+    struct buf name;
     bool has_pattern;
     bool is_surveying; /* STATS waits for the nodes' running functions. */
     struct broadcast survey;
-    uint64_t running_ms; /* STATS: of the function in `name`. */
+    uint64_t running_ms; /* STATS: how long the function in `name` has run. */
     struct list link;    /* In front->function_changes, while it waits for the leases. */
     struct revocation revocation;
-    uint64_t generation; /* Of the catalog after the change; 0 until it waits. */
+    /* The catalog's generation after the change; 0 until the wait for leases. */
+    uint64_t generation;
 };
 
 static void free_task(struct function_task *task)
@@ -172,8 +175,7 @@ static void reply_dump(struct reader *texts, struct buf *out)
     buf_deinit(&payload);
 }
 
-/* `rest` is what follows the generation in the answer of group 0; empty = there are no libraries.
- */
+/* `rest` is the part of group 0's reply after the generation; empty = there are no libraries. */
 static void succeed(struct function_task *task, struct bytes rest)
 {
     struct reader r = reader_of(rest);
@@ -212,7 +214,8 @@ static void wait_for_leases(struct function_task *task)
     list_append(&front->function_changes, &task->link);
 }
 
-/* Some programs load the same library before every call. That makes no new generation. */
+/* Returns whether no lease needs waiting for. Some programs load the same library before every
+ * call, which makes no new generation. */
 static bool is_settled(struct front *front, uint64_t generation)
 {
     return generation == 0 || generation == front_function_cache(front)->settled_generation;
@@ -233,7 +236,8 @@ static void on_answer(struct node_request *request, struct bytes reply)
     }
 }
 
-/* Release 0.2.0 answers FLUSH and LIST, so they work before cluster version 3, as do all reads. */
+/* Before cluster version 3 there are no functions, but FLUSH and all reads still succeed, as FLUSH
+ * and LIST do in release 0.2.0. */
 static void run(struct resp_task *base)
 {
     struct function_task *task = LIST_ITEM(base, struct function_task, base);
@@ -279,7 +283,8 @@ static void on_surveyed(struct broadcast *survey)
     run(&task->base);
 }
 
-/* STATS first finds the oldest running function: of all nodes from cluster version 5 on. */
+/* STATS first finds the longest-running function: on all nodes from cluster version 5 on, else on
+ * this node. */
 static void run_stats(struct resp_task *base)
 {
     struct function_task *task = LIST_ITEM(base, struct function_task, base);
@@ -312,7 +317,7 @@ static void abandon(struct resp_task *base)
     free_task(task);
 }
 
-/* NULL = none waits. */
+/* Returns the first change that waits for leases, or NULL. */
 static struct function_task *first_waiting(const struct front *front)
 {
     const struct list *waiting = &front->function_changes;
@@ -359,7 +364,7 @@ static bool refuse_count(const struct call *call, struct buf *error)
     return false;
 }
 
-/* Makes it a request to store `count` texts, and returns the room for them. */
+/* Sets up the task's request to store `count` library texts, and returns the array for them. */
 static struct bytes *begin_store(struct function_task *task,
                                  enum function_policy policy,
                                  size_t count)
@@ -465,7 +470,8 @@ static bool take_arguments(struct function_task *task, const struct call *call, 
     const struct session *session = call->resp->session;
     if (task->id == CMD_FUNCTION_FLUSH && session->front->checks_access &&
         !session_user(session)->has_cluster_commands) {
-        /* It only checks that there is nothing to delete: test suites send it before every test. */
+        /* For a user limited to keyspaces, FLUSH only checks that there is nothing to delete. Test
+         * suites send it before every test. */
         task->base.runs_alone = false;
         request->op = OP_FUNCTION_FETCH;
         return take_flush(call, error);

@@ -12,7 +12,7 @@ struct front;
 /* The broadcast by which FUNCTION STATS asks for running functions. */
 #define RUNNING_FUNCTION_TAG 'R'
 
-/* Appends this node's answer to it (docs/formats/peer-messages.md). */
+/* Appends this node's answer to that broadcast (docs/formats/peer-messages.md). */
 void resp_functions_report_running(const struct front *front, struct buf *answer);
 
 /* Acknowledges the changes whose wait is over. */

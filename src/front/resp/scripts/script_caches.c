@@ -74,7 +74,7 @@ void script_caches_turn(struct front *front, uint64_t now_ms)
     }
     scripts->is_renewed = true;
     if (now_ms >= renewal_deadline(&scripts->script_renewal, scripts->bodies.count)) {
-        /* A cached script runs even if the registry does not answer. */
+        /* A cached script runs even if group 0 does not answer. */
         scripts->trusted_until_ms = now_ms + FUNCTION_LONG_LEASE_WAIT_MS;
         scripts->script_renewal.generation = scripts->generation;
         scripts->script_renewal.request =
@@ -138,7 +138,8 @@ static uint64_t map_version(const struct front *front)
     return map != NULL ? map->version : 0;
 }
 
-/* A newer map may have members that the broadcast did not go to. */
+/* Counts a confirmation unless the answering node has a newer cluster map, which may have members
+ * that the broadcast did not reach. */
 static void on_confirmed(struct broadcast *broadcast, struct bytes answer)
 {
     struct revocation *revocation = LIST_ITEM(broadcast, struct revocation, broadcast);
@@ -171,7 +172,7 @@ void revocation_begin(struct revocation *revocation, struct front *front)
 
 uint64_t revocation_deadline(const struct revocation *revocation, const struct front *front)
 {
-    /* The headers of peer messages tell of a finalization before the cluster map does. */
+    /* Peer message headers reveal that an upgrade was finalized before the cluster map does. */
     const bool may_have_long_lease =
         revocation->is_sent ? revocation->awaited_count > 0
                             : upgrade_required_version(front->node->links) >= CLUSTER_VERSION_4;

@@ -1,5 +1,5 @@
-/* A front's caches of scripts and functions, and their renewal in the background, so that a call
- * does not wait for group 0.
+/* The front end's caches of scripts and functions. Both are stored in group 0, and the caches are
+ * valid for a lease that is renewed in the background, so that a call need not wait for group 0.
  *
  * From cluster version 4 on the leases are long enough for distant nodes, and the node that changes
  * scripts or functions broadcasts a revocation:
@@ -23,23 +23,25 @@ struct renewal {
     struct node_request request;
     uint64_t due_ms;
     uint64_t asked_ms;
-    uint64_t generation; /* The cache's, when the request was sent. */
+    uint64_t generation; /* The cache's generation when the request was sent. */
     bool is_pending;
 };
 
 struct front_scripts {
     struct script_cache bodies;
-    /* Of texts that EVAL was given, by their hashes. */
+    /* SHA-1 digests of recent EVAL texts, indexed by a fast hash of the text. */
     struct script_sha recent[RECENT_SCRIPT_COUNT];
     uint64_t generation;
-    uint64_t trusted_until_ms; /* A later call first asks whether the registry was flushed. */
+    /* After this, a call first asks whether the stored scripts were flushed. */
+    uint64_t trusted_until_ms;
     struct function_cache functions;
     struct renewal script_renewal;
     struct renewal function_renewal;
     bool is_renewed; /* Between the first script_caches_turn and script_caches_stop. */
 };
 
-/* Creates the caches on first use. They are borrowed while the front has a session. */
+/* Returns the caches, creating them on first use. They are valid while the front end has a
+ * session. */
 struct front_scripts *script_caches_of(struct front *front);
 /* How long a read of group 0 that is sent now keeps a cache valid. */
 uint32_t script_caches_lease_ms(const struct front *front);
@@ -50,7 +52,8 @@ void script_caches_stop(struct front *front);
 /* Frees the caches if the front has no session and does not renew them. */
 void script_caches_release(struct front *front);
 
-/* Ends the leases of all nodes. Zeroed at first, and must not move until revocation_end. */
+/* A broadcast that ends the leases of all nodes. Initially zeroed; it must not move until
+ * revocation_end. */
 struct revocation {
     struct broadcast broadcast;
     uint64_t began_ms;
@@ -62,7 +65,7 @@ struct revocation {
 
 /* Call it after the change is committed. */
 void revocation_begin(struct revocation *revocation, struct front *front);
-/* When no lease from before the change is left. */
+/* Returns the time at which no lease from before the change is left. */
 uint64_t revocation_deadline(const struct revocation *revocation, const struct front *front);
 /* Stops waiting for confirmations; the message is still delivered. */
 void revocation_end(struct revocation *revocation, struct front *front);

@@ -15,7 +15,7 @@
 struct kill {
     struct resp_task base;
     struct node *node;
-    struct buf keyspaces; /* Owned: their ids. */
+    struct buf keyspaces; /* Owned: the keyspace ids, each a u32. */
     int64_t kind;
     enum kill_result result;
     bool is_submitting;

@@ -16,16 +16,16 @@
 #include "front/resp/session.h"
 #include "node/links/upgrade.h"
 
-/* For so long after a call has asked the registry, the next one does not. */
+/* After a call has asked the registry, later calls trust the cache for this long. */
 #define TRUST_MS 250
-/* ... and for so long when the registry has not answered. */
+/* How much longer the cache is trusted when the registry did not answer. */
 #define TRUST_IN_OUTAGE_MS 5000
-/* A script whose text is at hand runs even if the registry does not answer within this time. */
+/* A script whose text is known runs even if the registry does not answer within this time. */
 #define OPTIONAL_TIMEOUT_MS 1000
 
 #define FEW_ARGS_MAX 16
 
-/* Of the command that is being served. */
+/* The state of the script command that is being served. */
 struct script_call {
     struct resp_session *resp;
     struct buf answer;
@@ -34,13 +34,14 @@ struct script_call {
     bool has_body;
     bool has_asked;
     bool is_waiting;
-    bool only_checks; /* It asks for the generation alone. */
+    bool only_checks; /* The request only checks the registry's generation. */
     uint64_t asked_ms;
-    struct buf function; /* Of FCALL, if it exists: SCRIPT_ARG_SHA of the request. */
+    struct buf function; /* For FCALL of an existing function: the request's SCRIPT_ARG_SHA. */
     uint8_t function_flags;
     struct buf many_args;
-    /* The rest is large, and is not initialised before its use. */
-    struct bytes few_args[FEW_ARGS_MAX]; /* Of the request, unless they need `many_args`. */
+    /* The remaining fields are large, so they are not initialised until they are used. */
+    /* The request's arguments, unless they need `many_args`. */
+    struct bytes few_args[FEW_ARGS_MAX];
     struct node_request question;
 };
 
@@ -64,7 +65,8 @@ static uint64_t now_ms(const struct front *front)
     return front->env->monotonic_ms(front->env->context);
 }
 
-/* Comparing the text with a cached one is many times faster than SHA-1. */
+/* Returns the SHA-1 of a script. Tries the recent scripts first, because comparing the text with a
+ * cached one is many times faster than hashing it. */
 static struct script_sha sha_of_text(struct front *front, struct bytes text)
 {
     struct front_scripts *scripts = script_caches_of(front);
@@ -78,7 +80,8 @@ static struct script_sha sha_of_text(struct front *front, struct bytes text)
 
 /* ---- asking the registry ---- */
 
-/* Reads the generation; `r` then stands at the other items. False when the answer is an error. */
+/* Reads the generation from the registry's answer and leaves `r` at the next item. Returns false if
+ * the answer is an error. */
 static bool read_answer(const struct script_call *script,
                         struct reader *r,
                         uint64_t *out_generation)
@@ -132,7 +135,8 @@ static void store(struct script_call *script, struct bytes body, enum script_que
         queue == SCRIPT_QUEUE_EVALUATED ? OPTIONAL_TIMEOUT_MS : 0);
 }
 
-/* Caches the script that the registry has just confirmed, unless it was flushed since. */
+/* Caches the script that the registry has just confirmed, unless the registry has been flushed
+ * since. */
 static void cache_script(const struct script_call *script)
 {
     struct front_scripts *scripts = script_caches_of(script->resp->session->front);
@@ -144,7 +148,7 @@ static void cache_script(const struct script_call *script)
     }
 }
 
-/* Asks the next question, if one is left. */
+/* Sends the next request to the registry, if the command needs another one. */
 static void ask_for_script(struct script_call *script, const struct call *call)
 {
     struct front *front = call->resp->session->front;
@@ -198,7 +202,8 @@ static void on_catalog(struct node_request *question, struct bytes reply)
     session_wake(script->resp->session);
 }
 
-/* Errors in the options are reported later, when the request is prepared. */
+/* Whether the command is an FCALL_RO at level local. Errors in the options are reported later, when
+ * the request is prepared. */
 static bool is_local_read(const struct call *call)
 {
     struct buf ignored = {0};
@@ -212,7 +217,7 @@ static bool is_local_read(const struct call *call)
     return is_local;
 }
 
-/* As resp_scripts_hold. */
+/* Looks up the function of an FCALL. Returns true while the command must wait for the registry. */
 static bool find_function(struct script_call *script, const struct call *call)
 {
     struct front *front = call->resp->session->front;
@@ -246,7 +251,8 @@ static bool find_function(struct script_call *script, const struct call *call)
 
 /* ---- holding a command ---- */
 
-/* NULL unless the line is a SCRIPT subcommand with a fitting number of arguments. */
+/* Returns the SCRIPT subcommand of the call. NULL for any other command, or a wrong number of
+ * arguments. */
 static const struct command *subcommand_of(const struct call *call)
 {
     Q_CHECK(call->command != NULL);
@@ -290,13 +296,14 @@ static void ask_for_subcommand(struct script_call *script,
     }
 }
 
-/* The command is the subcommand `sub` of SCRIPT, or it `runs` a script. */
+/* Starts or continues the registry lookup, and returns true while the command must wait. Either
+ * `sub` is a subcommand of SCRIPT, or `runs` is true and the command runs a script. */
 Q_NOINLINE static bool waits_for_script(struct call *call, const struct command *sub, bool runs)
 {
     struct resp_session *resp = call->resp;
     const bool is_new = resp->script == NULL;
     if (is_new && names_function(call->command) && resp->in_flight > 0 && resp->run == RUN_ALONE) {
-        return true; /* Inside MULTI, nothing else makes it wait for an earlier FUNCTION LOAD. */
+        return true; /* Inside MULTI, only this makes FCALL wait for an earlier FUNCTION LOAD. */
     }
     if (is_new) {
         resp->script = heap_alloc_raw(sizeof *resp->script);
@@ -312,7 +319,7 @@ Q_NOINLINE static bool waits_for_script(struct call *call, const struct command 
         } else if (!names_sha(call->command)) {
             resp->script->sha = sha_of_text(resp->session->front, call->args[1]);
         } else if (!script_sha_read(call->args[1], &resp->script->sha)) {
-            resp->script->has_asked = true; /* No script has the digits that it is left with. */
+            resp->script->has_asked = true; /* A malformed hash matches no script. */
         }
     }
     if (runs && !resp->script->is_waiting) {
@@ -382,7 +389,7 @@ static void reply_subcommand(struct call *call, enum command_id id, struct buf *
     if (id == CMD_SCRIPT_HELP) {
         reply_help(out);
     } else if (id == CMD_SCRIPT_KILL) {
-        /* Only inside MULTI, where it ends nothing, as in Redis. */
+        /* Reached only inside MULTI, where SCRIPT KILL ends nothing, as in Redis. */
         reply_error(out, "NOTBUSY", "No scripts in execution right now.");
     } else if (id == CMD_SCRIPT_FLUSH && !is_flush_valid(call)) {
         reply_error(out, "ERR", "SCRIPT FLUSH only support SYNC|ASYNC option");
@@ -419,7 +426,7 @@ bool resp_scripts_reply(struct call *call, struct buf *out)
         reply_subcommand(call, sub->id, out);
     } else if (script->has_body ? reply_is_error(answer, "ERR") && !script->only_checks
                                 : reply_error_text(answer).size > 0) {
-        buf_append(out, answer); /* It does not compile, or nobody can say what it is. */
+        buf_append(out, answer); /* A compile error, or the registry is unavailable. */
     } else if (!script->has_body && names_function(call->command)) {
         reply_error(out, "ERR", "Function not found");
     } else if (!script->has_body) {
@@ -430,7 +437,8 @@ bool resp_scripts_reply(struct call *call, struct buf *out)
     return true;
 }
 
-/* False when there is no reply yet, because the script is to be run. */
+/* Prints the reply if the front end can answer by itself. Returns false if the script has to be run
+ * first. */
 static bool print_own_reply(struct call *call)
 {
     struct buf reply = {0};
@@ -444,12 +452,13 @@ static bool print_own_reply(struct call *call)
 
 void answer_script(struct call *call)
 {
-    (void)print_own_reply(call); /* A subcommand always has one. */
+    (void)print_own_reply(call); /* A subcommand always has a reply. */
 }
 
 /* ---- the request ---- */
 
-/* `a` of the request. A local EVALSHA keeps its text, because it must work without other nodes. */
+/* Returns the SCRIPT_ flags for the request's field `a`. An EVALSHA at level local carries the
+ * script text, because it must work without other nodes. */
 static int64_t options_of(const struct call *call)
 {
     struct front *front = call->resp->session->front;

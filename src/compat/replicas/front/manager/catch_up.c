@@ -1,18 +1,19 @@
 /* Waits until the live nodes of the profile `replicas` have each other's writes and cluster map.
  *
- * The goal is a snapshot of all /status pages, so that writes which go on do not move it. Version
- * vectors are compared rather than backlogs: a node's backlog has only its own writes, not those
- * that it passes on for a node that is down.
+ * The goal is a snapshot of all nodes' /status pages, so that ongoing writes do not move it.
+ * Version vectors are compared rather than backlogs: a node's backlog has only its own writes, not
+ * those that it passes on for a node that is down.
  */
 #include "compat/replicas/front/manager/manager.h"
 
 #include <stdio.h>
 
 #define PAUSE_MS 4
-/* A node of the snapshot may have died since, with writes that nobody else has. */
+/* The goal is renewed at this interval: one of its nodes may have died with writes that no other
+ * node has. */
 #define SNAPSHOT_LIFE_MS 500
 
-/* By place; NULL for a node that does not serve. */
+/* The /status pages by node index; NULL for a node that does not serve. */
 struct statuses {
     json_t *of[NODES_MAX];
 };
@@ -25,7 +26,8 @@ static void release_statuses(struct statuses *statuses)
     }
 }
 
-/* False, with nothing fetched, when a required node does not serve. These are asked first. */
+/* Returns false, with nothing fetched, if a node in the bit set `required` does not serve. Those
+ * nodes are asked first. */
 static bool fetch_statuses(struct replicas *replicas, uint32_t required, struct statuses *out)
 {
     for (size_t i = 0; i < replicas->count; i++) {
@@ -50,7 +52,7 @@ static const json_t *vector_of(const json_t *status, int64_t shard)
     return json_object_get(json_object_get(json_object_get(status, "leaderless"), "vectors"), name);
 }
 
-/* 0 when it is absent. */
+/* Parses a timestamp string; returns 0 if it is absent. */
 static int64_t time_of(const json_t *text)
 {
     int64_t time = 0;

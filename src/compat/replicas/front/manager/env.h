@@ -1,5 +1,6 @@
-/* All that the replica manager uses of its machine: time, locks, files, processes and connections.
- * The server provides real ones, and the simulator its own. Any function may block. */
+/* The replica manager's interface to its machine: time, locks, files, processes and connections.
+ * The server provides a real implementation, and the simulator its own. Any function may block. A
+ * `place` is a node's index in the manager, from 0. */
 #ifndef Q_COMPAT_REPLICAS_FRONT_MANAGER_ENV_H
 #define Q_COMPAT_REPLICAS_FRONT_MANAGER_ENV_H
 
@@ -9,23 +10,23 @@
 #define REPLICAS_KEY_LOCKS 64
 
 enum replicas_lock {
-    /* Of struct replicas. Held for short steps, never while a node is asked. */
+    /* Protects struct replicas. Held for short steps, never during a request to a node. */
     REPLICAS_LOCK_STATE,
     REPLICAS_LOCK_CHANGE,    /* One failure or change of strategy at a time. */
-    REPLICAS_LOCK_FIRST_KEY, /* By hash: one writer of a key at a time. */
+    REPLICAS_LOCK_FIRST_KEY, /* First of the key locks, chosen by hash: one writer per key. */
     REPLICAS_LOCKS = REPLICAS_LOCK_FIRST_KEY + REPLICAS_KEY_LOCKS
 };
 
-/* How a node finds its cluster. Zeroed: by the list of all nodes. */
+/* How a starting node finds its cluster. If zeroed, it uses the list of all nodes. */
 struct replicas_launch {
-    uint32_t contacts; /* It joins the nodes at these places (bits). */
+    uint32_t contacts; /* Bit set of the nodes to join, by index. */
     bool awaits_invite;
 };
 
 /* A RESP connection to a node. */
 struct replicas_connection {
-    void *transport;                     /* The environment's. */
-    const struct resp_reply_item *items; /* Of the last reply; borrowed until the next. */
+    void *transport;                     /* Owned by the environment. */
+    const struct resp_reply_item *items; /* The last reply; valid until the next one. */
     size_t item_count;
 };
 
@@ -47,21 +48,22 @@ struct replicas_env {
     bool (*node_has_file)(void *context, size_t place, const char *name);
     /* The first byte of a file in the manager's directory: 0 if it is empty, -1 if it is absent. */
     int (*peek_file)(void *context, const char *name);
-    /* Creates or replaces such a file atomically. */
+    /* Atomically creates or replaces a file in the manager's directory. */
     bool (*write_file)(void *context, const char *name, const char *text);
     void (*remove_file)(void *context, const char *name);
 
     /* These four are called under REPLICAS_LOCK_STATE. */
     bool (*start)(void *context, size_t place, struct replicas_launch launch);
     void (*kill)(void *context, size_t place);
-    /* True once the process has ended. An end that is not expected is logged. */
+    /* Returns true once the process has ended. Logs the exit unless `is_expected`. */
     bool (*reap)(void *context, size_t place, bool is_expected);
     /* The time at which to start a node that has just ended, or has failed to start. */
     uint64_t (*plan_restart)(void *context, size_t place);
 
     /* Connects and selects the keyspace, within REPLICAS_ASK_MS. Returns a transport, or NULL. */
     void *(*connect)(void *context, size_t place);
-    /* False: no reply came within REPLICAS_ASK_MS, and the connection is unusable. */
+    /* Sends a command and reads the reply. Returns false if none came within REPLICAS_ASK_MS; the
+     * connection is then unusable. */
     bool (*ask)(void *context,
                 struct replicas_connection *connection,
                 const struct bytes *words,

@@ -1,16 +1,18 @@
-/* Keys of the profile `replicas`: commands to the nodes that hold them.
+/* Reads and writes keys for the profile `replicas`, by sending commands to the nodes that hold
+ * them. A `place` is a node's index in the manager.
  *
- * A write asks for all replicas while all live, else for a majority or for one: answering is what
- * this system is for. Who lives is known here first, since it is this process that kills. The node
- * weakens the level further if it must. If the node itself fails, the next one gets the write with
- * the same stamp, so that it takes effect once (node/leaderless/rounds/retry.h).
+ * The dialect favours availability. A write asks for all replicas while all are alive, and
+ * otherwise for a majority or for one. This process knows first which nodes are alive, because it
+ * is the one that kills them. The node weakens the level further if it must. If the node itself
+ * fails, the next one gets the write with the same stamp (the write's version), so that it takes
+ * effect only once (node/leaderless/rounds/retry.h).
  *
  * A read compares the local values of a majority of the replicas, or of all that are left, and
- * repeats that until they agree. Level quorum was rejected: it is bound to the causal token of the
- * connection, which all clients share here, and fails while that names a node that is dead.
+ * repeats until they agree. A read at level quorum would not work: it depends on the connection's
+ * causal token, which all clients share here, and it fails while that token names a dead node.
  *
- * The node that has run longest is asked first. It has missed the least, and its clock is not
- * waiting out the reservation of an earlier process.
+ * The longest-running node is asked first. It has missed the fewest writes, and need not wait for
+ * its clock to pass the timestamps that its previous process reserved.
  */
 #include "base/hash.h"
 #include "base/os/heap.h"
@@ -20,14 +22,15 @@
 #include <stdio.h>
 
 #define PAUSE_MS 20
-/* Replicas differ while a write is on its way, or one of them catches up. */
+/* Pause before a read is repeated. Replicas differ while a write is in flight or one of them
+ * catches up. */
 #define AGREE_PAUSE_MS 2
 
 enum reach { REACH_ALL, REACH_QUORUM, REACH_ONE };
 
 static const char *const LEVELS[] = {"all", "quorum", "one"};
 
-/* The nodes that hold a key, by place, in their order. */
+/* The indexes of the nodes that hold a key, in the key's preference order. */
 struct holding {
     uint32_t nodes[NODES_MAX];
     size_t count;
@@ -36,7 +39,7 @@ struct holding {
 struct command {
     const char *name;
     struct bytes key;
-    struct bytes value; /* Of a SET. */
+    struct bytes value; /* SET only. */
     bool writes;
 };
 
@@ -55,7 +58,7 @@ enum found {
     FOUND_OTHER_TYPE   /* A set or a hash, written through another interface. */
 };
 
-/* ---- questions to a node ---- */
+/* ---- requests to a node ---- */
 
 static bool is_error(const struct replicas_connection *connection, const char *prefix)
 {
@@ -93,8 +96,8 @@ static void keep_connection(struct replicas *replicas,
     replicas_disconnect(replicas, connection);
 }
 
-/* Sends a command without effect, possibly twice. The connection has the reply; `keep` it. NULL: no
- * answer. */
+/* Sends a command that has no side effects, since it may be sent twice. Returns the connection,
+ * which holds the reply and must be passed to keep_connection, or NULL if there is no answer. */
 static struct replicas_connection *ask(struct replicas *replicas,
                                        size_t place,
                                        const struct bytes *words,
@@ -105,7 +108,7 @@ static struct replicas_connection *ask(struct replicas *replicas,
     if (kept != NULL && replicas->env.ask(replicas->env.context, kept, words, count)) {
         return kept;
     }
-    /* It may have been of a process that is gone. */
+    /* The pooled connection may have led to a process that has ended. */
     replicas_disconnect(replicas, kept);
     void *transport = replicas->env.connect(replicas->env.context, place);
     if (transport == NULL) {
@@ -120,9 +123,10 @@ static struct replicas_connection *ask(struct replicas *replicas,
     return fresh;
 }
 
-/* ---- who holds a key ---- */
+/* ---- finding a key's replicas ---- */
 
-/* They are the last thing that Q.EXPLAIN says. False: one of them is not known here. */
+/* Reads the member numbers that end a Q.EXPLAIN reply. Returns false if one of them is unknown
+ * here. */
 static bool read_holding(const struct replicas *replicas,
                          const struct replicas_connection *connection,
                          struct holding *out)
@@ -143,7 +147,7 @@ static bool read_holding(const struct replicas *replicas,
     return out->count == said;
 }
 
-/* False: no node can tell. */
+/* Returns false if no node could name the key's replicas. */
 static bool find_holding(struct replicas *replicas, struct bytes key, struct holding *out)
 {
     const struct bytes words[] = {bytes_of_text("Q.EXPLAIN"), bytes_of_text("GET"), key};
@@ -167,7 +171,7 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
     }
     if (out->count == replicas->count) {
         for (uint32_t i = 0; i < out->count; i++) {
-            out->nodes[i] = i; /* On all of them, none is first by right. */
+            out->nodes[i] = i; /* With a replica on every node, use index order. */
         }
     }
     return out->count > 0;
@@ -206,13 +210,13 @@ static uint64_t process_of(struct replicas *replicas, size_t place)
     return replicas_is_alive(replicas, place) ? started_at_ms : 0;
 }
 
-/* A process closes its connections a moment before its exit is noticed. */
+/* Waits for that process to exit, and returns whether it did. A process closes its connections
+ * shortly before its exit is noticed. */
 static bool has_exited(struct replicas *replicas, size_t place, uint64_t process)
 {
     for (unsigned waited_ms = 0; waited_ms < REPLICAS_ASK_MS; waited_ms += PAUSE_MS) {
         const bool is_gone = process == 0 || process_of(replicas, place) != process;
-        replicas_sleep(replicas,
-                       PAUSE_MS); /* Also puts the next write's timestamp after its last. */
+        replicas_sleep(replicas, PAUSE_MS); /* Also makes the retry's timestamp the later one. */
         if (is_gone) {
             return true;
         }
@@ -220,9 +224,12 @@ static bool has_exited(struct replicas *replicas, size_t place, uint64_t process
     return false;
 }
 
-/* Asks the node for a stamp, and then sends it the write. FOUND_NOBODY: another node may try.
- * A write without a stamp is repeated only after its node's exit. That node may have logged it, but
- * the key's lock keeps other writes from coming between the two. */
+/* Asks the node for a stamp, and then sends it the write. FOUND_NOBODY means that another node may
+ * be tried.
+ *
+ * A write without a stamp is repeated only after its node has exited. That node may have logged the
+ * write, but the key's lock keeps other writes from coming between the two attempts.
+ */
 static enum found write_at(struct replicas *replicas,
                            size_t place,
                            const struct command *command,
@@ -268,7 +275,7 @@ static enum found write_at(struct replicas *replicas,
     return found;
 }
 
-/* Asks the replicas one after the other until one has done it. */
+/* Tries the live replicas in turn until one gives a result. */
 static enum found write_to(struct replicas *replicas,
                            const struct command *command,
                            const struct holding *holding,
@@ -285,8 +292,8 @@ static enum found write_to(struct replicas *replicas,
     return found;
 }
 
-/* The live replicas as a read asks them: the longest running one, then the others in the order of
- * the key, so that the first live one of that order is always among a majority. */
+/* Returns the live replicas in reading order: the longest-running one, then the others in the key's
+ * preference order. So the key's first live replica is always among the majority that is read. */
 static struct holding order_for_read(struct replicas *replicas, const struct holding *holding)
 {
     struct holding order = *holding;
@@ -300,7 +307,8 @@ static struct holding order_for_read(struct replicas *replicas, const struct hol
     return order;
 }
 
-/* The result is that of the first replica to answer; `out_agree`: the others have the same. */
+/* Returns the result of the first replica to answer. `out_agree` says whether the other replicas
+ * that were read have the same value. */
 static enum found compare_replicas(struct replicas *replicas,
                                    const struct command *command,
                                    const struct holding *holding,
@@ -353,7 +361,8 @@ static bool are_failed(struct replicas *replicas, const struct holding *holding)
     return are_failed;
 }
 
-/* Nodes that are meant to live and do not answer are starting, or about to: they are waited for. */
+/* Runs the command with retries. A node that was not failed on purpose and does not answer is
+ * restarting, so it is waited for. */
 static enum found run_command(struct replicas *replicas,
                               const struct command *command,
                               struct replicas_answer *answer)
@@ -378,7 +387,7 @@ static enum found run_command(struct replicas *replicas,
     }
 }
 
-/* ---- what is asked for ---- */
+/* ---- client requests ---- */
 
 static enum replicas_outcome outcome_of(enum found found, struct replicas_answer *answer)
 {

@@ -1,28 +1,31 @@
-/* The profile `replicas`: one process that answers for a cluster whose nodes can be made to fail.
+/* The replica manager of the profile `replicas`: one process that serves clients for a cluster
+ * whose nodes can be failed and recovered on request.
  *
  *   quorate serve --profile replicas [PORT [NODES]]
  *
  * DESIGN
  *
- * The older system was one program that played N nodes. Here the program that listens on PORT has N
- * real ones: processes of `quorate serve`, which it supervises as `quorate dev` does and asks as
- * any client would, for keys by RESP and for administration by HTTP, on loopback. So "fail" is
- * SIGKILL, "recover" is a start from the same directory, and whatever holds for a cluster holds
- * here. A node inside this process was rejected: it could not be killed, and would have a vote.
+ * The older system was one program that simulated N nodes. Here the manager on PORT runs N real
+ * `quorate serve` processes. It supervises them as `quorate dev` does, and talks to them on
+ * loopback as any client would: RESP for keys and HTTP for administration. So "fail" is SIGKILL,
+ * "recover" is a restart from the same directory, and a cluster's usual guarantees hold. The
+ * manager is not a node itself: such a node could not be killed, and would have a vote.
  *
- * Each request is carried out by a thread of libuv's pool, one blocking step after the other: the
- * steps depend on each other, so callbacks would say the same in three times the text. The loop
- * only reads requests and writes answers; it never waits.
+ * A thread of libuv's pool carries out each request in blocking steps. The steps depend on each
+ * other, so callbacks would only triple the code. The loop just reads requests and writes answers,
+ * and never waits.
  *
- * This folder has the decisions, and reaches the machine only through struct replicas_env. So the
- * simulator runs it too, with a fiber in place of each thread.
+ * This folder reaches the machine only through struct replicas_env. So the simulator runs it too,
+ * with a fiber in place of each thread.
  *
- * Keys are in one leaderless keyspace on a consistent-hash ring. The strategy is its number of
- * replicas: all nodes (`full`) or fewer (`consistent`). So a switch moves replicas while keys are
- * read and written, and the cluster map remembers it.
+ * Keys are in one leaderless keyspace on a consistent-hash ring. The replication strategy is that
+ * keyspace's replica count: all nodes (`full`) or fewer (`consistent`). So changing the strategy
+ * moves replicas while keys are read and written, and the cluster map stores it.
  *
- * Nobody else writes these keys, so this process can say that a key exists already: it lets one
- * writer of a key in at a time.
+ * Only the manager writes these keys, and it admits one writer per key at a time. So it can
+ * reliably report that a key already exists.
+ *
+ * A `place` is a node's index in `nodes`, which is also the node number that clients see.
  */
 #ifndef Q_COMPAT_REPLICAS_FRONT_MANAGER_MANAGER_H
 #define Q_COMPAT_REPLICAS_FRONT_MANAGER_MANAGER_H
@@ -35,11 +38,11 @@
 
 #define REPLICAS_KEYSPACE        "replicas"
 #define REPLICAS_KEYSPACE_NUMBER 1
-/* A request that finds no answer by then is told so. */
+/* Timeout of a client's request. */
 #define REPLICAS_PATIENCE_MS 10000
-/* Of one question to a node; above the nodes' own request-timeout-ms. */
+/* Timeout of one request to a node; above the nodes' own request-timeout-ms. */
 #define REPLICAS_ASK_MS 2000
-/* Connections kept for the next request, to each node: as many as there are threads. */
+/* Idle connections pooled per node: one for each thread. */
 #define REPLICAS_CONNECTIONS_MAX 16
 
 struct replicas_node {
@@ -48,15 +51,18 @@ struct replicas_node {
     uint64_t started_at_ms;
     uint64_t restart_at_ms;
     atomic_uint member; /* Its number in the cluster map; 0 = not known yet. */
-    bool is_failed;     /* Somebody wants it dead. */
+    bool is_failed;     /* A client has failed the node; it stays down until recovered. */
     bool is_empty;      /* It was started without data, and is not a member yet. */
     /* It was started without data, and has not been seen with its keys. */
     atomic_bool is_refilling;
-    /* It has not run since the cluster was given up, so any data that it has is that cluster's. */
+    /* The node has not run since the manager abandoned the old cluster, so any data that it has is
+     * from that cluster. */
     bool predates_founding;
-    bool is_placeholder; /* It is failed and has no data; its process only says so to the others. */
-    size_t killers;      /* Threads that wait for the end of its process. */
-    struct replicas_connection *kept[REPLICAS_CONNECTIONS_MAX]; /* Owned. */
+    /* The node is failed and has no data; it runs only to answer probes as an empty node. */
+    bool is_placeholder;
+    size_t killers; /* Threads that wait for the end of its process. */
+    /* Pool of idle connections; owned. */
+    struct replicas_connection *kept[REPLICAS_CONNECTIONS_MAX];
     size_t kept_count;
 };
 
@@ -64,17 +70,17 @@ struct replicas_node {
 struct replicas {
     struct replicas_env env;
     size_t count;
-    uint32_t shard_count; /* Of a new keyspace; 0 = the default. */
+    uint32_t shard_count; /* For a new keyspace; 0 = the default. */
     atomic_bool is_stopping;
-    atomic_bool is_founded; /* A node without data must not found a cluster. */
-    /* Has the main thread call replicas_look_after soon. Under the state lock; NULL without a loop.
-     */
+    atomic_bool is_founded; /* The cluster exists, so an empty node must not found one. */
+    /* Makes the main thread call replicas_look_after soon. Called under the state lock; NULL
+     * without a loop. */
     void (*wake)(void *context);
     void *wake_context;
     /* The rest is under the state lock. */
     struct replicas_node nodes[NODES_MAX];
-    int64_t map_version; /* The newest that was seen, ... */
-    bool is_full;        /* ... and its strategy. */
+    int64_t map_version; /* The newest map version seen. */
+    bool is_full;        /* In that map, every node holds every key. */
 };
 
 static inline uint64_t replicas_now_ms(const struct replicas *replicas)
@@ -97,25 +103,27 @@ static inline void replicas_unlock(const struct replicas *replicas, size_t lock)
     replicas->env.unlock(replicas->env.context, lock);
 }
 
-/* nodes.c: the processes, by their place in `nodes`, which clients see. */
-/* Starts whoever is to run and does not. Called again and again, by the main thread alone: a node
- * dies with the thread that has started it. */
+/* nodes.c: the node processes. */
+/* Starts every node that should run and does not. Call it periodically, from the main thread only:
+ * a node is killed when the thread that started it ends. */
 void replicas_look_after(struct replicas *replicas);
-/* Closes its connections, and lets requests end early. The owner ends the processes. */
+/* Closes the pooled connections, and makes running requests end early. The owner ends the
+ * processes. */
 void replicas_stop(struct replicas *replicas);
-/* SIGKILL; it stays dead until replicas_revive, which has it started and does not wait. */
+/* replicas_kill sends SIGKILL, and the node stays down until replicas_revive, which schedules a
+ * start and does not wait for it. */
 void replicas_kill(struct replicas *replicas, size_t place);
 void replicas_revive(struct replicas *replicas, size_t place);
 /* Whether its process runs and is meant to. */
 bool replicas_is_alive(struct replicas *replicas, size_t place);
 /* Alive, and not joining. */
 bool replicas_is_member(struct replicas *replicas, size_t place);
-/* Whether somebody wants it dead: else it comes back by itself. */
+/* Whether a client has failed the node. Any other node that exits is restarted. */
 bool replicas_is_failed(struct replicas *replicas, size_t place);
 bool replicas_is_full(struct replicas *replicas);
-/* Keeps the live members among `places`, the longest running first. Returns how many they are. */
+/* Reduces `places` to the live members, the longest-running first. Returns their number. */
 size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count);
-/* The page /status of a node that serves; NULL when it does not. The caller owns it. */
+/* Returns the node's /status page, or NULL if it does not serve. The caller owns the result. */
 json_t *replicas_status(struct replicas *replicas, size_t place);
 /* A page of a live member; NULL unless it answers 200 with JSON. The caller owns it. */
 json_t *replicas_get(struct replicas *replicas,
@@ -129,18 +137,19 @@ void replicas_find_members(struct replicas *replicas, size_t requested);
 void replicas_note_founded(struct replicas *replicas);
 /* Whether the node's directory belongs to a cluster. */
 bool replicas_has_data(const struct replicas *replicas, size_t place);
-/* It has no data, and none that is only partly deleted. */
+/* Whether the node has no data, not even a partly deleted directory. */
 bool replicas_is_erased(const struct replicas *replicas, size_t place);
 /* Sets `is_refilling` before the node starts. A file keeps it across restarts of this process. */
 void replicas_note_starting(struct replicas *replicas, size_t place);
 void replicas_note_refilled(struct replicas *replicas, size_t place);
-/* It runs, and has no data yet. */
+/* Whether the node runs and has no data yet. */
 bool replicas_is_joining(struct replicas *replicas, size_t place);
 bool replicas_has_joiners(struct replicas *replicas);
-/* One attempt for each joining node whose address a member has; blocks. */
+/* For each joining node at the address of an existing member, tries once to replace that member.
+ * Blocks. */
 void replicas_replace_lost(struct replicas *replicas);
 
-/* view.c: the newest cluster map that a live node has, and who is live in it. */
+/* view.c: the newest cluster map that a live node has, and which of its members are live. */
 struct replicas_view {
     json_t *map; /* Owned. NULL: no node has answered. */
     bool has_keyspace;
@@ -148,13 +157,13 @@ struct replicas_view {
     uint32_t factor;            /* 0 = all nodes. */
     uint32_t live[NODES_MAX];   /* Member numbers of the nodes that run and may hold keys. */
     size_t live_count;
-    uint32_t live_places; /* The same, as a bit for each place. */
+    uint32_t live_places; /* The live nodes as a bit set of places. */
     bool has_all;
 };
 /* Asks the nodes, and refreshes their member numbers and the strategy in `replicas`. */
 void replicas_view_init(struct replicas_view *view, struct replicas *replicas);
 void replicas_view_deinit(struct replicas_view *view);
-/* The normal member with that peer address; 0 = none. */
+/* Returns the number of the normal member with that peer address, or 0. */
 uint32_t replicas_view_member_at(const struct replicas_view *view, const char *peer);
 /* A majority of the map's voters is live. */
 bool replicas_view_has_quorum(const struct replicas_view *view);
@@ -167,22 +176,23 @@ bool replicas_is_restored(struct replicas *replicas, size_t place);
 /* An integer member of a JSON object; 0 if there is none. */
 int64_t replicas_json_number(const json_t *object, const char *name);
 bool replicas_json_has(const json_t *array, int64_t number);
-/* Whether an element of `shards` of a map or a status page is of REPLICAS_KEYSPACE. */
+/* Whether an element of `shards` in a map or status page belongs to REPLICAS_KEYSPACE. */
 bool replicas_is_own_shard(const json_t *shard);
-/* Asks one node after the other for a change of the map. The status of the answer that counts; 503
- * when there is none. */
+/* Sends a map change to the live nodes in turn. Returns the first HTTP status below 500, or 503 if
+ * there is none. */
 int replicas_change_map(struct replicas *replicas,
                         const char *method,
                         const char *path,
                         const char *body);
 
 /* catch_up.c */
-/* Waits until the `required` places (bits) serve or are failed, and every node that serves has what
- * the others had. Looks at least once; false when `until_ms` has passed. */
+/* Waits until each node in the bit set `required` serves or is failed, and every serving node has
+ * the writes that the others had. Checks at least once. Returns false if `until_ms` passes
+ * first. */
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms);
 
 /* keys.c */
-/* NULL is fine. */
+/* `connection` may be NULL. */
 void replicas_disconnect(struct replicas *replicas, struct replicas_connection *connection);
 /* Creates a key, or for REPLICAS_UPDATE replaces the value of an existing one. */
 void replicas_write(struct replicas *replicas,
@@ -194,7 +204,7 @@ void replicas_read(struct replicas *replicas,
 void replicas_delete(struct replicas *replicas,
                      const struct replicas_request *request,
                      struct replicas_answer *answer);
-/* The nodes that hold a key, the first one first. */
+/* Lists the nodes that hold a key, in preference order. */
 void replicas_nodes_for_key(struct replicas *replicas,
                             const struct replicas_request *request,
                             struct replicas_answer *answer);
@@ -205,14 +215,14 @@ enum replicas_stage {
     REPLICAS_SERVING, /* Some nodes serve the keyspace. */
     REPLICAS_COMPLETE /* All nodes are members, and have their share of the keys. */
 };
-/* One step of the start, or of a new one after all data was deleted: replaces lost members, and
- * makes the keyspace if there is none. */
+/* Takes one step of startup, also after all data was deleted: replaces lost members, and creates
+ * the keyspace if it is missing. */
 enum replicas_stage replicas_open(struct replicas *replicas);
 /* Whether the cluster is to be founded anew, or has lost members to replace. */
 bool replicas_needs_repair(struct replicas *replicas);
-/* One attempt at that; blocks. One thread at a time. */
+/* Makes one attempt at that repair, and blocks. Only one thread may call it at a time. */
 void replicas_repair(struct replicas *replicas);
-/* Whatever is asked for; blocks. Any thread. */
+/* Carries out any client request, and blocks. Any thread may call it. */
 void replicas_carry_out(struct replicas *replicas,
                         const struct replicas_request *request,
                         struct replicas_answer *answer);

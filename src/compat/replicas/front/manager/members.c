@@ -2,7 +2,7 @@
  *
  * A cluster is founded from a list of addresses only when no node has data. Otherwise a node
  * without data is started with --join, so that empty nodes cannot found a second cluster. If a
- * member has its address, that member has lost its directory, and this process has it replaced.
+ * member has its address, that member has lost its directory, and the manager replaces it.
  */
 #include "base/os/log.h"
 #include "compat/replicas/front/manager/manager.h"
@@ -37,7 +37,8 @@ void replicas_note_starting(struct replicas *replicas, size_t place)
     (void)snprintf(name, sizeof name, REFILLING_FILE, place);
     const bool is_empty = !replicas_has_data(replicas, place);
     if (is_empty) {
-        (void)env->write_file(env->context, name, ""); /* If it fails, so does the start. */
+        /* If this fails, the node's start fails too. */
+        (void)env->write_file(env->context, name, "");
     }
     replicas->nodes[place].is_refilling = is_empty || env->peek_file(env->context, name) >= 0;
 }
@@ -51,7 +52,8 @@ void replicas_note_refilled(struct replicas *replicas, size_t place)
     replicas->nodes[place].is_refilling = false;
 }
 
-/* 0 when there is no valid file. NODES_MAX has one digit. */
+/* Returns the node count from COUNT_FILE, or 0 if there is no valid file. The count is one
+ * digit. */
 static size_t load_count(const struct replicas *replicas)
 {
     const int digit = replicas->env.peek_file(replicas->env.context, COUNT_FILE);
@@ -85,7 +87,8 @@ void replicas_find_members(struct replicas *replicas, size_t requested)
         log_event(LOG_WARN, "node_count_kept", "requested=%zu nodes=%zu", requested, count);
     }
     replicas->count = requested > count ? requested : count;
-    /* Without the file it is a directory of 0.1.0, or the first start was interrupted. */
+    /* The file is missing if version 0.1.0 made the directory, or the first start was
+     * interrupted. */
     if (recorded > 0 || 2 * with_data > started) {
         replicas_note_founded(replicas);
     }
@@ -120,13 +123,14 @@ void replicas_replace_lost(struct replicas *replicas)
     for (size_t i = 0; i < replicas->count && replicas_view_has_quorum(&view); i++) {
         const char *peer = replicas->nodes[i].peer;
         const uint32_t old = replicas_view_member_at(&view, peer);
-        /* In this order: a newcomer has its data before it becomes a normal member. */
+        /* The order matters: a new node has data before it becomes a normal member, so if the node
+         * is still joining, `old` is its predecessor. */
         if (old != 0 && replicas_is_joining(replicas, i) && !replicas->is_stopping) {
             char body[48];
             char path[64];
             (void)snprintf(body, sizeof body, "{\"address\":\"%.31s\"}", peer);
             (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%u/replace", old);
-            (void)replicas_change_map(replicas, "POST", path, body); /* Or next time. */
+            (void)replicas_change_map(replicas, "POST", path, body); /* Retried later. */
         }
     }
     replicas_view_deinit(&view);

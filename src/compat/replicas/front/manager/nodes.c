@@ -1,11 +1,13 @@
-/* The processes of the profile `replicas`: started, killed, waited for. */
+/* Starts, kills and reaps the node processes of the profile `replicas`. A `place` is a node's index
+ * in the manager. A placeholder is a process without data that runs at a failed node's address,
+ * only to answer the other nodes' probes. */
 #include "base/os/log.h"
 #include "compat/replicas/front/manager/manager.h"
 
-/* For whoever is deleting the rest of the node's directory. */
+/* Delay before a placeholder starts, so that a deletion of the node's directory can finish. */
 #define PLACEHOLDER_DELAY_MS 500
 
-/* As a bit for each place. */
+/* Returns a bit for each node that has data. */
 static uint32_t places_with_data(const struct replicas *replicas)
 {
     uint32_t places = 0;
@@ -56,7 +58,8 @@ static void end_empty(struct replicas *replicas, size_t place)
     node->is_placeholder = false;
 }
 
-/* With no member running and no directory left, a node that is to run has no cluster to join. */
+/* Arranges to found a new cluster if no member runs and no data directory is left: a node that
+ * should run would have no cluster to join. */
 static void found_anew_if_lost(struct replicas *replicas)
 {
     bool are_all_failed = true;

@@ -1,10 +1,11 @@
-/* Where the keys of the profile `replicas` are, and the requests that change it.
+/* Handles the replication strategy of the profile `replicas`, and the requests that fail and
+ * recover nodes.
  *
- * The cluster's planner moves the replicas: to the number that the strategy asks for, away from
- * a node that is dead, and back when it returns. This file asks for changes and waits for them.
+ * The cluster's planner moves the replicas: to the count that the strategy asks for, away from a
+ * dead node, and back when the node returns. This file requests changes and waits for them.
  *
- * With one replica of each key there is nothing left to copy after the kill. So `fail` first raises
- * the factor to two, and lowers it again as soon as the cluster map has a quorum.
+ * With a replication factor of one, there would be nothing left to copy after a kill. So `fail`
+ * first raises the factor to two, and lowers it again as soon as the cluster map has a quorum.
  */
 #include "base/os/log.h"
 #include "compat/replicas/front/manager/manager.h"
@@ -12,8 +13,8 @@
 #include <stdio.h>
 
 #define PAUSE_MS  10
-#define SETTLE_MS 30000 /* Until replicas have moved, or a recovered node has caught up. */
-/* Consistent hashing without a number: as other keyspaces. */
+#define SETTLE_MS 30000 /* Longest wait for replicas to move or catch up. */
+/* The factor for consistent hashing if the client gives none; the same as for other keyspaces. */
 #define FACTOR_DEFAULT 3
 /* Exists while the client's factor is one and the cluster map may say two. */
 #define RAISED_FILE "factor-raised"
@@ -43,7 +44,8 @@ static bool may_wait(const struct replicas *replicas, uint64_t until_ms)
 
 enum placement_result { PLACED, PLACEMENT_NO_QUORUM, PLACEMENT_TOO_SLOW };
 
-/* Waits until the live nodes, `out_live`, have the replicas that they are to have. */
+/* Waits until the replicas are placed on the live nodes, which it returns as the bit set
+ * `out_live`. */
 static enum placement_result await_placement(struct replicas *replicas, uint32_t *out_live)
 {
     const uint64_t until_ms = replicas_now_ms(replicas) + SETTLE_MS;
@@ -61,7 +63,8 @@ static enum placement_result await_placement(struct replicas *replicas, uint32_t
     return PLACEMENT_TOO_SLOW;
 }
 
-/* The same, and until all of them know it and have caught up. */
+/* Waits for the placement, and then until all live nodes have the new map and each other's
+ * writes. */
 static enum placement_result await_caught_up(struct replicas *replicas)
 {
     uint32_t live = 0;
@@ -73,7 +76,8 @@ static enum placement_result await_caught_up(struct replicas *replicas)
     return result;
 }
 
-/* `factor` 0: all nodes. False when the map has no quorum, or the change takes too long. */
+/* Sets the replication factor; 0 = all nodes. Returns false if the map has no quorum, or on a
+ * timeout. */
 static bool set_factor(struct replicas *replicas, uint32_t factor)
 {
     char body[32] = ON_ALL_NODES;
@@ -100,12 +104,12 @@ static bool set_factor(struct replicas *replicas, uint32_t factor)
     return false;
 }
 
-/* ---- a factor of one; all of these need REPLICAS_LOCK_CHANGE ---- */
+/* ---- raising a factor of one; all of these need REPLICAS_LOCK_CHANGE ---- */
 
 static void raise_factor(struct replicas *replicas)
 {
     if (replicas->env.write_file(replicas->env.context, RAISED_FILE, "")) {
-        (void)set_factor(replicas, 2); /* If not, the node's keys wait for its recovery. */
+        (void)set_factor(replicas, 2); /* On failure, the node's keys wait for its recovery. */
     }
 }
 
@@ -119,7 +123,7 @@ static void forget_raised_factor(const struct replicas *replicas)
     replicas->env.remove_file(replicas->env.context, RAISED_FILE);
 }
 
-/* True when it was raised, and is one again. */
+/* Returns true if the factor had been raised and is one again. */
 static bool restore_factor(struct replicas *replicas)
 {
     if (!is_factor_raised(replicas) || !set_factor(replicas, 1)) {
@@ -145,7 +149,8 @@ enum replicas_stage replicas_open(struct replicas *replicas)
         (void)replicas_change_map(replicas, "POST", "/v1/cluster/keyspaces", body);
     }
     if (view.has_all && !view.is_default_everywhere) {
-        /* With one or two replicas, it would keep a member that has lost its disk from leaving. */
+        /* With only one or two replicas, the default keyspace could block the removal of a member
+         * that has lost its disk. */
         (void)replicas_change_map(replicas, "PATCH", "/v1/cluster/keyspaces/default", ON_ALL_NODES);
     }
     if (view.has_keyspace && !replicas->is_founded) {
@@ -194,7 +199,7 @@ static const char *find_obstacle(struct replicas *replicas)
     return reason;
 }
 
-/* NULL, or why it is not done. */
+/* Returns NULL on success, or the reason for the failure. */
 static const char *change_strategy(struct replicas *replicas, uint32_t factor)
 {
     const char *obstacle = find_obstacle(replicas);
@@ -226,7 +231,7 @@ static void set_strategy(struct replicas *replicas,
     answer->reason = change_strategy(replicas, request->is_full ? 0 : said);
     replicas_unlock(replicas, REPLICAS_LOCK_CHANGE);
     answer->outcome = answer->reason == NULL ? REPLICAS_DONE : REPLICAS_UNAVAILABLE;
-    /* Clients hear the factor that they have said, also where all nodes have every key. */
+    /* The answer repeats the client's factor, even with the strategy "full". */
     if (!request->is_full || (request->factor != 0 && said <= NODES_MAX)) {
         answer->factor = said;
     }
@@ -241,7 +246,8 @@ static bool has_single_copies(struct replicas *replicas)
     return has;
 }
 
-/* What was acknowledged with this node among few replicas must not die with it. */
+/* Lets the other nodes catch up before the kill, so that writes acknowledged by few replicas are
+ * not lost. */
 static void kill_when_replicated(struct replicas *replicas, size_t place)
 {
     uint32_t others = 0;
@@ -249,7 +255,7 @@ static void kill_when_replicated(struct replicas *replicas, size_t place)
         others |= i != place && replicas_is_member(replicas, i) ? 1U << i : 0;
     }
     if (others != 0) {
-        /* Too slow: the node fails all the same, as a real one would. */
+        /* After a timeout the node is killed anyway. */
         (void)replicas_catch_up(replicas, others, replicas_now_ms(replicas) + REPLICAS_PATIENCE_MS);
     }
     replicas_kill(replicas, place);

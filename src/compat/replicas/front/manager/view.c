@@ -2,7 +2,7 @@
 #include "compat/replicas/front/manager/manager.h"
 #include "node/context/facts.h"
 
-/* A node that stalls for some seconds must not be taken for a cluster without a quorum. */
+/* Generous, so that a node that stalls for a few seconds is not mistaken for a lost quorum. */
 #define MAP_TIMEOUT_MS 5000
 /* With fewer shards, planner_ranks.c may leave a node without any. */
 #define SHARDS_FOR_ALL_NODES 16
@@ -108,7 +108,7 @@ void replicas_view_init(struct replicas_view *view, struct replicas *replicas)
     const json_t *keyspace = find_keyspace(view->map, REPLICAS_KEYSPACE);
     view->is_default_everywhere = has_text(find_keyspace(view->map, "default"), "rf", "all");
     view->has_keyspace = keyspace != NULL;
-    view->factor = (uint32_t)replicas_json_number(keyspace, "rf"); /* 0 of "all". */
+    view->factor = (uint32_t)replicas_json_number(keyspace, "rf"); /* 0 for "all". */
     const int64_t version = replicas_json_number(view->map, "version");
     replicas_lock(replicas, REPLICAS_LOCK_STATE);
     if (view->has_keyspace && version > replicas->map_version) {
@@ -164,7 +164,8 @@ bool replicas_view_can_move(const struct replicas_view *view)
     return true;
 }
 
-/* It is at its target, with at most `wanted` replicas and as many of them live as can be. */
+/* Returns whether the shard is at its target, with at most `wanted` replicas and as many of them
+ * live as possible. */
 static bool is_placed(const struct replicas_view *view, const json_t *shard, size_t wanted)
 {
     const json_t *members = json_object_get(shard, "replicas");
@@ -219,7 +220,7 @@ bool replicas_view_is_placed(const struct replicas_view *view)
     return is_done;
 }
 
-/* One of the members has the address of `member`: it is that one, or a predecessor. */
+/* Returns whether `members` includes `member`, or a predecessor at the same address. */
 static bool has_address_of(const struct replicas_view *view, const json_t *members, uint32_t member)
 {
     const json_t *address = json_object_get(find_member(view->map, member), "address");
