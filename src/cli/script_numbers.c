@@ -21,7 +21,8 @@ bool script_numbers_were_legacy(const json_t *manifest, const json_t *keyspace)
     if (json_object_get(keyspace, "script_numbers") != NULL) {
         return has_text(keyspace, "script_numbers", "legacy");
     }
-    /* An older manifest lacks the cluster version, so the tool's release has to stand for it. */
+    /* An older manifest lacks the cluster version, so the release of the tool that wrote it
+     * decides. */
     return has_text(manifest, "program", "0.1.0") || has_text(manifest, "program", "0.2.0") ||
            has_text(manifest, "program", "0.3.0");
 }

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 
-/* The first byte of a name, and for PAIR_GROUPS the second. */
+/* PAIR_* is the first byte of a pair's name. After PAIR_GROUPS, the second byte is a KIND_*. */
 #define PAIR_ENTRY    0
 #define PAIR_GROUPS   1
 #define PAIR_PENDING  2

@@ -3,7 +3,7 @@
 #include "base/os/heap_try.h"
 
 #define CAPACITY_FIRST ((size_t)256)
-/* A stream that was emptied gives back more than this. */
+/* An emptied queue frees its memory if the capacity exceeds this. */
 #define CAPACITY_KEPT ((size_t)64 * 1024)
 
 void byte_queue_deinit(struct byte_queue *stream)
@@ -56,7 +56,8 @@ uint8_t *byte_queue_reserve(struct byte_queue *stream, size_t size)
     if (stream->start > 0 && used > 0) {
         memmove(stream->data, stream->data + stream->start, used);
     }
-    /* Sliding down is cheaper than growing once at least half of the memory was taken. */
+    /* Moving the data to the front is cheaper than growing if at least as much has been consumed as
+     * remains. */
     const bool is_roomy = stream->start >= used && stream->capacity - used >= size;
     stream->start = 0;
     stream->end = used;

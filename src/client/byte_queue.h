@@ -1,7 +1,7 @@
-/* A growable byte queue that may fail: append at the end, take from the front.
+/* A growable byte queue whose allocations may fail: append at the end, consume from the front.
  *
- * As base/os/buf, but a library must not stop its program when there is no memory. The first
- * failure sticks: appending goes on without effect, and whoever has built something asks once at
+ * It resembles base/os/buf, but a library must not abort its program when memory runs out. The
+ * first failure is sticky: later appends have no effect, so the caller checks `has_failed` once at
  * the end.
  */
 #ifndef Q_CLIENT_BYTE_QUEUE_H
@@ -15,25 +15,24 @@ struct byte_queue {
     size_t start;
     size_t end;
     size_t capacity;
-    bool has_failed; /* Something could not be appended. */
+    bool has_failed; /* An append ran out of memory. */
 };
 
 void byte_queue_deinit(struct byte_queue *stream);
-/* Forgets contents and failure; keeps the memory unless it is large. */
+/* Discards the contents and clears `has_failed`. Keeps the memory unless it is large. */
 void byte_queue_clear(struct byte_queue *stream);
-/* Never with data == NULL. Borrowed until the next change. */
+/* Returns the contents, valid until the next change. `data` is never NULL. */
 struct bytes byte_queue_bytes(const struct byte_queue *stream);
-/* Room for `size` more bytes, of which byte_queue_added takes over what was written; NULL: no
- * memory.
- */
+/* Returns space for `size` more bytes, or NULL if out of memory. Call byte_queue_added with the
+ * number of bytes written there. */
 uint8_t *byte_queue_reserve(struct byte_queue *stream, size_t size);
 void byte_queue_added(struct byte_queue *stream, size_t size);
 void byte_queue_append(struct byte_queue *stream, struct bytes bytes);
 void byte_queue_append_text(struct byte_queue *stream, const char *text);
-/* Drops bytes from the front; at most as many as there are. */
+/* Drops `size` bytes from the front. `size` must not exceed the queue's length. */
 void byte_queue_consume(struct byte_queue *stream, size_t size);
 
-/* Parts of a command for a server: "*count", then each word. */
+/* Append a RESP command: first the "*count" header, then each word. */
 void byte_queue_command(struct byte_queue *stream, size_t word_count);
 void byte_queue_word(struct byte_queue *stream, struct bytes word);
 void byte_queue_word_text(struct byte_queue *stream, const char *word);

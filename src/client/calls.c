@@ -1,4 +1,4 @@
-/* Calls that wait for their answer: any command, one key, and tokens. */
+/* The blocking calls of libquorate for arbitrary commands, single keys and causal tokens. */
 #include "client/calls.h"
 
 #include "base/os/heap_try.h"
@@ -93,8 +93,8 @@ int calls_ask(struct quorate *db,
     heap_try_free(words->list);
     *words = (struct words){0};
     if (result == QUORATE_OK && type != QUORATE_NIL && quorate_reply_type(reply) != type) {
-        /* Only something that is no Quorate would: whether it has written anything is its secret.
-         */
+        /* Only a server that is not Quorate would reply like this, so we cannot tell whether it has
+         * written anything. */
         quorate_reply_free(reply);
         return handle_fail(
             db, QUORATE_UNKNOWN,
@@ -147,7 +147,8 @@ int quorate_get(struct quorate *db,
     return result;
 }
 
-/* Turns them into words. False: these terms cannot be. */
+/* Moves the condition and expiry from `options` into words of the SET command. Returns false if
+ * they are invalid. */
 static bool take_terms(struct words *words, struct quorate_options *options, char expiry[24])
 {
     switch (options->condition) {
@@ -202,7 +203,7 @@ int quorate_set(struct quorate *db,
     return result == QUORATE_OK && !is_met ? QUORATE_NOT_MET : result;
 }
 
-/* A write that is answered with a number. */
+/* Runs a write whose reply is an integer. */
 static int run_number(struct quorate *db,
                       struct words *words,
                       const struct quorate_options *options,

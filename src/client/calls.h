@@ -1,34 +1,35 @@
-/* What the calls that wait share. */
+/* Helpers shared by the blocking calls of libquorate (calls.c, multi_key.c). */
 #ifndef Q_CLIENT_CALLS_H
 #define Q_CLIENT_CALLS_H
 
 #include "client/handle.h"
 
-/* The words of a command that is being put together: some from the caller, some made here. All zero
- * = none. */
+/* The words of a command under construction. The words themselves are borrowed. All zero =
+ * empty. */
 struct words {
     struct quorate_bytes *list; /* Owned once `room` > 0. */
     size_t count;
     size_t room;
-    size_t padding_count; /* These two as in struct command_line. */
+    /* This field and the next are passed on in struct command_line (encode.h). */
+    size_t padding_count;
     bool needs_prefix;
-    bool has_failed; /* No memory; calls_ask says so. */
+    bool has_failed; /* Out of memory; reported by calls_ask. */
 };
 
 void words_add(struct words *words, struct quorate_bytes word);
-/* Borrowed, like all words. */
+/* Adds a C string, which is borrowed like all words. */
 void words_add_text(struct words *words, const char *text);
 
-/* quorate_command, but takes over the words, and a reply of another type than `type` is refused;
- * QUORATE_NIL: any. *out_reply is the caller's. */
+/* Like quorate_command, but frees the word list, and fails if the reply's type is not `type`
+ * (QUORATE_NIL accepts any). The caller owns *out_reply. */
 int calls_ask(struct quorate *db,
               struct words *words,
               const struct quorate_options *options,
               int type,
               struct quorate_reply **out_reply);
 
-/* Copies bytes for quorate_free, with a 0 behind them; NULL: no memory, which quorate_error says.
- */
+/* Returns a NUL-terminated copy, to be freed with quorate_free. If out of memory, sets the handle's
+ * error and returns NULL. */
 char *calls_copy(struct quorate *db, struct quorate_bytes bytes);
 
 #endif

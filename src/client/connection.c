@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #define READ_SIZE ((size_t)64 * 1024)
-/* Of one connection in one go, so that others get their turn. */
+/* Maximum consecutive reads from one connection, so that others are not starved. */
 #define READS_MAX 16
 
 struct node_connection *connection_new(struct place *place,
@@ -73,7 +73,7 @@ bool connection_is_idle(const struct node_connection *connection)
     return connection->first_ticket == connection->next_ticket;
 }
 
-/* ---- bytes ---- */
+/* ---- input and output ---- */
 
 bool connection_send(struct node_connection *connection)
 {

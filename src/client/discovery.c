@@ -1,22 +1,26 @@
-/* Finding the cluster: what the keyspace is, what time it is there, and who leads which slots.
+/* Cluster discovery: learns the keyspace's number and properties, the cluster's time, and which
+ * node leads which hash slots.
  *
- * A scout is a connection of its own to one node. Asking takes two rounds: the keyspace's number
- * has to be known before it can be selected, and CLUSTER SLOTS speaks of the selected one. */
+ * Discovery uses a dedicated connection to one node. It takes two round trips: the keyspace's
+ * number must be known before it can be selected, and CLUSTER SLOTS describes the selected
+ * keyspace.
+ */
 #include "base/os/clock.h"
 #include "client/handle.h"
 #include "client/reply.h"
 
 #include <stdio.h>
 
-/* So often at most, whatever happens; and when nothing does. */
+/* Minimum interval between discoveries, and the interval when nothing triggers one. */
 #define LEARN_PAUSE_MS 100
 #define LEARN_EVERY_MS 60000
-/* A keyspace that was just made is known everywhere after a message or two. */
+/* How long a keyspace may be missing before requests fail. A new keyspace is known on all nodes
+ * after a message or two. */
 #define MISSING_MS 1000
 
 /* ---- keyspaces ---- */
 
-/* The value of `field=` in "db0:name=default,engine=raft,...". */
+/* Returns the value of `field=` in "db0:name=default,engine=raft,...". */
 static struct bytes field_of(struct bytes line, const char *field)
 {
     const size_t size = strlen(field);
@@ -32,7 +36,8 @@ static struct bytes field_of(struct bytes line, const char *field)
     return bytes_of("", 0);
 }
 
-/* Takes over the line of the wanted keyspace. False: it is another one's. */
+/* Fills in `keyspace` from a line of INFO keyspace. Returns false if the line describes another
+ * keyspace. */
 static bool take_keyspace(struct keyspace *keyspace, struct bytes line)
 {
     const uint8_t *colon = memchr(line.data, ':', line.size);
@@ -56,7 +61,8 @@ static bool take_keyspace(struct keyspace *keyspace, struct bytes line)
     return true;
 }
 
-/* Those there are, and whether the wanted one is among them. */
+/* Searches the text of INFO keyspace for the wanted keyspace. Returns the number of keyspace lines
+ * examined. */
 static size_t find_keyspace(struct keyspace *keyspace, struct bytes text, bool *out_found)
 {
     size_t count = 0;
@@ -83,7 +89,8 @@ bool discovery_is_same_keyspace(const struct quorate *db, const struct quorate_r
            now.is_fully_ordered == db->keyspace.is_fully_ordered;
 }
 
-/* The scout has done its duty. Its node lives, however long it is silent otherwise. */
+/* Closes the discovery connection after success. The node is evidently alive, so its other
+ * connections no longer count as silent. */
 static void release_discovery(struct quorate *db, struct node_connection *discovery)
 {
     discovery->place->failures = 0;
@@ -98,7 +105,7 @@ static void release_discovery(struct quorate *db, struct node_connection *discov
     }
 }
 
-/* Whoever waits for a keyspace that no node knows would wait in vain. */
+/* Fails all waiting requests, because the keyspace does not exist. */
 static void refuse_all(struct quorate *db)
 {
     char why[ERROR_SIZE];
@@ -148,16 +155,17 @@ static void learn_keyspace(struct quorate *db,
     release_discovery(db, discovery);
 }
 
-/* ---- the rest ---- */
+/* ---- time and slots ---- */
 
-/* Ids of requests are judged by the cluster's clock. */
+/* Records the offset of the cluster's clock, against which nodes check the timestamps in request
+ * ids. */
 static void learn_time(struct quorate *db, const struct quorate_reply *reply)
 {
     int64_t seconds = 0;
     if (bytes_to_int64(reply_text(quorate_reply_at(reply, 0)), &seconds) && seconds > 0 &&
         seconds < INT64_C(1) << 40) {
         const int64_t ahead_ms = seconds * 1000 - (int64_t)clock_wall_ms();
-        /* The answer is of the second before; and small differences do no harm. */
+        /* TIME is truncated to seconds here, and small differences do no harm. */
         db->clock_ahead_ms = ahead_ms > 5000 || ahead_ms < -5000 ? ahead_ms : 0;
     }
 }
@@ -192,7 +200,7 @@ void discovery_take_reply(struct quorate *db,
     }
 }
 
-/* The next one that may be asked. */
+/* Returns the next node to ask, round robin, skipping avoided ones; NULL if there is none. */
 static struct place *find_teacher(struct quorate *db, uint64_t now_ms)
 {
     for (size_t i = 0; i < db->routes.count; i++) {

@@ -1,4 +1,5 @@
-/* Sending: which node is asked, over which connection, and what goes along with the words. */
+/* Sends requests: chooses the node and the connection, and adds the level, request id and causal
+ * tokens to each command. */
 #include "base/os/clock.h"
 #include "client/handle.h"
 
@@ -22,9 +23,10 @@ static void set_on_error(struct node_connection *connection, const char *mode)
     connection_expect(connection, TICKET_NOTE, NULL);
 }
 
-/* After an error the node refuses what is behind it until this is sent again, so that a request
- * that is repeated is not overtaken. Nodes before 0.4.0 refuse STRICT, and those of 0.1.0 also
- * HALT. Leaderless writes are never repeated after a lost reply, so they do not need STRICT. */
+/* Sends CLIENT ON-ERROR with the modes HALT and STRICT. After an error the node then refuses the
+ * following commands until this is sent again, so that they cannot overtake a retried request.
+ * Nodes before release 0.4.0 refuse STRICT, and those of 0.1.0 also HALT. STRICT is left out in
+ * leaderless keyspaces, whose writes are never repeated after a lost reply. */
 static void resume(const struct quorate *db, struct node_connection *connection)
 {
     connection->resumed_at = connection->next_ticket;
@@ -35,8 +37,8 @@ static void resume(const struct quorate *db, struct node_connection *connection)
     }
 }
 
-/* What a new connection says first. Nothing else is sent before it was answered: a request must not
- * end up in another keyspace. */
+/* Queues the setup commands of a new connection. No request is sent until they are answered, so
+ * that none ends up in the wrong keyspace. */
 static void introduce(const struct quorate *db, struct node_connection *connection)
 {
     struct byte_queue *out = &connection->out;
@@ -54,7 +56,7 @@ static void introduce(const struct quorate *db, struct node_connection *connecti
     connection_expect(connection, TICKET_OPTIONS, NULL);
     resume(db, connection);
     if (connection->route == ROUTE_DIRECT) {
-        /* Has no other effect than that MOVED is answered. */
+        /* The only effect of ASKING is that the node replies MOVED instead of forwarding. */
         byte_queue_command(out, 1);
         byte_queue_word_text(out, "ASKING");
         connection_expect(connection, TICKET_SETUP, NULL);
@@ -63,13 +65,14 @@ static void introduce(const struct quorate *db, struct node_connection *connecti
     byte_queue_word_text(out, "SELECT");
     byte_queue_word_text(out, number);
     connection_expect(connection, TICKET_SETUP, NULL);
-    byte_queue_command(out, 2); /* The number may be another keyspace's by now. */
+    byte_queue_command(out, 2); /* The number may have been reused by another keyspace. */
     byte_queue_word_text(out, "INFO");
     byte_queue_word_text(out, "keyspace");
     connection_expect(connection, TICKET_CHECK, NULL);
 }
 
-/* Any answer to PING shows that the node lives: only then is the login waited for at length. */
+/* Queues PING and AUTH. Any reply to PING shows that the node is alive; only then does the longer
+ * login timeout apply. */
 static void log_in(const struct quorate *db, struct node_connection *connection)
 {
     byte_queue_command(&connection->out, 1);
@@ -105,7 +108,8 @@ struct node_connection *dispatch_connect(struct quorate *db, struct place *place
     return connection;
 }
 
-/* Has it one, or is one on its way? */
+/* Returns the node's connection of that kind, opening one if needed. It may still be connecting.
+ * NULL on failure. */
 static struct node_connection *reach(struct quorate *db, uint16_t at, enum route route)
 {
     struct place *place = &db->routes.places[at];
@@ -118,10 +122,11 @@ static struct node_connection *reach(struct quorate *db, uint16_t at, enum route
     return place->connections[route];
 }
 
-/* ---- whom to ask ---- */
+/* ---- choosing a node ---- */
 
-/* Any node that may be asked, but not `shunned` when there is another one. The same as the last
- * time, so that few connections are open; one that has failed of late only when all have. */
+/* Chooses a node for a request that does not go to a known leader. Prefers the node used last time,
+ * to keep few connections open. A node that failed recently is a worse choice, and `shunned` is the
+ * last resort. */
 static uint16_t find_home(struct quorate *db, uint16_t shunned, uint64_t now_ms)
 {
     const size_t count = db->routes.count;
@@ -143,7 +148,7 @@ static uint16_t find_home(struct quorate *db, uint16_t shunned, uint64_t now_ms)
     return found;
 }
 
-/* The connection for a request; NULL: there is none yet, or it is full. */
+/* Returns the connection for a request, which may not be ready yet; NULL if none is available. */
 static struct node_connection *choose(struct quorate *db,
                                       const struct client_request *request,
                                       uint64_t now_ms)
@@ -151,12 +156,12 @@ static struct node_connection *choose(struct quorate *db,
     /* Only one connection can keep order across shards. */
     const bool is_routed = order_slot(db, request) != SLOT_NONE && !db->keyspace.is_fully_ordered;
     const uint16_t leader = is_routed ? db->routes.leaders[request->slot] : PLACE_NONE;
-    /* Nodes that send it around know less than whoever sends it on. */
+    /* After 5 redirects in a row, give up on direct routing and let a node forward the request. */
     if (leader != PLACE_NONE && leader != request->shunned && request->moved_count < 5 &&
         !place_is_avoided(&db->routes.places[leader], now_ms)) {
         struct node_connection *direct = reach(db, leader, ROUTE_DIRECT);
-        /* One that could not be reached is tried again, but nobody waits for that: the address may
-         * mean nothing here. */
+        /* Reconnect to a leader that was unreachable, but do not wait for it: its address may not
+         * be reachable from this client. */
         if (direct != NULL && (direct->is_ready || db->routes.places[leader].failures == 0)) {
             return direct;
         }
@@ -168,8 +173,8 @@ static struct node_connection *choose(struct quorate *db,
 
 /* ---- commands ---- */
 
-/* <unix ms>-<24 hex digits of this handle>_<a count>: at most 40 characters behind the first '-'.
- */
+/* Makes a request id: <unix ms>-<24 hex digits unique to the handle>_<counter>, with at most 40
+ * characters after the first '-'. */
 static void make_id(struct quorate *db, struct client_request *request)
 {
     const uint64_t now_ms = clock_wall_ms() + (uint64_t)db->clock_ahead_ms;
@@ -179,14 +184,16 @@ static void make_id(struct quorate *db, struct client_request *request)
                    (unsigned long long)(++db->id_count & 0xffffffffffff));
 }
 
-/* The level that goes along; LEVEL_DEFAULT: none. */
+/* Returns the consistency level to send with the request; QUORATE_LEVEL_DEFAULT = send none. */
 static int level_of(const struct quorate *db, const struct client_request *request)
 {
     int level = request->level;
     if (level == QUORATE_LEVEL_DEFAULT && (!request->tries.writes || db->keyspace.is_leaderless)) {
         level = request->handle_level;
     }
-    /* What this handle has seen is not known any more: the newest is never too old. */
+    /* `lost_token` means that a request completed without its causal token, so the handle no longer
+     * knows all that it has seen. Causal reads then become linearizable, which is never too
+     * stale. */
     const bool is_blind = db->lost_token && !db->keyspace.is_leaderless && !request->tries.writes;
     return is_blind && (level == QUORATE_CAUSAL ||
                         (level == QUORATE_LEVEL_DEFAULT && db->keyspace.is_causal))
@@ -270,7 +277,8 @@ void dispatch_keep_tokens(struct quorate *db)
     }
 }
 
-/* What was done before tokens were kept must be known before anything can follow it. */
+/* Returns false while a connection has yet to return the causal token for requests that it carried
+ * before dispatch_keep_tokens was called. No request may be sent until then. */
 static bool has_all_tokens(const struct quorate *db)
 {
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
@@ -282,7 +290,9 @@ static bool has_all_tokens(const struct quorate *db)
     return true;
 }
 
-/* Q.TOKEN has to tell of everything. False: not yet, or it was refused. */
+/* Holds back the program's Q.TOKEN while some completed request is covered by no token
+ * (`lost_token`), because the reply must cover everything the handle did. Returns false if the
+ * request must wait for token_recovery.c, or was failed because recovery is impossible. */
 static bool may_have_token(struct quorate *db, struct client_request *request)
 {
     const bool is_token =
@@ -299,7 +309,7 @@ static bool may_have_token(struct quorate *db, struct client_request *request)
     return false;
 }
 
-/* ---- all that waits ---- */
+/* ---- sending waiting requests ---- */
 
 static void send_request(struct quorate *db,
                          struct node_connection *connection,
@@ -318,7 +328,7 @@ static void send_request(struct quorate *db,
     list_append(&db->out, &request->link);
 }
 
-/* Puts bytes on their way, and the question for a token behind them. */
+/* Writes every connection's pending output, appending Q.TOKEN where tokens are kept. */
 static void flush(struct quorate *db)
 {
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {

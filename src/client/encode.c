@@ -33,10 +33,11 @@ size_t encode_name_position(const struct quorate_bytes *words, size_t count)
     while (at < count && prefix_option_width(word_at(words, at)) > 0) {
         at += prefix_option_width(word_at(words, at));
     }
-    return at < count ? at : 0; /* The node says what is wrong with it. */
+    return at < count ? at : 0; /* Malformed: let the node report the error. */
 }
 
-/* Could a node read the last words as an option? Never those that the command needs. */
+/* Returns whether a node could mistake the last words for an option. Required arguments are never
+ * read as options. */
 static bool ends_like_option(const struct quorate_bytes *words, size_t count)
 {
     const struct command *name = commands_find(word_at(words, 0));
@@ -71,7 +72,8 @@ void encode_prepare(struct encoded_command *command, const struct command_line *
     command->padding_size = byte_queue_bytes(&command->words).size - own_size;
     command->ends_like_option = ends_like_option(line->words + first, own_end - first);
     command->may_have_trailing = line->is_raw && first == 0 && command->ends_like_option;
-    /* In the trailing form the program's options would not be checked, but might be stored. */
+    /* Options from the program's own Q.WITH must stay in the prefix. After the arguments, a node
+     * would not validate them, and might store them as data. */
     command->needs_prefix =
         line->needs_prefix || command->option_count > 0 || (first > 0 && command->ends_like_option);
 }
@@ -110,7 +112,8 @@ static bool uses_trailing_form(const struct encoded_command *command,
                                const struct added_options *added,
                                enum option_support support)
 {
-    /* A trailing level that the engine lacks would be data; in the prefix it is refused. */
+    /* A node takes a trailing LEVEL that the keyspace's engine does not support for ordinary
+     * arguments. After Q.WITH, it refuses such a level. */
     const bool is_level_safe = added->level == NULL || added->is_level_served;
     return !command->needs_prefix &&
            (support == SUPPORT_TRAILING_ONLY ||

@@ -1,4 +1,4 @@
-/* What quorate_error says. */
+/* Stores and returns the handle's error message (quorate_error). */
 #include "client/handle.h"
 
 #include <stdarg.h>
@@ -6,7 +6,7 @@
 
 int handle_fail(struct quorate *db, int result, const char *format, ...)
 {
-    char text[ERROR_SIZE]; /* An argument may be what was said before. */
+    char text[ERROR_SIZE]; /* An argument may point to db->error. */
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);

@@ -1,3 +1,4 @@
+/* Opens and closes a libquorate handle, and changes its settings. */
 #include "client/handle.h"
 
 #include "base/err.h"
@@ -12,7 +13,8 @@
 #define TEXT_OF(number)       #number
 #define TEXT_OF_VALUE(number) TEXT_OF(number)
 
-/* Enough that no two handles of a cluster have the same. */
+/* Draws the random part of request ids, with enough bits that no two handles of a cluster
+ * collide. */
 static void draw_random(struct quorate *db)
 {
     if (getrandom(db->random, sizeof db->random, GRND_NONBLOCK) != (ssize_t)sizeof db->random) {
@@ -58,14 +60,14 @@ int quorate_open(const char *addresses, struct quorate **out_db)
         quorate_close(db);
         return QUORATE_MISUSE;
     }
-    /* Handles that are opened with the same list do not all turn to the same node. */
+    /* Spread handles that are opened with the same address list over the nodes. */
     db->home = (uint16_t)(db->random[1] % db->routes.count);
     db->next_teacher = db->home;
     *out_db = db;
     return QUORATE_OK;
 }
 
-/* Ends all requests of a list. */
+/* Fails all requests of a list because the handle is closing. */
 static void end_all(struct quorate *db, struct list *requests)
 {
     struct list *link = list_first(requests);

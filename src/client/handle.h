@@ -1,25 +1,21 @@
-/* What a handle is made of, for the files of this room.
+/* Internals of a libquorate handle (struct quorate), shared by the files in src/client.
  *
- * DESIGN
+ * A request is a state machine. It is waiting to be sent, out on a connection, held (answered, but
+ * waiting for the causal token that follows the reply), or done and waiting for its callback:
+ *   quorate_send -> waiting -> out -> (held) -> done -> callback
  *
- * A request is a value with a state: it waits to be sent, is out on a connection, was answered but
- * waits for the token behind it, or is done and waits for its callback. Each step is a function
- * that a turn of quorate_poll calls; calls that wait are quorate_send and turns until the answer is
- * there.
+ * A failed attempt goes from out back to waiting if the retry policy allows it. Each step is a
+ * function called by one iteration ("turn") of quorate_poll. Blocking calls start a request and run
+ * turns until its reply has arrived.
  *
- *     quorate_send -> waiting --dispatch--> out --answer--> (held) -> done -> callback
- *                        ^                   |
- *                        +--- verdict: again +
+ * request.c creates and completes requests, dispatch.c chooses a node and writes the commands that
+ * encode.c encodes, and order.c keeps them in order. receive.c handles replies and failed
+ * connections, retry_policy.c decides on retries, and token_recovery.c replaces lost causal tokens.
+ * discovery.c and routes.c track the nodes and slot leaders. poll.c has the event loop, and
+ * timeouts.c the deadlines. handle.c, calls.c, multi_key.c and transaction.c have the public calls.
  *
- * request.c  makes them, ends them, calls back        dispatch.c  chooses a node, writes commands
- * receive.c   takes replies, and connections that fail  discovery.c     finds the cluster
- * poll.c     a turn: descriptors and time              timeouts.c     time-outs, nodes that are
- * silent token_recovery.c    tokens that were lost                    routes.c, retry_policy.c what
- * is known order.c    keeps requests in order handle.c   open, close, settings calls.c,
- * multi_key.c, transaction.c encode.c   a command with its options, as bytes
- *
- * Connections end in one place (on_connection_failed) and are freed in another, between turns:
- * until then pointers to them stay good.
+ * Connections fail in one place (on_connection_failed) and are freed in another, between turns, so
+ * pointers to them stay valid until then.
  */
 #ifndef Q_CLIENT_HANDLE_H
 #define Q_CLIENT_HANDLE_H
@@ -30,126 +26,126 @@
 #include "db/command_options.h"
 
 #define ERROR_SIZE 600
-/* In flight on one handle. */
+/* Limits on the requests in flight on one handle. */
 #define REQUESTS_MAX      65536
 #define REQUEST_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-/* Keys of a request that is for no slot in particular. */
+/* The slot of a request that has no keys, or keys in several slots. */
 #define SLOT_NONE ((int32_t)-1)
 
-/* For a call that waits. */
+/* Receives the outcome of a blocking call. */
 struct answer {
     bool is_there;
     int result;
     struct quorate_reply *reply; /* Owned by the caller. */
 };
 
-/* Whom to tell how a request has ended: one of them, or nobody. */
+/* Where to report a request's outcome: to `callback`, to `answer`, or nowhere. */
 struct caller {
     quorate_callback callback;
     void *context;
     struct answer *answer;
-    bool is_unlimited; /* Requests that fill the handle wait for this one: it is never refused. */
+    bool is_unlimited; /* Exempt from the in-flight limits, as other requests wait for it. */
 };
 
 struct client_request {
     struct list order_link; /* In the handle's `unfinished`. */
-    struct list link;       /* In one of the handle's, or a connection's `held`. */
+    struct list link;       /* In `waiting`, `out`, `done` or a connection's `held`. */
     struct encoded_command command;
-    struct byte_queue before;   /* Of a transaction: what comes before EXEC, whole commands, */
-    size_t before_count;        /* ... and how many. */
-    size_t key_at;              /* Where its first key stands in `before`. */
-    const struct command *name; /* NULL: not known to the library. */
-    int32_t slot;               /* Of all its keys; SLOT_NONE: of several, or it has none. */
-    bool has_other_slots;       /* A transaction: `slot` is only that of its first command. */
-    struct key_ranges keys;     /* Among the words after its name. */
+    struct byte_queue before;   /* Transactions: the encoded commands that precede EXEC. */
+    size_t before_count;        /* Number of commands in `before`. */
+    size_t key_at;              /* Offset of the first key in `before`. */
+    const struct command *name; /* NULL if the library does not know the command. */
+    int32_t slot;               /* The slot of all its keys, or SLOT_NONE. */
+    bool has_other_slots;       /* Transactions: `slot` is only that of the first command. */
+    struct key_ranges keys;     /* Indexes count from the word after the name. */
     struct destination destination;
     struct tries tries;
     uint32_t try_count;
-    uint32_t moved_count; /* MOVED in a row. */
-    uint16_t shunned;     /* A place that could not do it; PLACE_NONE. */
+    uint32_t moved_count; /* Consecutive MOVED replies. */
+    uint16_t shunned;     /* The node that last failed it, or PLACE_NONE. */
     uint64_t not_before_ms;
     uint64_t deadline_ms;
 
-    int level; /* Of the request, else 0. */
+    int level; /* The request's own level; 0 = none. */
     int handle_level;
     uint32_t max_stale_ms;
     char id[REQUEST_ID_SIZE_MAX + 1]; /* Empty: none yet. */
 
-    bool has_made_id; /* The library chose it: the program cannot repeat it. */
+    bool has_made_id; /* The library chose the id, so the program cannot reuse it. */
 
-    /* While it is out. */
+    /* Set while the request is out on a connection. */
     struct node_connection *connection;
     uint64_t ticket;
-    struct node_connection *holder; /* While it waits there for the token behind its answer. */
+    struct node_connection *holder; /* The connection whose token it waits for, if held. */
 
     struct caller caller;
-    int result;                  /* When it is done. */
+    int result;                  /* Set when the request is done. */
     struct quorate_reply *reply; /* Owned; NULL without an answer. */
-    char *why;                   /* Owned: the last trouble; NULL: none, or no memory for it. */
+    char *why;                   /* Owned: the last error message; may be NULL. */
 };
 
-/* What INFO keyspace says of the one that the handle is for. */
+/* The handle's keyspace, as described by INFO keyspace. */
 struct keyspace {
-    char name[64]; /* As the user has it: a name or a number. */
+    char name[64]; /* As given by the user: a name or a number. */
     uint16_t number;
     bool is_leaderless;
     bool has_slots; /* Keys are placed by hash slots. */
     bool is_fully_ordered;
-    bool is_causal; /* Reads are, where nothing else is said. */
+    bool is_causal; /* The default level for reads is causal. */
 };
 
 struct quorate {
     struct routes routes;
     struct keyspace keyspace;
-    char user[64]; /* Empty: it does not log in. */
+    char user[64]; /* Empty = no login. */
     char password[513];
     struct transport_tls *tls; /* Owned; NULL = plain. */
-    bool lacks_tls;            /* It was asked for and failed: nothing may be sent in the clear. */
+    bool lacks_tls;            /* TLS setup failed, so nothing may be sent in the clear. */
     int level;
     uint32_t max_stale_ms;
     uint32_t timeout_ms;
     char error[ERROR_SIZE];
-    char trouble[ERROR_SIZE]; /* The last of a connection. */
-    bool is_calling;          /* A callback runs. */
+    char trouble[ERROR_SIZE]; /* The last connection error. */
+    bool is_calling;          /* A callback is running. */
     bool is_closing;
-    uint16_t home;      /* Whom requests without a slot are sent to. */
-    uint64_t random[2]; /* For ids of requests; nobody else has these. */
+    uint16_t home;      /* Preferred node for requests without a known leader. */
+    uint64_t random[2]; /* Makes request ids unique to this handle. */
     uint64_t id_count;
-    int64_t clock_ahead_ms; /* The cluster's clock before ours. */
+    int64_t clock_ahead_ms; /* The cluster's clock minus ours. */
 
-    /* Requests: each is in one of these, or held by a connection. */
+    /* Each request is in `waiting`, `out` or `done`, or is held by a connection. */
     struct list waiting;
     struct list out;
     struct list done;
-    struct list unfinished; /* All that are not done, in the order in which they were begun. */
-    struct list doubts;     /* Owned: writes that were given up in doubt (order.c). */
+    struct list unfinished; /* All requests not yet done, in the order they were started. */
+    struct list doubts;     /* Owned: abandoned writes with unknown outcome (order.c). */
     size_t request_count;
     size_t request_bytes;
-    uint64_t look_at_ms; /* When time-outs are due at the earliest. */
+    uint64_t look_at_ms; /* When check_timeouts must run next. */
 
     struct list connections;
-    uint64_t connection_count; /* Ever made. */
+    uint64_t connection_count; /* Total ever opened. */
 
-    /* Learning. */
+    /* Discovery state (discovery.c). `next_teacher` is the next node to ask. */
     struct node_connection *discovery; /* Borrowed: it is in `connections`. */
-    uint64_t learnt_at_ms;             /* When that last began. */
-    uint64_t missing_since_ms;         /* No node knows the keyspace; 0: one did. */
+    uint64_t learnt_at_ms;             /* When the last discovery began. */
+    uint64_t missing_since_ms;         /* Since when the keyspace has not been found; 0 = found. */
     uint16_t next_teacher;
     bool has_learnt;
     bool wants_to_learn;
 
-    /* Causality. */
-    bool keeps_tokens; /* Each answer waits for its token. */
-    bool lost_token;   /* Something was done of which no token tells. */
-    bool cover_failed; /* Of the reads that make up for that (token_recovery.c), ... */
-    size_t cover_left; /* ... of which so many are under way. */
+    /* Causal consistency (tokens.h). */
+    bool keeps_tokens; /* Each reply is held until its token arrives. */
+    bool lost_token;   /* Some completed request is not covered by any token. */
+    bool cover_failed; /* A recovery read has failed (token_recovery.c). */
+    size_t cover_left; /* Recovery reads in flight. */
     struct tokens tokens;
 
-    uint64_t polled_at_ms; /* The end of the last turn. */
-    int poller;            /* An epoll set of all connections, and of ... */
-    int timer;             /* ... a timerfd, once somebody watches the set; -1: nobody. */
-    uint64_t timer_ms;     /* What it is set to; UINT64_MAX: not at all. */
+    uint64_t polled_at_ms; /* When the last turn ended. */
+    int poller;            /* epoll set of all connections and `timer`. */
+    int timer;             /* timerfd; -1 until quorate_descriptor is called. */
+    uint64_t timer_ms;     /* When `timer` fires; UINT64_MAX = disarmed. */
 };
 
 /* ---- request.c ---- */
@@ -160,60 +156,64 @@ struct quorate {
     "these are no options: begin with QUORATE_OPTIONS_INIT, and take the level from enum "         \
     "quorate_level"
 
-/* What a caller wants, perhaps one that was compiled against another header, or NULL: nothing.
- * False: these are no options. */
+/* Copies the caller's options, which may be NULL (defaults) or come from another version of the
+ * header. Returns false if they are invalid. */
 bool request_options(const struct quorate_options *given, struct quorate_options *out);
-/* What is wrong with a command; NULL: nothing. */
+/* Validates a command. Returns an error message, or NULL if it is valid. */
 const char *request_check_words(const struct quorate_bytes *words, size_t count);
-/* The slot of all its keys, if they have one; SLOT_NONE. */
+/* Returns the slot shared by all keys of the command, or SLOT_NONE. */
 int32_t request_slot(const struct quorate_bytes *words, size_t count);
-/* The index of its first key in `words`; `count` if it has none. */
+/* Returns the index of the command's first key in `words`, or `count` if it has none. */
 size_t request_key_position(const struct quorate_bytes *words, size_t count);
-/* A request without words and slot yet, for request_start; NULL: *out_result says why not. */
+/* Allocates a request, still without words and slot, for request_start. On failure returns NULL and
+ * sets *out_result. */
 struct client_request *request_new(struct quorate *db,
                                    const struct quorate_options *given,
                                    const struct command *name,
                                    int *out_result);
-/* Takes it over, and begins with it or gives it back. */
+/* Takes ownership of the request and queues it. On failure frees it and returns the error. */
 int request_start(struct quorate *db, struct client_request *request, const struct caller *caller);
-/* Begins a request; as quorate_send. */
+/* Creates and queues a request. Returns as quorate_send does. */
 int request_begin(struct quorate *db,
                   const struct command_line *line,
                   const struct quorate_options *given,
                   const struct caller *caller);
 #define REQUEST_NO_WAITING "a callback cannot wait for an answer: use quorate_send there"
 
-/* Waits for a request that was begun with `answer`, as the calls that wait do. */
+/* Blocks until the request that was started with `answer` is done, and returns its result. */
 int request_await(struct quorate *db, struct answer *answer, struct quorate_reply **out_reply);
-/* It is over: takes it out of wherever it is. Takes over `reply`. */
+/* Completes a request: detaches it and queues its callback. Takes ownership of `reply`. */
 void request_complete(struct quorate *db,
                       struct client_request *request,
                       int result,
                       struct quorate_reply *reply);
-/* Notes why a try has failed. */
+/* Records why an attempt has failed. */
 void request_explain(struct client_request *request, const char *why);
-/* To be sent again, after so long. */
+/* Queues the request to be sent again after `pause_ms`. */
 void request_requeue(struct quorate *db, struct client_request *request, uint64_t pause_ms);
-/* Acts on what the verdict on a failed try says. */
+/* Retries or completes a request, as the retry policy has decided. */
 void request_apply_action(struct quorate *db,
                           struct client_request *request,
                           enum retry_action action);
-/* Ends all that wait to be sent: they would wait in vain. */
+/* Fails all requests that are waiting to be sent, with the message `why`. */
 void requests_refuse_waiting(struct quorate *db, const char *why);
-/* Calls back whoever is done. How many that were. */
+/* Runs the callbacks of done requests and returns how many it handled. */
 size_t requests_call_back(struct quorate *db);
 
 /* ---- dispatch.c ---- */
 
-/* Sends what waits, where that is possible now. */
+/* Sends the waiting requests that can be sent now. */
 void dispatch(struct quorate *db);
-/* From now on each answer waits for its token. */
+/* Enables tracking of causal tokens. From then on, Q.TOKEN follows the requests on each connection,
+ * and a request completes only when that token has arrived. */
 void dispatch_keep_tokens(struct quorate *db);
-/* A new connection, registered. NULL: it failed at once, which is noted. */
+/* Opens a connection and adds it to the handle. On immediate failure records the error and returns
+ * NULL. */
 struct node_connection *dispatch_connect(struct quorate *db, struct place *place, enum route route);
 
-/* Sends it if the connection that it needs is ready and is `only`; NULL = any. With `may_forward`,
- * it takes `only` instead of its leader's connection if that node forwards requests. */
+/* Sends the request if its connection is ready and equals `only` (NULL = any). With `may_forward`,
+ * it is sent on `only` if that is a ROUTE_PLAIN connection, whose node forwards it to the
+ * leader. */
 void dispatch_request(struct quorate *db,
                       struct client_request *request,
                       struct node_connection *only,
@@ -222,71 +222,77 @@ void dispatch_request(struct quorate *db,
 
 /* ---- order.c ---- */
 
-/* Sends the requests that wait, as far as their order allows. */
+/* Sends waiting requests, as far as their ordering allows. */
 void order_dispatch(struct quorate *db, uint64_t now_ms);
-/* The slot that decides its lane and its node; SLOT_NONE if it may use several shards, or none. */
+/* Returns the slot that decides the request's node and its lane (the requests that it stays in
+ * order with), or SLOT_NONE if it may use several shards or none. */
 int32_t order_slot(const struct quorate *db, const struct client_request *request);
-/* Remembers a write that ends in doubt, so that it is withdrawn before a later one is sent. */
+/* Remembers a write with unknown outcome. Before a later write of its lane is sent, Q.OUTCOME makes
+ * sure that this write can no longer be applied. */
 void order_note_doubt(struct quorate *db, const struct client_request *request);
 void order_deinit(struct quorate *db);
 
 /* ---- receive.c ---- */
 
-/* Takes all whole replies that have come. */
+/* Handles all complete replies in the connection's input. */
 void receive_replies(struct quorate *db, struct node_connection *connection);
-/* The connection is over: what it carried is judged. The place is avoided for a while. */
+/* Marks the connection dead and retries or fails its requests. Its node is avoided for a while. */
 void on_connection_failed(struct quorate *db, struct node_connection *connection, const char *why);
-/* The same for a system call that has failed: errno says why, 0: the other side has hung up. */
+/* Calls on_connection_failed after a failed system call. errno says why; 0 = closed by the node. */
 void on_connection_broken(struct quorate *db, struct node_connection *connection);
-/* Its node does not answer anybody: what may be sent again is sent elsewhere, the rest waits on. */
+/* Handles an unresponsive node: requests that can be retried are sent elsewhere, and the rest keep
+ * waiting. */
 void on_connection_silent(struct quorate *db, struct node_connection *connection);
 
-/* What was answered is done, with its token or without. */
+/* Completes the connection's held requests, whether or not their token has arrived. */
 void receive_release(struct quorate *db, struct node_connection *connection);
 
 /* ---- token_recovery.c ---- */
 
-/* Begins to make up for a lost token, unless it is on the way. False: that cannot be done, or was
- * tried in vain. */
+/* Starts recovering from a lost token, unless recovery is already running. Returns false if
+ * recovery is impossible or has failed. */
 bool token_recovery_begin(struct quorate *db);
 
 /* ---- discovery.c ---- */
 
-/* Begins to ask some node when that is due. */
+/* Starts a discovery if one is due. */
 void discover_cluster(struct quorate *db);
-/* The answer to a ticket of the scout, in `reply`. */
+/* Handles a reply on the discovery connection. */
 void discovery_take_reply(struct quorate *db,
                           struct node_connection *discovery,
                           enum ticket_kind kind,
                           const struct quorate_reply *reply);
-/* Does INFO keyspace still give our keyspace the number that was selected? */
+/* Returns whether this reply to INFO keyspace still gives our keyspace the same number, engine and
+ * ordering. */
 bool discovery_is_same_keyspace(const struct quorate *db, const struct quorate_reply *reply);
 
 /* ---- timeouts.c ---- */
 
-/* Ends what is late, and doubts nodes that are silent. */
+/* Fails requests past their deadline, and checks for unresponsive nodes. */
 void check_timeouts(struct quorate *db);
-/* Something is awaited of a connection: it is looked at soon. */
+/* Makes check_timeouts run soon. Call it when a connection awaits a reply. */
 void schedule_timeout_check(struct quorate *db);
-/* A node that is not to be asked just now? */
+/* Returns whether a node should be skipped for now, because it is unresponsive or failed
+ * recently. */
 bool place_is_avoided(const struct place *place, uint64_t now_ms);
 
 /* ---- poll.c ---- */
 
-/* Tells the poller what is wanted of a connection. */
+/* Updates the epoll events watched for a connection. */
 void poll_register(struct quorate *db, struct node_connection *connection);
-/* Before its socket is closed. The poller would go on to tell of a socket that a forked process has
- * open, too. */
+/* Removes a connection from the epoll set. Call it before closing the socket: epoll would keep
+ * reporting a socket that a forked process also has open. */
 void poll_forget(struct quorate *db, struct node_connection *connection);
-/* Something is to be done soon: whoever watches the descriptor has to know. */
+/* Makes the handle's descriptor readable, so that the program's event loop calls quorate_poll
+ * soon. */
 void poll_wake(struct quorate *db);
 void poll_deinit(struct quorate *db);
-/* Turns until `is_over`, which a callback sets. */
+/* Runs turns until *is_over, which is set when a request completes. */
 void poll_until(struct quorate *db, const bool *is_over);
 
 /* ---- error.c ---- */
 
-/* Writes what quorate_error says; returns `result`. */
+/* Sets the message for quorate_error and returns `result`. */
 int handle_fail(struct quorate *db, int result, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -1,7 +1,9 @@
-/* Calls that wait and are about many keys, and lists of keys.
+/* The blocking calls of libquorate for multiple keys, and key scans.
  *
- * A node of 0.1.0 looks for options (LEVEL, AFTER ...) at the end of a command, also where keys
- * stand. For such a node a command is padded with words that change nothing and name no option. */
+ * A node of 0.1.0 looks for options (LEVEL, AFTER ...) at the end of a command, even in key
+ * positions. For such a node a command is padded with words that change nothing and are not option
+ * names.
+ */
 #include "base/os/heap_try.h"
 #include "base/text/glob.h"
 #include "client/calls.h"
@@ -14,8 +16,8 @@ static bool is_option(struct quorate_bytes key)
     return encode_option_width(bytes_of(key.data, key.size)) > 0;
 }
 
-/* The last of `count` keys, each `step` apart, that is called like no option; `count` when there is
- * none. */
+/* Returns the index of the last of `count` keys, `step` entries apart, that is not an option name;
+ * `count` if there is none. */
 static size_t last_plain(const struct quorate_bytes *keys, size_t count, size_t step)
 {
     for (size_t i = count; i > 0; i--) {
@@ -61,7 +63,7 @@ int quorate_delete(struct quorate *db,
     }
     words.needs_prefix = count > 1 && plain == count;
     if (plain < count && ends_as_option(keys, count)) {
-        pad(&words, keys[plain], keys[plain]); /* Once more is no other than once. */
+        pad(&words, keys[plain], keys[plain]); /* Deleting a key again changes nothing. */
     }
     const int result = calls_ask(db, &words, options, QUORATE_INTEGER, &reply);
     if (result == QUORATE_OK && out_deleted != NULL) {
@@ -120,7 +122,7 @@ int quorate_set_many(struct quorate *db,
         words_add(&words, pairs[i]);
     }
     words.needs_prefix = count > 1 && plain == count;
-    if (plain + 1 < count) { /* The last value of that key, so it stays what it is. */
+    if (plain + 1 < count) { /* Repeat that key's last value, which changes nothing. */
         pad(&words, pairs[2 * plain], pairs[2 * plain + 1]);
     }
     const int result = calls_ask(db, &words, options, QUORATE_STATUS, &reply);
@@ -128,7 +130,7 @@ int quorate_set_many(struct quorate *db,
     return result;
 }
 
-/* ---- lists ---- */
+/* ---- scans ---- */
 
 #define SCAN_COUNT "1000"
 
@@ -138,7 +140,7 @@ struct quorate_scan {
     struct byte_queue pattern;
     char cursor[32];
     struct quorate_reply *page; /* [cursor, keys]; NULL: none yet. */
-    size_t at;                  /* The next key of it. */
+    size_t at;                  /* Index of the next key in `page`. */
     bool is_last;
 };
 
@@ -186,7 +188,7 @@ static int next_page(struct quorate_scan *scan)
         quorate_reply_free(page);
         return handle_fail(scan->db, QUORATE_REFUSED, "the answer to SCAN has no cursor");
     }
-    memcpy(scan->cursor, cursor.data, cursor.size + 1); /* With its 0. */
+    memcpy(scan->cursor, cursor.data, cursor.size + 1); /* Including the NUL. */
     scan->is_last = strcmp(scan->cursor, "0") == 0;
     quorate_reply_free(scan->page);
     scan->page = page;

@@ -1,32 +1,35 @@
-/* Keeps a handle's requests in order, over several connections and through retries.
+/* Keeps a handle's requests in order, across several connections and through retries.
  *
- * A node keeps the order of one connection, and halts it after any error that a retry might
- * not get again. So a request may be sent while earlier ones of its lane are unfinished only if
- * they are all out on the same connection, in order, since that was last resumed. Otherwise it
- * waits. A write also waits for earlier reads: one that is repeated must not see it.
+ * Requests that must stay in order share a "lane", which is derived from their slot. A node keeps
+ * the order of one connection, and halts the connection after any error that a retry might not get
+ * again. So a request may be sent while earlier ones of its lane are unfinished only if they were
+ * all sent on the same connection, in order, since it was last resumed. Otherwise the request
+ * waits. A write also waits for earlier reads, because a retried read must not see it.
  *
- * A write that was given up in doubt may still be in the socket of a paused node. Before a later
- * write of its lane is sent, Q.OUTCOME withdraws its id.
+ * A write that was abandoned with unknown outcome ("in doubt") may still be in the socket of a
+ * paused node. Before a later write of its lane is sent, Q.OUTCOME withdraws its id.
  */
 #include "base/os/heap_try.h"
 #include "client/handle.h"
 
-/* It names no key and writes none. */
+/* The lane of a request that has no keys and does not write; it is not ordered. */
 #define LANE_NONE (-1)
-/* It has keys in several slots, or keys that the library does not know, as FLUSHDB does. */
+/* The lane of a request with keys in several slots, or with keys unknown to the library (FLUSHDB);
+ * it is ordered against all lanes. */
 #define LANE_ALL (-2)
 
 /* One key of a write in doubt. */
 struct doubt {
     struct list link;
     int32_t slot;  /* SLOT_NONE: the key stands for a transaction on several slots. */
-    bool is_asked; /* Q.OUTCOME is under way. */
+    bool is_asked; /* Q.OUTCOME is in flight. */
     char id[REQUEST_ID_SIZE_MAX + 1];
     size_t key_size;
     uint8_t key[];
 };
 
-/* Where the unfinished requests of a lane are, as far as a walk has come. All zero = none. */
+/* The state of a lane's unfinished requests that order_dispatch has visited so far. All zero =
+ * none. */
 struct lane {
     struct node_connection *connection;
     uint64_t ticket;
@@ -35,8 +38,8 @@ struct lane {
 };
 
 struct walk {
-    struct lane any; /* Of all requests with keys. */
-    struct lane all; /* Of those in LANE_ALL. */
+    struct lane any; /* Covers the requests of all lanes. */
+    struct lane all; /* Covers the requests in LANE_ALL. */
     struct lane lanes[LANE_COUNT];
 };
 
@@ -71,7 +74,8 @@ static int lane_of(const struct quorate *db, const struct client_request *reques
 
 /* ---- writes in doubt ---- */
 
-/* The next word of what byte_queue_command and byte_queue_word have written. */
+/* Consumes and returns the next word of a command encoded by byte_queue_command and
+ * byte_queue_word. */
 static struct bytes next_word(struct bytes *in)
 {
     const uint8_t *at = (const uint8_t *)memchr(in->data, '$', in->size) + 1;
@@ -85,7 +89,8 @@ static struct bytes next_word(struct bytes *in)
     return word;
 }
 
-/* Without memory the write stays in doubt, as the program was told. */
+/* Records one key of a write in doubt. If out of memory, the write simply stays in doubt, as the
+ * program was told. */
 static void add_doubt(struct quorate *db, const struct client_request *request, struct bytes key)
 {
     struct doubt *doubt = heap_try_alloc(sizeof *doubt + key.size);
@@ -112,7 +117,8 @@ static bool is_key_at(const struct key_ranges *keys, size_t index)
 
 void order_note_doubt(struct quorate *db, const struct client_request *request)
 {
-    /* An id that the program chose is left alone: it may repeat the write with it. */
+    /* If the program chose the request id, the id is not withdrawn, because the program may want to
+     * retry the write with it. */
     if (!request->has_made_id || db->is_closing) {
         return;
     }
@@ -144,7 +150,8 @@ static void on_outcome(struct quorate *db,
     (void)reply;
     struct doubt *doubt = context;
     doubt->is_asked = false;
-    /* A refusal would be repeated: the user may not ask, or the keyspace is gone. */
+    /* Do not retry a refusal, which would recur: the user lacks permission, or the keyspace is
+     * gone. */
     if (result == QUORATE_OK || result == QUORATE_REFUSED) {
         list_remove(&doubt->link);
         heap_try_free(doubt);
@@ -158,7 +165,7 @@ static void ask_outcome(struct quorate *db, struct doubt *doubt, struct client_r
     const struct command_line line = {.words = words, .count = 3};
     const struct caller caller = {.callback = on_outcome, .context = doubt, .is_unlimited = true};
     struct quorate_options options = QUORATE_OPTIONS_INIT;
-    options.request_id = doubt->id; /* So that it leaves no doubt of its own. */
+    options.request_id = doubt->id; /* With a given id, order_note_doubt skips this request. */
     if (request_begin(db, &line, &options, &caller) != QUORATE_OK) {
         return;
     }
@@ -170,7 +177,8 @@ static void ask_outcome(struct quorate *db, struct doubt *doubt, struct client_r
     doubt->is_asked = true;
 }
 
-/* True: a write in doubt could still land after this one, which has to wait. */
+/* Returns true if the request must wait because a write in doubt could still be applied after it.
+ * Sends Q.OUTCOME for such writes. */
 static bool awaits_outcomes(struct quorate *db, struct client_request *request, int lane)
 {
     if (!request->tries.writes || request->caller.callback == on_outcome) {
@@ -228,7 +236,8 @@ static void try_to_send(struct quorate *db,
     const bool awaits_read = request->tries.writes && (own->has_read || all->has_read);
     if (!own->is_blocked && !all->is_blocked && !is_split && !awaits_read &&
         !awaits_outcomes(db, request, number)) {
-        /* Waiting for each request on several slots would end the pipelining of a mixed queue. */
+        /* Behind a request with keys in several slots, use that request's connection and let its
+         * node forward. Waiting for each such request to finish would prevent pipelining. */
         const bool may_forward = all->connection != NULL && request->slot != SLOT_NONE;
         dispatch_request(db, request, own->connection != NULL ? own->connection : all->connection,
                          may_forward, now_ms);

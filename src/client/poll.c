@@ -1,4 +1,5 @@
-/* A turn of the handle, and the one descriptor that event loops watch. */
+/* The handle's event loop: quorate_poll, and the single descriptor that a program's own event loop
+ * can watch. One iteration of the loop is called a turn. */
 #include "base/os/clock.h"
 #include "client/handle.h"
 
@@ -8,11 +9,11 @@
 #include <unistd.h>
 
 #define EVENTS_MAX 64
-/* While requests wait for something that no descriptor tells: a pause, or a node that is avoided.
- */
+/* Polling interval while requests wait for something that no descriptor signals, such as a backoff
+ * or an avoided node. */
 #define WAIT_STEP_MS 10
 #define WAIT_MAX_MS  60000
-/* Descriptors that nobody has looked at for so long are, before anything is sent. */
+/* If the sockets have not been polled for this long, they are polled before anything is sent. */
 #define STALE_MS 50
 
 void poll_register(struct quorate *db, struct node_connection *connection)
@@ -37,14 +38,14 @@ void poll_forget(struct quorate *db, struct node_connection *connection)
 {
     if (connection->watched != 0) {
         (void)epoll_ctl(db->poller, EPOLL_CTL_DEL, connection->transport.fd,
-                        NULL); /* It is in there. */
+                        NULL); /* Cannot fail: it is in the set. */
         connection->watched = 0;
     }
 }
 
 /* ---- time ---- */
 
-/* When there is something to do although nothing comes; UINT64_MAX: never. */
+/* Returns when the next turn is due even without input; UINT64_MAX = never. */
 static uint64_t next_time(const struct quorate *db)
 {
     const uint64_t step_ms = clock_monotonic_ms() + WAIT_STEP_MS;
@@ -62,17 +63,17 @@ static void set_timer(struct quorate *db, uint64_t at_ms)
     const uint64_t now_ms = clock_monotonic_ms();
     const uint64_t in_ms = at_ms > now_ms ? at_ms - now_ms : 0;
     struct itimerspec time = {0};
-    if (at_ms != UINT64_MAX) { /* All zero is "never", so that at once is a nanosecond. */
+    if (at_ms != UINT64_MAX) { /* Zero disarms the timer, so "now" is one nanosecond. */
         time.it_value.tv_sec = (time_t)(in_ms / 1000);
         time.it_value.tv_nsec = (long)(in_ms % 1000 * 1000000) + (in_ms == 0 ? 1 : 0);
     }
-    (void)timerfd_settime(db->timer, 0, &time, NULL); /* It is a timer, and the time is sound. */
+    (void)timerfd_settime(db->timer, 0, &time, NULL); /* Cannot fail: the arguments are valid. */
     db->timer_ms = at_ms;
 }
 
 void poll_wake(struct quorate *db)
 {
-    if (!db->is_calling) { /* Else the turn ends with it. */
+    if (!db->is_calling) { /* Otherwise the current turn sets the timer when it ends. */
         set_timer(db, 0);
     }
 }
@@ -113,7 +114,7 @@ static void serve_connection(struct quorate *db,
         return;
     }
     if (!connection->transport.is_connected) {
-        poll_forget(db, connection); /* It may get another socket. */
+        poll_forget(db, connection); /* The socket may be replaced. */
         if (!transport_advance(&connection->transport, db->trouble, sizeof db->trouble)) {
             on_connection_failed(db, connection, db->trouble);
             return;
@@ -124,7 +125,7 @@ static void serve_connection(struct quorate *db,
         const int reason = errno;
         connection->quiet_since_ms = clock_monotonic_ms();
         connection->is_silent = false;
-        receive_replies(db, connection); /* What came before the end counts. */
+        receive_replies(db, connection); /* Replies received before a failure still count. */
         errno = reason;
         if (!is_open) {
             on_connection_broken(db, connection);
@@ -142,12 +143,12 @@ static void receive(struct quorate *db, int wait_ms)
             continue;
         }
         uint64_t times = 0;
-        (void)!read(db->timer, &times, sizeof times); /* Only so that it is quiet again. */
+        (void)!read(db->timer, &times, sizeof times); /* Only to clear its readiness. */
         db->timer_ms = UINT64_MAX;
     }
 }
 
-/* Nobody looks at connections between two turns. */
+/* Frees dead connections. This is safe here because no pointers to them are held between turns. */
 static void free_closed_connections(struct quorate *db)
 {
     struct list *link = db->connections.next;
@@ -162,7 +163,7 @@ static void free_closed_connections(struct quorate *db)
     }
 }
 
-/* Everything that can be done without waiting for anybody. */
+/* Does all work that needs no waiting. */
 static void advance_handle(struct quorate *db)
 {
     check_timeouts(db);
@@ -171,11 +172,11 @@ static void advance_handle(struct quorate *db)
     free_closed_connections(db);
 }
 
-/* Until there was a callback, nothing is in flight, or the time is up. */
+/* Runs turns until a callback has run, nothing is in flight, or `until_ms` is reached. */
 static void poll_for(struct quorate *db, uint64_t until_ms)
 {
     bool is_last = false;
-    /* Nodes may have hung up since: what is sent into an old connection could be lost. */
+    /* Notice connections that nodes have closed meanwhile: a request sent on one could be lost. */
     if (clock_monotonic_ms() - db->polled_at_ms > STALE_MS) {
         receive(db, 0);
     }
@@ -190,7 +191,7 @@ static void poll_for(struct quorate *db, uint64_t until_ms)
         advance_handle(db);
         called = requests_call_back(db);
     }
-    if (called > 0) { /* Callbacks begin requests. */
+    if (called > 0) { /* Callbacks may have started requests. */
         advance_handle(db);
     }
     set_timer(db, next_time(db));

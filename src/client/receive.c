@@ -1,4 +1,4 @@
-/* Receiving: what each reply answers, and what becomes of requests whose connection breaks. */
+/* Matches replies to their commands, and retries or fails the requests of broken connections. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "client/handle.h"
@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A node that has failed is left alone for 50 ms, then twice as long, at most 1.6 s. */
+/* A failed node is avoided for 50 ms, doubling with each failure up to 1.6 s. */
 #define AVOID_FIRST_MS UINT64_C(50)
 #define AVOID_STEPS    5
 
@@ -36,7 +36,7 @@ static void check_error(struct quorate *db,
         follow_redirect(db, request, reply);
         return;
     }
-    if (reply_has_prefix(reply, "ERR the keyspace was dropped")) { /* It may be there again. */
+    if (reply_has_prefix(reply, "ERR the keyspace was dropped")) { /* It may have been recreated. */
         db->has_learnt = false;
         connection->is_outdated = true;
     }
@@ -53,8 +53,8 @@ static void take_reply(struct quorate *db,
                        struct client_request *request,
                        struct quorate_reply *reply)
 {
-    request->connection = NULL;        /* The ticket is gone. */
-    if (connection->refusal != NULL) { /* EXECABORT says less than what led to it. */
+    request->connection = NULL;        /* Its ticket has been consumed. */
+    if (connection->refusal != NULL) { /* The error that caused EXECABORT is more informative. */
         quorate_reply_free(reply);
         reply = connection->refusal;
         connection->refusal = NULL;
@@ -84,7 +84,8 @@ void receive_release(struct quorate *db, struct node_connection *connection)
     }
 }
 
-/* False: it could not be taken, and *out_why says why. */
+/* Stores a reply to Q.TOKEN and completes the held requests. On failure returns false and sets
+ * *out_why. */
 static bool take_token(struct quorate *db,
                        struct node_connection *connection,
                        uint64_t known,
@@ -107,7 +108,7 @@ static bool take_token(struct quorate *db,
 
 /* ---- replies ---- */
 
-/* Notes the error as a trouble of its node. */
+/* Records an error reply, with the node's address, as the last connection error. */
 static void note_trouble(struct quorate *db,
                          const struct node_connection *connection,
                          const struct quorate_reply *reply)
@@ -116,7 +117,8 @@ static void note_trouble(struct quorate *db,
                    (const char *)quorate_reply_bytes(reply).data);
 }
 
-/* True when the node will not have a new connection, which is noted. */
+/* Returns true, and records the error, if the reply shows that the node rejects a new
+ * connection. */
 static bool is_turned_away(struct quorate *db,
                            const struct node_connection *connection,
                            enum ticket_kind kind,
@@ -126,7 +128,7 @@ static bool is_turned_away(struct quorate *db,
     const bool is_denied =
         is_needed && (reply_has_prefix(reply, "WRONGPASS") || reply_has_prefix(reply, "NOAUTH") ||
                       reply_has_prefix(reply, "NOPERM"));
-    /* That one is said unasked, before it hangs up. */
+    /* The node sends the client limit error unprompted, just before it closes the connection. */
     if (!is_denied && !reply_has_prefix(reply, "ERR max number of clients")) {
         return false;
     }
@@ -145,7 +147,8 @@ static enum option_support option_support_of(const struct quorate_reply *reply)
     return bytes_equal_word(reply_text(reply), "ON") ? SUPPORT_BOTH : SUPPORT_PREFIX_ONLY;
 }
 
-/* False: the connection is of no more use, and *out_why says why. */
+/* Handles one reply according to its ticket, and takes ownership of it. Returns false and sets
+ * *out_why if the connection must be closed. */
 static bool dispatch_reply(struct quorate *db,
                            struct node_connection *connection,
                            const struct ticket *ticket,
@@ -199,7 +202,8 @@ static bool dispatch_reply(struct quorate *db,
         break;
     case TICKET_TOKEN: is_fine = take_token(db, connection, ticket->token, reply, out_why); break;
     case TICKET_AFTER:
-        if (quorate_reply_type(reply) == QUORATE_ERROR) { /* The cluster was made anew, say. */
+        /* For example, the cluster was recreated. */
+        if (quorate_reply_type(reply) == QUORATE_ERROR) {
             tokens_drop(&db->tokens, ticket->token);
             db->lost_token = true;
         }
@@ -242,7 +246,8 @@ void receive_replies(struct quorate *db, struct node_connection *connection)
 
 /* ---- failures ---- */
 
-/* These were answered, but what they depend on has not been told. Returns how many stay. */
+/* Handles held requests, which were answered but whose token has not arrived, when the connection
+ * has failed (`is_over`) or is silent. Returns how many remain held. */
 static size_t lose_held(struct quorate *db, struct node_connection *connection, bool is_over)
 {
     size_t kept = 0;
@@ -250,7 +255,7 @@ static size_t lose_held(struct quorate *db, struct node_connection *connection, 
     while (link != &connection->held) {
         struct client_request *request = LIST_ITEM(link, struct client_request, link);
         link = link->next;
-        if (request->tries.is_repeatable) { /* The same answer, and a token with it. */
+        if (request->tries.is_repeatable) { /* A retry gets the same reply, and a token. */
             request->tries.is_in_doubt = request->tries.writes;
             request_requeue(db, request, 0);
         } else if (is_over) {
@@ -275,8 +280,8 @@ static size_t fail_pending(struct quorate *db, struct node_connection *connectio
             kept++;
             continue;
         }
-        /* A part of a command is never carried out, but only the end of the connection leaves it a
-         * part. */
+        /* A partly sent command is never executed, but it is certain to stay partial only if the
+         * connection is closed. */
         const bool was_sent = !is_over || ticket.ends_at <= connection->sent;
         request_explain(ticket.request, db->trouble);
         request_apply_action(db, ticket.request,

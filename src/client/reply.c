@@ -16,13 +16,13 @@ static int type_of(enum resp_type type)
     return QUORATE_NIL;
 }
 
-/* Where items and texts go. */
+/* Tracks the free space for items and strings while a tree is built. */
 struct builder {
     struct quorate_reply *free_items;
     char *free_text;
-    /* The arrays that are open: where their next element goes, and how many are missing. Besides
-     * those that the scanner counts there are the root, which is an array of one here, and an empty
-     * one. */
+    /* The stack of open arrays: where the next element of each goes, and how many are missing. It
+     * needs two more levels than the scanner counts: the root, treated as an array of one, and an
+     * empty array. */
     struct quorate_reply *next[RESP_DEPTH_MAX + 2];
     size_t left[RESP_DEPTH_MAX + 2];
     size_t depth;
@@ -50,7 +50,7 @@ static void put(struct builder *builder, const struct resp_reply_item *item)
         reply->bytes.data = builder->free_text;
         reply->bytes.size = item->bytes.size;
         memcpy(builder->free_text, item->bytes.data, item->bytes.size);
-        builder->free_text += item->bytes.size + 1; /* All memory was zero: the 0 is there. */
+        builder->free_text += item->bytes.size + 1; /* The memory is zeroed, so the NUL is there. */
         break;
     case RESP_TYPE_INTEGER: reply->integer = item->number; break;
     case RESP_TYPE_ARRAY: open_array(builder, reply, (size_t)item->number); break;
@@ -63,7 +63,8 @@ static void put(struct builder *builder, const struct resp_reply_item *item)
 
 struct quorate_reply *reply_of(struct bytes in, const struct resp_reply_scanner *found)
 {
-    /* The texts are smaller than their lines, which have at least 3 bytes more each. */
+    /* found->size is enough for the strings and their NULs, because each has at least 3 bytes of
+     * framing. */
     const size_t items_size = found->item_count * sizeof(struct quorate_reply);
     struct quorate_reply *root = heap_try_alloc(items_size + found->size);
     if (root == NULL) {
@@ -77,7 +78,7 @@ struct quorate_reply *reply_of(struct bytes in, const struct resp_reply_scanner 
     size_t at = 0;
     for (size_t i = 0; i < found->item_count; i++) {
         struct resp_reply_item item;
-        if (resp_reply_item(in, &at, &item) != Q_OK) { /* The scanner has seen the same bytes. */
+        if (resp_reply_item(in, &at, &item) != Q_OK) { /* The scanner accepted these bytes. */
             heap_try_free(root);
             return NULL;
         }
@@ -104,7 +105,7 @@ bool reply_has_prefix(const struct quorate_reply *reply, const char *prefix)
     return next < 'a' || next > 'z';
 }
 
-/* ---- for users ---- */
+/* ---- public API ---- */
 
 void quorate_reply_free(struct quorate_reply *reply)
 {

@@ -1,5 +1,5 @@
-/* What a server answered, as a tree in one piece of memory: the elements of an array stand side by
- * side, the texts behind all of them, each with a 0 at its end. */
+/* A server's reply, parsed into a tree in a single allocation. The elements of an array are
+ * contiguous. The strings follow all elements, each terminated by a NUL. */
 #ifndef Q_CLIENT_REPLY_H
 #define Q_CLIENT_REPLY_H
 
@@ -15,13 +15,13 @@ struct quorate_reply {
     struct quorate_reply *elements;
 };
 
-/* Of a whole reply at the front of `in`, which the scanner has found. The caller owns it:
- * quorate_reply_free. NULL: no memory. */
+/* Builds the tree for the complete reply that the scanner has found at the front of `in`. The
+ * caller frees it with quorate_reply_free. Returns NULL if out of memory. */
 struct quorate_reply *reply_of(struct bytes in, const struct resp_reply_scanner *found);
 
-/* Its text as our own code has it. */
+/* Returns the reply's text as a struct bytes. */
 struct bytes reply_text(const struct quorate_reply *reply);
-/* Is it an error that begins with that word, or those words? */
+/* Returns whether the reply is an error that begins with the whole word or words `prefix`. */
 bool reply_has_prefix(const struct quorate_reply *reply, const char *prefix);
 
 #endif

@@ -1,4 +1,4 @@
-/* Requests: how they begin, and how they end. */
+/* The life cycle of a request: validation, creation, retries, completion and callbacks. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap_try.h"
@@ -7,7 +7,8 @@
 
 #include <stdio.h>
 
-/* Options of a caller that was compiled against an older header are shorter: the rest is zero. */
+/* A caller compiled against an older header passes a shorter struct; the missing fields are
+ * zero. */
 bool request_options(const struct quorate_options *given, struct quorate_options *out)
 {
     *out = (struct quorate_options)QUORATE_OPTIONS_INIT;
@@ -28,8 +29,8 @@ static struct bytes word_at(const void *list, size_t index)
     return bytes_of(words[index].data, words[index].size);
 }
 
-/* Of the command, also behind a Q.WITH prefix. A subcommand counts as its parent, unless it writes
- * or is a command on data that came after release 0.1.0. */
+/* Looks up the command, skipping a Q.WITH prefix. For a subcommand, returns the parent command,
+ * unless the subcommand writes or is a data command added after release 0.1.0. */
 static const struct command *name_of(const struct quorate_bytes *words, size_t count)
 {
     const size_t at = encode_name_position(words, count);
@@ -42,14 +43,14 @@ static const struct command *name_of(const struct quorate_bytes *words, size_t c
     return is_distinct ? sub : command;
 }
 
-/* The words after the name. */
+/* Returns the words after the command's name. */
 static struct key_words arguments_of(const struct quorate_bytes *words, size_t count)
 {
     const size_t first = encode_name_position(words, count) + 1;
     return (struct key_words){.list = words + first, .count = count - first, .at = word_at};
 }
 
-/* Among the words after the name. */
+/* Returns the positions of the keys among the words after the command's name. */
 static struct key_ranges keys_of(const struct quorate_bytes *words, size_t count)
 {
     const struct command *name = name_of(words, count);
@@ -77,7 +78,7 @@ const char *request_check_words(const struct quorate_bytes *words, size_t count)
     return NULL;
 }
 
-/* NULL: they are fine. */
+/* Validates options. Returns an error message, or NULL if they are valid. */
 static const char *find_mistake(const struct quorate_options *options)
 {
     if (options->timeout_ms > TIMEOUT_MS_MAX) {
@@ -241,7 +242,7 @@ int request_begin(struct quorate *db,
     return request_start(db, request, caller);
 }
 
-/* ---- after a try ---- */
+/* ---- after an attempt ---- */
 
 void request_explain(struct client_request *request, const char *why)
 {
@@ -254,7 +255,8 @@ void request_explain(struct client_request *request, const char *why)
     request->why = copy;
 }
 
-/* Its ticket stays, to swallow the answer. */
+/* Unlinks the request from its list and connection. Its ticket stays, so that the reply is
+ * discarded. */
 static void detach_request(struct client_request *request)
 {
     if (request->connection != NULL) {
@@ -292,7 +294,7 @@ void request_requeue(struct quorate *db, struct client_request *request, uint64_
     list_append(&db->waiting, &request->link);
 }
 
-/* 10, 20, 40 ... 320 ms. */
+/* Returns the retry backoff: 10, 20, 40 ... 320 ms. */
 static uint64_t pause_after(uint32_t tries)
 {
     return UINT64_C(10) << (tries < 5 ? tries : 5);
@@ -317,7 +319,7 @@ void request_apply_action(struct quorate *db,
 
 /* ---- callbacks ---- */
 
-/* What quorate_error says of it. */
+/* Sets the message that quorate_error returns for a failed request. */
 static void set_error_text(struct quorate *db, const struct client_request *request)
 {
     const char *why = request->why != NULL ? request->why : "no node has answered";
@@ -366,7 +368,7 @@ size_t requests_call_back(struct quorate *db)
     size_t count = 0;
     struct list *link = list_first(&db->done);
     db->is_calling = true;
-    bool is_awaited = false; /* Whoever waits is to find its own error in quorate_error. */
+    bool is_awaited = false; /* Stop after a blocking call, so that quorate_error has its error. */
     while (link != NULL && !is_awaited) {
         struct client_request *request = LIST_ITEM(link, struct client_request, link);
         is_awaited = request->caller.answer != NULL;

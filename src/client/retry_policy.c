@@ -2,7 +2,7 @@
 
 #include "client/reply.h"
 
-/* Nothing was done, and another try may do better. */
+/* Returns whether the error is transient: nothing was done, and a retry may succeed. */
 static bool is_passing(const struct tries *tries, const struct quorate_reply *reply)
 {
     static const char *const prefixes[] = {"CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS",
@@ -12,11 +12,12 @@ static bool is_passing(const struct tries *tries, const struct quorate_reply *re
             return true;
         }
     }
-    /* A disk that cannot be read: another node has the same data. */
+    /* A read that failed on one node's disk may succeed on another replica. */
     return !tries->writes && reply_has_prefix(reply, "ERR storage:");
 }
 
-/* The code alone is not enough: a script that predates it may return it as its own error. */
+/* Matches the message as well as the code HALTED, because a user's script may return its own error
+ * with that code. */
 static bool is_halted(const struct quorate_reply *reply)
 {
     return reply_has_prefix(reply, "HALTED an earlier command of this connection");
@@ -50,11 +51,12 @@ enum retry_action retry_after_reply(struct tries *tries, const struct quorate_re
     }
     if (reply_has_prefix(reply, "OUTCOMEUNKNOWN")) {
         tries->is_in_doubt = tries->writes;
-        /* Where the id has expired, the same id would never be answered otherwise. */
+        /* Once the id has expired, a retry with it would always get the same error. */
         return tries->is_repeatable && !mentions(reply, "REQIDEXPIRED") ? RETRY_AGAIN
                                                                         : RETRY_UNKNOWN;
     }
-    /* These say nothing of an earlier try. All others would have been said of it, too. */
+    /* These errors do not reveal whether an earlier attempt of the write was applied. Any other
+     * error would have refused that attempt, too. */
     const bool is_blind = reply_has_prefix(reply, "REQIDEXPIRED") ||
                           reply_has_prefix(reply, "NOSPACE") || reply_has_prefix(reply, "NOPERM") ||
                           reply_has_prefix(reply, "NOAUTH") ||

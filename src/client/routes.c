@@ -11,7 +11,8 @@ void routes_init(struct routes *routes)
     memset(routes->leaders, 0xff, sizeof routes->leaders);
 }
 
-/* One that is free: at the end, or that of a node which has left. */
+/* Returns a free entry: a new one at the end, or that of a node which has left. PLACE_NONE if there
+ * is none. */
 static uint16_t free_place(struct routes *routes)
 {
     if (routes->count < PLACES_MAX) {
@@ -59,7 +60,7 @@ uint16_t routes_place(struct routes *routes, struct bytes host, int64_t port)
     return place;
 }
 
-/* HOST:PORT. */
+/* Like routes_place, for an address of the form HOST:PORT. */
 static uint16_t place_of(struct routes *routes, struct bytes address)
 {
     const uint8_t *colon = address.size > 0 ? memrchr(address.data, ':', address.size) : NULL;
@@ -94,9 +95,10 @@ int routes_seed(struct routes *routes, const char *addresses)
     return routes->count > 0 ? Q_OK : Q_EINVAL;
 }
 
-/* ---- what servers say ---- */
+/* ---- updates from servers ---- */
 
-/* [first slot, last slot, [host, port, ...] of the leader, ...]. */
+/* Returns whether an element of CLUSTER SLOTS has the form [first slot, last slot, [leader's host,
+ * port, ...], ...]. */
 static bool is_run(const struct quorate_reply *run)
 {
     const struct quorate_reply *leader = quorate_reply_at(run, 2);
@@ -141,7 +143,7 @@ bool routes_learn(struct routes *routes, const struct quorate_reply *slots)
         const uint16_t leader = learn_place(routes, quorate_reply_at(run, 2));
         uint32_t lane = leader;
         for (size_t j = 3; j < quorate_reply_count(run); j++) {
-            /* The others are known, to turn to when the leader dies. */
+            /* Record the other replicas, too, as fallbacks for when the leader dies. */
             lane = lane * 31 + learn_place(routes, quorate_reply_at(run, j));
         }
         const size_t last = (size_t)quorate_reply_integer(quorate_reply_at(run, 1));

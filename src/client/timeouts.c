@@ -1,21 +1,22 @@
-/* Time: requests that are late, connections that do not come about, nodes that fall silent.
+/* Detects expired requests, connections that fail to come up, and unresponsive nodes.
  *
- * A node that is paused, or cut off, keeps its connections. One that owes an answer and has been
- * quiet for a while is therefore visited by a scout: if that is answered, the node is just busy, or
- * waits for an election, and its answer is waited for. If not, its requests go elsewhere as far as
- * they may. */
+ * A paused or partitioned node keeps its connections open. So a node that owes a reply and has been
+ * quiet for a while is probed with a discovery connection. If it answers the probe, it is only busy
+ * or waiting for an election, and we keep waiting. Otherwise its requests are sent elsewhere where
+ * that is safe.
+ */
 #include "base/os/clock.h"
 #include "client/handle.h"
 
 #include <errno.h>
 
-/* To be connected and introduced; also for each answer to a scout. */
+/* Timeout for connecting and setup, and for each reply on a discovery connection. */
 #define CONNECT_MS 1000
-/* For AUTH, which may wait for the hashes of others. */
+/* Timeout for AUTH, which may queue behind the password hashing of other clients. */
 #define LOGIN_MS 5000
-/* While anything is awaited. */
+/* Check interval while any reply is awaited. */
 #define LOOK_EVERY_MS 100
-/* Before a node is visited. */
+/* How long a node may be quiet before it is probed. */
 #define QUIET_MS 800
 
 bool place_is_avoided(const struct place *place, uint64_t now_ms)
@@ -48,13 +49,15 @@ static void watch_requests(struct quorate *db, struct list *requests, uint64_t n
         if (request->why == NULL && db->trouble[0] != '\0') {
             request_explain(request, db->trouble);
         }
-        /* What the connection has not sent yet it will still send. */
+        /* A request that is still in a connection's output buffer will be sent anyway, so it counts
+         * as in flight. */
         request_apply_action(db, request,
                              retry_after_deadline(&request->tries, request->connection != NULL));
     }
 }
 
-/* These are done; only a token is missing, and nobody waits for that longer than for the answer. */
+/* Completes the held requests when one reaches its deadline. They have their replies and lack only
+ * the token, which then counts as lost. */
 static void watch_held(struct quorate *db, struct node_connection *connection, uint64_t now_ms)
 {
     for (struct list *link = connection->held.next; link != &connection->held; link = link->next) {
@@ -70,7 +73,7 @@ static void watch_held(struct quorate *db, struct node_connection *connection, u
 
 /* ---- connections ---- */
 
-/* A scout was not answered: so will others not be. */
+/* Marks a node's quiet connections as silent after a probe or a new connection got no answer. */
 static void leave_place(struct quorate *db, struct place *place, uint64_t now_ms)
 {
     for (size_t i = 0; i < ROUTE_COUNT; i++) {
@@ -82,7 +85,8 @@ static void leave_place(struct quorate *db, struct place *place, uint64_t now_ms
     }
 }
 
-/* A name may have an address where nobody is, before the one where the node is. */
+/* Tries the host name's next address, since the node may listen on only one of them. Returns false
+ * if that is not possible. */
 static bool try_next_address(struct quorate *db,
                              struct node_connection *connection,
                              uint64_t now_ms)
@@ -109,7 +113,8 @@ static void watch_connection(struct quorate *db,
             leave_place(db, connection->place, now_ms);
         }
     } else if (connection->is_silent) {
-        on_connection_silent(db, connection); /* What was waited for may be over. */
+        /* Closes it once no unrepeatable write waits on it. */
+        on_connection_silent(db, connection);
     } else if (quiet_ms >= QUIET_MS && db->discovery == NULL) {
         db->next_teacher = (uint16_t)(connection->place - db->routes.places);
         db->wants_to_learn = true;

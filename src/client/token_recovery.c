@@ -1,14 +1,17 @@
-/* A token for everything, after a connection has taken its own to the grave.
+/* Rebuilds a complete causal token after a connection broke before its token was fetched.
  *
- * Handles that are linearizable do not ask for tokens until somebody wants one. When a connection
- * has broken before, nobody can tell what was done over it. But whoever reads the newest of a shard
- * has seen all that was ever written there: one read in each shard, of any key, and the tokens of
- * these reads say enough. Where that cannot be done the user is told. */
+ * A causal token records what a connection has read and written. A handle at the linearizable level
+ * fetches no tokens until the program asks for one, so if a connection broke before that, nothing
+ * records the requests that it carried. But the token of a linearizable read covers all earlier
+ * writes to its shard. So this module reads one arbitrary key in each slot range, and those tokens
+ * together cover the lost one. If that cannot be done, the program gets an error.
+ */
 #include "client/handle.h"
 
 #include <stdio.h>
 
-/* Runs of slots are found by trying keys: a run of a single slot takes some 16,384 tries. */
+/* Limit on the keys tried to find one in each slot range. A range of a single slot takes about
+ * 16,384 tries. */
 #define TRIES_MAX 400000
 
 static void on_read(struct quorate *db,
@@ -24,7 +27,7 @@ static void on_read(struct quorate *db,
     }
 }
 
-/* Any key of the run will do. */
+/* Starts a linearizable read of `key`, which stands for its whole slot range. */
 static void read_run(struct quorate *db, const char *key)
 {
     const struct quorate_bytes words[] = {quorate_text("EXISTS"), quorate_text(key)};

@@ -1,29 +1,28 @@
-/* What a handle depends on, as the tokens of its connections (docs/guide/levels.md).
+/* The set of causal tokens that a handle depends on (docs/guide/levels.md).
  *
- * Each connection is a causal session of its own at its node. What one has told of itself the
- * others are given before they are used again (Q.AFTER); from then on their own tokens include it.
- * Tokens are text that only servers can read: the set keeps those that no other one is known to
- * include.
+ * Each connection is a separate causal session at its node. A token returned by one connection is
+ * sent to the others (Q.AFTER) before they are used again; from then on their own tokens include
+ * it. Tokens are opaque text, so the set keeps those that no other token is known to include.
  *
- * Time is a number that grows with each token. A token that a connection returns after it was given
- * all up to `known` takes the place of all of these. So the set has one token when one connection
- * is in use, and a few when several are.
+ * Tokens are numbered in order of arrival. A token that a connection returns after it was sent all
+ * tokens up to `known` replaces all of those. So the set has one token when one connection is in
+ * use, and a few when several are.
  */
 #ifndef Q_CLIENT_TOKENS_H
 #define Q_CLIENT_TOKENS_H
 
 #include "base/bytes.h"
 
-/* A node's have at most some thousand. */
+/* Limit on a token's size. Real tokens have at most a few thousand bytes. */
 #define TOKEN_LENGTH_MAX ((size_t)64 * 1024)
 
 struct token_text {
-    uint64_t number; /* When it came. */
-    uint64_t source; /* Which connection. */
+    uint64_t number; /* Order of arrival. */
+    uint64_t source; /* Number of the connection that returned it. */
     char *text;      /* Owned. */
 };
 
-/* All zero = nothing. */
+/* All zero = empty. */
 struct tokens {
     struct token_text *texts; /* Owned; the oldest first. */
     size_t count;
@@ -32,10 +31,10 @@ struct tokens {
 };
 
 void tokens_deinit(struct tokens *tokens);
-/* Takes over what connection `source` has told; it had been given all up to the number `known`.
- * False: no memory, and nothing has changed. */
+/* Adds a copy of the token returned by connection `source`, which had been sent all tokens up to
+ * number `known`. Returns false, changing nothing, if out of memory. */
 bool tokens_add(struct tokens *tokens, uint64_t source, uint64_t known, struct bytes text);
-/* No server takes the one of that number. It may be gone already. */
+/* Removes the token with that number, if still present, after a server has rejected it. */
 void tokens_drop(struct tokens *tokens, uint64_t number);
 
 #endif

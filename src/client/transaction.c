@@ -1,11 +1,11 @@
-/* Several commands as one: MULTI, the commands and EXEC go out together over one connection, with
- * one request id for all, so that a transaction is repeated like any write. */
+/* Transactions. MULTI, the commands and EXEC are sent together over one connection with a single
+ * request id, so a transaction is retried like any other write. */
 #include "client/handle.h"
 
-/* As a part of what a connection has in flight. */
+/* Must fit within a connection's limit on commands in flight (TICKETS_MAX). */
 #define COMMANDS_MAX 500
 
-/* What is wrong with it; NULL: nothing. */
+/* Validates a transaction. Returns an error message, or NULL if it is valid. */
 static const char *find_mistake(const struct quorate_words *commands, size_t count)
 {
     size_t size = 0;

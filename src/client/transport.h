@@ -26,29 +26,31 @@ struct transport_tls {
     void (*release)(struct transport_tls *tls);
 };
 
-/* The files are as in struct tls_settings. NULL: `error` says why. The caller owns the result. */
+/* Loads the CA, certificate and key from the files at these paths (see struct tls_settings). On
+ * failure returns NULL and fills `error`. The caller owns the result. */
 struct transport_tls *transport_tls_new(
     const char *ca, const char *cert, const char *key, char *error, size_t size);
-/* After the transports that use it are closed. NULL is fine. */
+/* Call only after the transports that use `tls` are closed. Accepts NULL. */
 void transport_tls_free(struct transport_tls *tls);
 
 struct transport {
-    int fd;            /* For poll and epoll; -1 = none. */
-    bool is_connected; /* With TLS: the handshake is done. */
-    bool awaits_input; /* The handshake goes on when `fd` is readable, rather than writable. */
+    int fd;                          /* For poll and epoll; -1 = none. */
+    bool is_connected;               /* With TLS: the handshake is done. */
+    bool awaits_input;               /* The handshake needs `fd` readable rather than writable. */
     const struct transport_tls *tls; /* Borrowed; NULL = plain. */
-    struct tls_stream *stream;       /* Owned; from the start of the handshake on. */
-    const char *address;             /* Borrowed until it is connected. */
-    struct addrinfo *addresses;      /* Owned. Those that the name has, */
-    struct addrinfo *next;           /* ... and the one to try next; NULL = none is left. */
+    struct tls_stream *stream;       /* Owned; set when the handshake starts. */
+    const char *address;             /* Borrowed until the transport is connected. */
+    struct addrinfo *addresses;      /* Owned: the addresses that the name resolves to. */
+    struct addrinfo *next;           /* The address to try next; NULL = none is left. */
 };
 
-/* The host of HOST:PORT, without brackets. False: it is no such address, or does not fit. */
+/* Extracts the host of HOST:PORT, without brackets. Returns false if the address is malformed or
+ * the host does not fit. */
 bool transport_host(const char *address, char *out_host, size_t size);
 
-/* Begins to connect to HOST:PORT. Until it is connected, call transport_advance whenever `fd` is
- * ready (see awaits_input). Q_OK; Q_EINVAL, Q_EUNAVAILABLE: `error` says why. In every case the
- * caller calls transport_close. */
+/* Starts connecting to HOST:PORT. Until `is_connected`, call transport_advance whenever `fd` is
+ * ready (see awaits_input). Returns Q_OK, or Q_EINVAL or Q_EUNAVAILABLE with the reason in `error`.
+ * The caller must call transport_close in every case. */
 int transport_open(struct transport *transport,
                    const char *address,
                    const struct transport_tls *tls,
@@ -56,10 +58,11 @@ int transport_open(struct transport *transport,
                    size_t size);
 void transport_close(struct transport *transport);
 
-/* The attempt has gone on, or has failed and the next address is tried, with a new `fd`. False
- * when there is none left, or the TLS handshake has failed. */
+/* Continues connecting. If the attempt has failed, tries the next address with a new `fd`. Returns
+ * false if no address is left or the TLS handshake has failed. */
 bool transport_advance(struct transport *transport, char *error, size_t size);
-/* Gives up the address being tried, because of `reason`, an errno. As transport_advance. */
+/* Abandons the current address because of `reason`, an errno, and tries the next. Returns as
+ * transport_advance does. */
 bool transport_try_next(struct transport *transport, int reason, char *error, size_t size);
 
 /* Both return how many bytes they moved, 0 when they would have to wait, or -1 when the connection
@@ -67,7 +70,7 @@ bool transport_try_next(struct transport *transport, int reason, char *error, si
  * offered again. A read needs room for 64 KiB. */
 ssize_t transport_write(struct transport *transport, struct bytes bytes);
 ssize_t transport_read(struct transport *transport, uint8_t *memory, size_t size);
-/* In words, why a read or a write has failed with that errno. Borrowed. */
+/* Returns a borrowed description of why a read or write failed with the errno `reason`. */
 const char *transport_failure(const struct transport *transport, int reason);
 
 #endif

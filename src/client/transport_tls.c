@@ -1,4 +1,4 @@
-/* TLS under a transport. */
+/* The TLS implementation behind struct transport_tls. */
 #include "base/os/heap_try.h"
 #include "client/transport.h"
 #include "tls/stream.h"

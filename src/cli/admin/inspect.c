@@ -24,7 +24,7 @@ static void append_encoded(struct buf *path, const char *text)
     }
 }
 
-/* "2026-12-20 11:02:33.120", in UTC; "-" for 0. */
+/* Formats `ms` in UTC, as in "2026-12-20 11:02:33.120", or as "-" if it is 0. */
 static const char *time_of(int64_t ms, char out[40])
 {
     const time_t seconds = (time_t)(ms / 1000);
@@ -89,7 +89,7 @@ enum cli_exit inspect_key(const struct inspect_request *request)
 
 /* ---- conflicts ---- */
 
-/* Stored bytes as a C string for one cell of a row; it borrows from `memory`. */
+/* Formats stored bytes as a C string for one column of a row. The result borrows from `memory`. */
 static const char *format_field(struct buf *memory, struct bytes text)
 {
     terminal_append(memory, text, TERMINAL_ITEM);

@@ -1,4 +1,5 @@
-/* `quorate inspect`: what each replica holds of a key, and what was lost in conflicts. */
+/* `quorate inspect`: shows what each replica holds for a key, and which writes lost in
+ * conflicts. */
 #ifndef Q_CLI_ADMIN_INSPECT_H
 #define Q_CLI_ADMIN_INSPECT_H
 
@@ -10,7 +11,8 @@ struct inspect_request {
     const char *key;
 };
 
-/* Writes that lost against one of the asked node's: GET /v1/cluster/conflicts. */
+/* Prints the writes that lost a conflict against a write of the queried node (GET
+ * /v1/cluster/conflicts). */
 enum cli_exit inspect_conflicts(const struct cluster_client *client);
 
 enum cli_exit inspect_key(const struct inspect_request *request);

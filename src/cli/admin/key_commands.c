@@ -21,9 +21,9 @@ struct key_request {
     const struct key_command *verb;
     struct bytes words[WORDS_MAX];
     size_t count;
-    bool has_id;   /* Leaderless keyspaces refuse one. */
-    char id[64];   /* Of a write. */
-    bool is_write; /* It may have happened when its answer is lost. */
+    bool has_id;   /* A request id is sent. Leaderless keyspaces refuse one. */
+    char id[64];   /* The request id of a write. */
+    bool is_write; /* A write may have taken effect although its reply is lost. */
     struct cluster_session session;
 };
 
@@ -52,7 +52,7 @@ static void add_word(struct key_request *request, const char *word)
     add_bytes(request, bytes_of_text(word));
 }
 
-/* ---- asking ---- */
+/* ---- sending requests ---- */
 
 static const struct resp_reply_item *answer_to(const struct key_request *request)
 {
@@ -60,7 +60,7 @@ static const struct resp_reply_item *answer_to(const struct key_request *request
     return &request->session.connection->items[0];
 }
 
-/* CLI_OK; else the answer is an error, which is said. */
+/* Returns CLI_OK, or prints the reply and returns CLI_ERROR if the reply is an error. */
 static enum cli_exit check_answer(const struct key_request *request)
 {
     const struct resp_reply_item *answer = answer_to(request);
@@ -73,7 +73,7 @@ static enum cli_exit check_answer(const struct key_request *request)
     return CLI_ERROR;
 }
 
-/* Sends the words with their options, and takes the reply. */
+/* Sends the command with its LEVEL and REQID options, and reads the reply. */
 static int send_request(struct key_request *request, bool has_option_prefix)
 {
     struct bytes options[4];
@@ -96,8 +96,8 @@ static int send_request(struct key_request *request, bool has_option_prefix)
 
 enum outcome {
     OUTCOME_ANSWERED,
-    OUTCOME_NOTHING_DONE, /* The node says so: another try may do better. */
-    OUTCOME_LOST,         /* Nobody knows. */
+    OUTCOME_NOTHING_DONE, /* The node refused the request without effect; a retry may succeed. */
+    OUTCOME_LOST,         /* The request may or may not have taken effect. */
     OUTCOME_UNREACHABLE
 };
 
@@ -113,7 +113,7 @@ static enum outcome try_once(struct key_request *request, uint64_t until_ms)
     int result = send_request(request, has_option_prefix);
     if (result == Q_OK &&
         resp_connection_failed(session->connection, "ERR unknown command 'Q.WITH'")) {
-        has_option_prefix = false; /* A node of 0.1.0. */
+        has_option_prefix = false; /* Nodes of 0.1.0 lack Q.WITH. */
         result = send_request(request, has_option_prefix);
     }
     if (result == Q_OK && resp_connection_failed(session->connection, "ERR REQID needs")) {
@@ -135,14 +135,15 @@ static enum outcome try_once(struct key_request *request, uint64_t until_ms)
 static void make_id(struct key_request *request)
 {
     request->has_id = request->is_write;
-    if (request->is_write) { /* Nobody else has this one in the same microsecond. */
+    if (request->is_write) { /* The process id and the clocks make the id unique. */
         (void)snprintf(request->id, sizeof request->id, "%llu-cli%ld_%llx",
                        (unsigned long long)clock_wall_ms(), (long)getpid(),
                        (unsigned long long)clock_monotonic_us());
     }
 }
 
-/* CLI_OK: the answer is there, and is no error. Else a sentence was printed. */
+/* Sends the request, retrying while that is safe. Returns CLI_OK if a reply has arrived and is not
+ * an error. Otherwise prints an error message. */
 static enum cli_exit run_request(struct key_request *request)
 {
     struct cluster_session *session = &request->session;
@@ -151,13 +152,14 @@ static enum cli_exit run_request(struct key_request *request)
     struct retry retry = retry_begin(session->locator, request->verb->timeout_ms);
     retry.is_deadline_final = !session->learns_members;
     make_id(request);
-    bool is_in_doubt = false; /* Until an answer settles it: a later try knows nothing of it. */
+    /* An attempt may have taken effect. A later refusal does not clear this. */
+    bool is_in_doubt = false;
     bool may_repeat = true;
     while (may_repeat) {
         const enum outcome outcome = try_once(request, retry.until_ms);
         if (is_in_doubt && session->connection != NULL &&
             resp_connection_failed(request->session.connection, "NOSPACE")) {
-            break; /* It was refused before its id was looked at. */
+            break; /* NOSPACE is checked before the request id, so the outcome stays unknown. */
         }
         if (outcome == OUTCOME_ANSWERED) {
             return check_answer(request);
@@ -180,7 +182,7 @@ static enum cli_exit run_request(struct key_request *request)
 
 /* ---- one key ---- */
 
-/* NULL when it is no UTF-8, after saying so. */
+/* Returns `bytes` as a JSON string. Prints an error and returns NULL if they are not UTF-8. */
 static json_t *json_text(const struct key_command *verb, struct bytes bytes)
 {
     json_t *text = json_stringn((const char *)bytes.data, bytes.size);
@@ -243,7 +245,7 @@ enum cli_exit key_command_put(const struct key_command *verb,
     if (terms->only_new) {
         add_word(&request, "NX");
     }
-    if (terms->only_there) { /* Both are refused. */
+    if (terms->only_there) { /* The node refuses NX together with XX. */
         add_word(&request, "XX");
     }
     if (terms->expected != NULL) {
@@ -265,7 +267,7 @@ enum cli_exit key_command_put(const struct key_command *verb,
     return code;
 }
 
-/* Has a write answered by a number, which is printed. */
+/* Runs a write whose reply is an integer, and prints the integer. */
 static enum cli_exit ask_number(struct key_request *request, int64_t *out_number)
 {
     const enum cli_exit code = run_request(request);

@@ -1,9 +1,10 @@
-/* One thing done to one key, for scripts and for people in a hurry: `quorate get`, `put`, `append`,
- * `delete` and `scan`.
+/* The subcommands that read and write keys: `quorate get`, `put`, `append`, `delete` and `scan`.
  *
- * A write carries an id (REQID), so that it can be repeated when the connection breaks and still
- * happens once. Leaderless keyspaces have no ids: there a write whose answer is lost is in doubt,
- * for a node that was paused could carry out the first one after a later write, and undo that. */
+ * A write carries a request id (REQID), so it can be retried after a broken connection and still
+ * takes effect once. Leaderless keyspaces have no request ids. There a write whose reply is lost is
+ * not retried and its outcome is reported as unknown, because a paused node could carry out the
+ * first attempt after a later write and so undo that write.
+ */
 #ifndef Q_CLI_ADMIN_KEY_COMMANDS_H
 #define Q_CLI_ADMIN_KEY_COMMANDS_H
 
@@ -16,27 +17,28 @@
 struct locator;
 
 struct key_command {
-    const char *command;     /* "get": begins every message. */
-    const char *level;       /* Empty: the keyspace's. */
-    const char *keyspace;    /* Its name or number. */
+    const char *command;     /* The subcommand, such as "get". Every error message names it. */
+    const char *level;       /* Consistency level. Empty means the keyspace's default. */
+    const char *keyspace;    /* The keyspace's name or number. */
     struct locator *locator; /* Borrowed. */
-    int timeout_ms;          /* Of all of it; for scan, of each answer. */
+    int timeout_ms;          /* Limits the whole command; for scan, each reply. */
     enum cli_output output;
     FILE *out;
     FILE *errors;
 };
 
-/* What `put` may ask for besides. */
+/* The optional conditions and expiry of `put`. */
 struct key_command_terms {
-    bool only_new;        /* There must be no such key, */
-    bool only_there;      /* ... or there must, */
-    const char *expected; /* ... with this value; NULL: whatever it is. */
+    bool only_new;        /* The key must not exist. */
+    bool only_there;      /* The key must exist. */
+    const char *expected; /* The value that the key must have. NULL means any. */
     uint64_t expires_ms;  /* From now; 0 = never. */
 };
 
-/* The value and a newline; with CLI_PLAIN nothing but its bytes. CLI_KEY_NOT_FOUND. */
+/* Prints the value, followed by a newline only with CLI_TABLE. Returns CLI_KEY_NOT_FOUND if the key
+ * does not exist. */
 enum cli_exit key_command_get(const struct key_command *verb, struct bytes key);
-/* CLI_CONDITION_FAILED: the terms were not met. */
+/* Returns CLI_CONDITION_FAILED if a condition in `terms` does not hold. */
 enum cli_exit key_command_put(const struct key_command *verb,
                               struct bytes key,
                               struct bytes value,
@@ -44,11 +46,12 @@ enum cli_exit key_command_put(const struct key_command *verb,
 enum cli_exit key_command_append(const struct key_command *verb,
                                  struct bytes key,
                                  struct bytes value);
-/* CLI_KEY_NOT_FOUND when there was none of them. */
+/* Returns CLI_KEY_NOT_FOUND if none of the keys existed. */
 enum cli_exit key_command_delete(const struct key_command *verb,
                                  const char *const *keys,
                                  size_t count);
-/* All keys that begin with `prefix`, one a line; what is written meanwhile may be left out. */
+/* Prints all keys that begin with `prefix`, one per line. Keys written during the scan may be
+ * missed. */
 enum cli_exit key_command_scan(const struct key_command *verb, struct bytes prefix);
 
 #endif

@@ -28,7 +28,8 @@ static const struct {
 
 #define COLUMN_COUNT (sizeof columns / sizeof columns[0])
 
-/* Of all keyspaces, so that the tables of different commands line up. */
+/* Returns the column's width over all keyspaces, so that the tables of different commands line
+ * up. */
 static int column_width(const json_t *keyspaces, size_t column)
 {
     int width = columns[column].width;
@@ -49,7 +50,7 @@ static const char *column_text(const json_t *keyspace, size_t column, char scrat
                : cluster_field(keyspace, columns[column].field, scratch);
 }
 
-/* The titles if `keyspace` is NULL. */
+/* Prints the row of `keyspace`, or the column titles if it is NULL. */
 static void print_row(const struct cluster_client *client,
                       const json_t *keyspaces,
                       const json_t *keyspace)
@@ -66,7 +67,7 @@ static void print_row(const struct cluster_client *client,
     }
 }
 
-/* The row has the old number of shards until the reshard ends. */
+/* Mentions a reshard in progress, because the row shows the old number of shards until it ends. */
 static void print_reshard(const struct cluster_client *client, const json_t *keyspace)
 {
     const json_t *reshard = json_object_get(keyspace, "reshard");
@@ -79,7 +80,8 @@ static void print_reshard(const struct cluster_client *client, const json_t *key
     }
 }
 
-/* The keyspaces of a cluster page, each with its size if the node gives one. */
+/* Adds each keyspace's size, if the node reports one, to `cluster` (the reply to GET /v1/cluster).
+ * Returns the array of keyspaces. */
 static const json_t *with_sizes(json_t *cluster)
 {
     json_t *keyspaces = json_object_get(cluster, "keyspaces");
@@ -112,7 +114,7 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
     return CLI_OK;
 }
 
-/* The keyspace as it is by now. */
+/* Prints the keyspace `id`, once the node's cluster map has reached `version`. */
 static enum cli_exit show_keyspace(const struct cluster_client *client,
                                    uint64_t id,
                                    uint64_t version)
@@ -149,7 +151,8 @@ enum cli_exit keyspace_create(const struct keyspace_request *request)
     return result == CLI_OK ? show_keyspace(&request->client, id, version) : result;
 }
 
-/* False, said so: what is no name would be another path. */
+/* Writes the keyspace's URL path to `out`. Prints an error and returns false if the name is
+ * invalid, because such a name could address a different path. */
 static bool make_path(const struct keyspace_request *request, const char *query, char *out)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -180,7 +183,8 @@ enum cli_exit keyspace_alter(const struct keyspace_request *request)
     return result == CLI_OK ? show_keyspace(&request->client, id, version) : result;
 }
 
-/* A forced drop also works without a majority of the keyspace, and then nobody can count. */
+/* Prints how many keys a forced drop deletes. A forced drop also works when the keyspace has lost
+ * its majority, and then the keys cannot be counted. */
 static void announce_drop(const struct keyspace_request *request)
 {
     char path[PATH_SIZE];

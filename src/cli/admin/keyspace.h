@@ -1,4 +1,4 @@
-/* `quorate keyspace`: keyspaces are created, altered, dropped and listed. */
+/* `quorate keyspace`: creates, alters, drops and lists keyspaces. */
 #ifndef Q_CLI_ADMIN_KEYSPACE_H
 #define Q_CLI_ADMIN_KEYSPACE_H
 
@@ -7,8 +7,8 @@
 struct keyspace_request {
     struct cluster_client client;
     const char *name;
-    json_t *body;   /* Create and alter: as HTTP takes it, taken over. */
-    bool is_forced; /* Drop. */
+    json_t *body;   /* For create and alter: the HTTP request body. The call takes ownership. */
+    bool is_forced; /* For drop: --force was given. */
 };
 
 enum cli_exit keyspace_list(const struct cluster_client *client);

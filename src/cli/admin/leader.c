@@ -10,14 +10,14 @@
 #define PATH_SIZE 80
 #define POLL_MS   100
 
-/* What a node says of the groups that it leads. */
+/* Counts of the groups that a node leads. */
 struct lead_count {
     size_t movable;
-    size_t single; /* They have no other replica. */
+    size_t single; /* Groups that have no other replica. */
     int64_t first_movable;
 };
 
-/* The cluster map first; NULL past the last one. */
+/* Returns group 0 for `place` 0, then the shards in order, and NULL past the last shard. */
 static const json_t *group_at(const json_t *cluster, size_t place)
 {
     return place == 0 ? json_object_get(cluster, "map_group")
@@ -34,8 +34,9 @@ static const json_t *find_group(const json_t *cluster, int64_t id)
     return group_at(cluster, place);
 }
 
-/* Only a group's replicas know its leader for certain, so a node is asked about itself. Where it
- * cannot be reached from here, the view of the first node has to do. The caller owns the result. */
+/* Fetches the cluster document from `node` itself, because only a group's replicas know its leader
+ * for certain. If `node` is unreachable, falls back to the client's own node. The caller owns the
+ * result. */
 static json_t *fetch_view(const struct cluster_client *client, const json_t *status, int64_t node)
 {
     const json_t *member = cluster_node(status, node);
@@ -48,7 +49,8 @@ static json_t *fetch_view(const struct cluster_client *client, const json_t *sta
     return cluster != NULL ? cluster : cluster_fetch(client, NULL);
 }
 
-/* False when the time is up; else after a pause. */
+/* Returns false if `until_ms` has passed. Otherwise sleeps for one poll interval and returns
+ * true. */
 static bool waits_on(uint64_t until_ms)
 {
     if (clock_monotonic_ms() >= until_ms) {
@@ -78,7 +80,8 @@ static void print_result(const struct leader_request *request,
     }
 }
 
-/* Takes over `body`; NULL = DELETE. */
+/* Sends a PUT with `body`, taking ownership of it, or a DELETE if it is NULL. Then waits until the
+ * node has the new cluster map. */
 static enum cli_exit change(const struct cluster_client *client,
                             const char *path,
                             json_t *body,
@@ -163,7 +166,8 @@ static void count_leads(const json_t *view, int64_t node, struct lead_count *cou
     }
 }
 
-/* False: some cell could not be asked. */
+/* Sums the led groups of all cells (nodes) in the process. Returns false if some cell could not be
+ * queried. */
 static bool count_leads_of_process(const struct leader_request *request,
                                    const json_t *status,
                                    struct lead_count *out_count)

@@ -15,7 +15,7 @@ static bool has_code(const json_t *answer, const char *code)
     return strcmp(cluster_field(answer, "error", scratch), code) == 0;
 }
 
-/* The asked node may itself be restarting. */
+/* A connection failure counts as temporary, because the queried node may itself be restarting. */
 static bool is_temporary(int status)
 {
     return status == 503 || status == Q_EUNAVAILABLE || status == Q_EUNKNOWN;
@@ -72,7 +72,8 @@ static enum cli_exit report(const struct cluster_client *client,
         char scratch[24];
         cluster_error(client, "%s", cluster_field(answer, "message", scratch));
     } else {
-        (void)cluster_error_of(client, status, answer); /* Its exit codes are for changes. */
+        /* Only prints: its exit codes are meant for changes. */
+        (void)cluster_error_of(client, status, answer);
     }
     return CLI_ERROR;
 }
@@ -92,7 +93,7 @@ enum cli_exit may_stop_run(const struct cluster_client *client, int64_t node, ui
     const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
     uint64_t progress_at_ms = 0;
     if (wait_ms > 0) {
-        json_decref(cluster_fetch(client, NULL)); /* It sets the cluster id. */
+        json_decref(cluster_fetch(client, NULL)); /* Learns the cluster id. */
     }
     json_t *answer = NULL;
     int status = cluster_ask(client, "GET", path, NULL, &answer);

@@ -11,7 +11,7 @@
 #define OBJECTION_SIZE 1024
 #define PATH_SIZE      64
 #define SECOND_LOOK_MS 300
-/* A new member may need this long before the asked node counts it as alive. */
+/* A new member may need this long before the queried node counts it as alive. */
 #define FIRST_CONTACT_MS 5000
 
 /* --- The list --------------------------------------------------------------------------------- */
@@ -52,7 +52,8 @@ static void print_plain(const json_t *nodes, FILE *out)
     }
 }
 
-/* A node knows who leads a shard when it has a replica of it or has sent something there. */
+/* Warns if some leaders are unknown. A node knows a shard's leader only if it has a replica of the
+ * shard or has sent a request to it. */
 static void print_unknown_leaders(const struct cluster_client *client, const json_t *cluster)
 {
     const json_t *shards = json_object_get(cluster, "shards");
@@ -113,7 +114,8 @@ enum cli_exit member_list(const struct cluster_client *client)
 
 /* --- Before a change -------------------------------------------------------------------------- */
 
-/* The quorums of a change, printed. False: it is not to be made, and why was said. */
+/* Forecasts and prints the quorums before and after a change. Prints the reason and returns false
+ * if the change must not be made. */
 static bool check_quorum(const struct member_request *request,
                          const json_t *cluster,
                          enum quorum_change change,
@@ -125,7 +127,7 @@ static bool check_quorum(const struct member_request *request,
     switch (client->output) {
     case CLI_TABLE: quorum_print(out_quorum, client->out); break;
     case CLI_PLAIN: quorum_print_plain(out_quorum, client->out); break;
-    case CLI_JSON: break; /* It is a part of the object that comes at the end. */
+    case CLI_JSON: break; /* print_result includes the quorums. */
     }
     quorum_objection(cluster, out_quorum, change, request->node, objection, sizeof objection);
     if (objection[0] == '\0') {
@@ -140,7 +142,8 @@ static bool check_quorum(const struct member_request *request,
     return false;
 }
 
-/* False, and said why, when it is no member, or the one that is asked. */
+/* Prints an error and returns false if the node is not a member, or if it is about to leave and is
+ * the only node through which the client could follow the progress. */
 static bool check_node(const struct member_request *request, const json_t *cluster, bool leaves)
 {
     const struct cluster_client *client = &request->client;
@@ -193,9 +196,9 @@ static bool check_no_other_replacement(const struct member_request *request, con
 
 enum wait_for {
     WAIT_NOTHING,
-    WAIT_NORMAL, /* The node has joined, and answers. */
-    WAIT_EMPTY,  /* It holds nothing. */
-    WAIT_GONE    /* It is no member any more. */
+    WAIT_NORMAL, /* Until the node has joined and is alive. */
+    WAIT_EMPTY,  /* Until the node holds no replicas. */
+    WAIT_GONE    /* Until the node is no longer a member. */
 };
 
 static bool is_reached(const json_t *node, enum wait_for what)
@@ -211,7 +214,8 @@ static bool is_reached(const json_t *node, enum wait_for what)
     return true;
 }
 
-/* A line whenever something changed. */
+/* Prints one progress line. The caller does so whenever the node's state or replica count
+ * changes. */
 static void print_progress(const struct cluster_client *client,
                            const json_t *node,
                            int64_t number,
@@ -258,7 +262,8 @@ static bool warn_of_dead_replacement(const struct cluster_client *client,
     return true;
 }
 
-/* False when it takes too long: said so. */
+/* Polls until node `number` meets the condition `what`. Prints an error and returns false on a
+ * timeout. */
 static bool wait_for(const struct member_request *request,
                      int64_t number,
                      enum wait_for what,
@@ -312,10 +317,10 @@ static bool wait_for(const struct member_request *request,
 
 /* --- Changes ---------------------------------------------------------------------------------- */
 
-/* What is done once the quorum is known to allow it. */
+/* A membership change, to be requested once the quorum forecast allows it. */
 struct step {
-    const char *verb; /* Of the path; NULL: nodes. */
-    const char *done; /* "is draining" */
+    const char *verb; /* Last segment of the URL path; NULL when adding a node. */
+    const char *done; /* Text for the result, such as "is draining". */
     enum quorum_change change;
     enum wait_for wait;
 };
@@ -344,7 +349,7 @@ static void print_result(const struct member_request *request,
     }
 }
 
-/* Asks for the change, prints, and waits. */
+/* Requests the change, prints the result, and waits for completion if asked to. */
 static enum cli_exit apply_step(const struct member_request *request,
                                 const struct step *step,
                                 const struct quorum *quorum)
@@ -370,7 +375,7 @@ static enum cli_exit apply_step(const struct member_request *request,
         return result;
     }
     print_result(request, step, quorum, (int64_t)id, version);
-    /* Of a replacement, the old node's end is the end. */
+    /* A replacement is complete when the old node has left. */
     const int64_t waited = step->wait == WAIT_GONE ? request->node : (int64_t)id;
     json_decref(cluster_fetch_version(&request->client, version));
     if (request->waits && step->wait != WAIT_NOTHING &&
@@ -391,8 +396,8 @@ static bool all_alive(const json_t *cluster)
     return true;
 }
 
-/* The first look makes the node ask those that were silent: what they answer is worth a second one.
- */
+/* Fetches the cluster document, twice if some node seems dead: the first request makes the queried
+ * node contact the silent nodes, and the second shows whether they replied. */
 static json_t *fetch_fresh_status(const struct cluster_client *client)
 {
     json_t *cluster = cluster_fetch(client, client->errors);
@@ -466,7 +471,7 @@ enum cli_exit member_drain(const struct member_request *request)
     if (!request->takes_back) {
         return change_members(request, &drain);
     }
-    /* Nothing leaves: there is no quorum to be lost by it. */
+    /* Cancelling a drain removes no voter, so no quorum check is needed. */
     const struct step resume = {"resume", "is normal again", QUORUM_LEAVES, WAIT_NOTHING};
     const struct quorum none = {0};
     return apply_step(request, &resume, &none);

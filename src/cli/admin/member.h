@@ -1,8 +1,8 @@
-/* `quorate member`: nodes that come, go, and take each other's place.
+/* `quorate member`: lists, adds, removes, replaces and drains nodes.
  *
- * Each change is foretold first (cli/admin/quorum): its quorums now and afterwards are printed, and
- * one that would cost a group its majority is not asked for, unless forced. What the map itself
- * refuses, it refuses also when forced.
+ * Before each change, cli/admin/quorum.h forecasts the quorums that result, and the current and
+ * future quorums are printed. A change that would cost a group its majority is not requested,
+ * unless it is forced. Forcing does not override the cluster map's own checks.
  */
 #ifndef Q_CLI_ADMIN_MEMBER_H
 #define Q_CLI_ADMIN_MEMBER_H
@@ -11,13 +11,13 @@
 
 struct member_request {
     struct cluster_client client;
-    int64_t node;        /* Remove, replace, drain. */
-    const char *address; /* Add, replace: where the new node waits. */
+    int64_t node;        /* The node to remove, replace or drain. */
+    const char *address; /* For add and replace: the peer address of the new node. */
     bool is_forced;
-    bool takes_back; /* Drain: no longer. */
-    bool waits;      /* Until it is done, and says how far it is. */
+    bool takes_back; /* For drain: cancel the drain instead. */
+    bool waits;      /* Wait until the change is complete, printing progress. */
     uint64_t wait_ms;
-    int poll_ms; /* Between two looks. */
+    int poll_ms; /* Interval between progress checks. */
 };
 
 enum cli_exit member_list(const struct cluster_client *client);

@@ -33,7 +33,8 @@ static bool is_normal(const json_t *node)
     return is_in_state(node, "normal");
 }
 
-/* It counts for the size of the cluster, which a replacement does not change. */
+/* Returns whether the node counts toward the cluster's size. A joining replacement does, so that
+ * replacing a node leaves the size unchanged. */
 static bool is_staying(const json_t *node)
 {
     return is_normal(node) ||
@@ -61,7 +62,8 @@ static int64_t process_of(const json_t *cluster, int64_t number)
     return first != NULL ? json_integer_value(first) : number;
 }
 
-/* One of the members, but for the one that is leaving, is in that node's process. */
+/* Returns whether one of `members`, other than `leaving`, runs in the same process as node
+ * `number`. */
 static bool have_process(const json_t *cluster,
                          const json_t *members,
                          int64_t leaving,
@@ -76,7 +78,7 @@ static bool have_process(const json_t *cluster,
     return false;
 }
 
-/* Processes that have a node, other than `but`, for which `counts` is true. */
+/* Counts the processes that have a node, other than `but`, for which `counts` is true. */
 static size_t count_processes(const json_t *cluster, bool (*counts)(const json_t *), int64_t but)
 {
     const json_t *nodes = json_object_get(cluster, "nodes");
@@ -107,8 +109,9 @@ static size_t size_after(const json_t *cluster, enum quorum_change change, int64
     return count_processes(cluster, is_staying, 0) + (adds ? 1 : 0);
 }
 
-/* The member whose seat the change is about: the node itself, or one from which it was to take over
- * before it was replaced in turn. 0 when the group has none. */
+/* Returns the group member whose replica the change affects: `node` itself or, in a chain of
+ * unfinished replacements, an earlier node that `node` was to replace. Returns 0 if the group has
+ * no such member. */
 static int64_t seat_of(const json_t *cluster,
                        const json_t *members,
                        enum quorum_change change,
@@ -125,7 +128,7 @@ static int64_t seat_of(const json_t *cluster,
     return 0;
 }
 
-/* Nodes that may be given a replica. */
+/* Counts of the nodes that may be given a replica of a group. */
 struct spare {
     size_t all;
     size_t live;
@@ -152,7 +155,7 @@ static size_t at_most(size_t value, size_t limit)
     return value < limit ? value : limit;
 }
 
-/* The largest replication factor that is a number. */
+/* Returns the largest replication factor of any keyspace, ignoring "all". */
 static size_t nodes_needed(const json_t *cluster)
 {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
@@ -165,7 +168,7 @@ static size_t nodes_needed(const json_t *cluster)
     return (size_t)most;
 }
 
-/* Voters in the order in which a group 0 that shrinks drops them. */
+/* Kinds of voters, in the order in which a shrinking group 0 drops them. */
 enum voter_kind { DEAD_LEAVING, DEAD_STAYING, LIVE_LEAVING, LIVE_STAYING, VOTER_KINDS };
 
 static enum voter_kind kind_of(const json_t *cluster, int64_t voter, int64_t leaving)
@@ -177,7 +180,8 @@ static enum voter_kind kind_of(const json_t *cluster, int64_t voter, int64_t lea
     return stays ? DEAD_STAYING : DEAD_LEAVING;
 }
 
-/* Group 0 grows or shrinks with the cluster, and live nodes take the seats of the others. */
+/* Group 0 grows or shrinks with the cluster, and spare live nodes replace its dead or leaving
+ * voters. */
 static void forecast_map_group(const json_t *cluster,
                                enum quorum_change change,
                                int64_t node,
@@ -210,12 +214,13 @@ static void forecast_map_group(const json_t *cluster,
         spare -= taken;
     }
     row->live_after = voters[LIVE_LEAVING] + voters[LIVE_STAYING];
-    /* With too few nodes for a keyspace the map refuses the change, and says why. */
+    /* If too few nodes remain for a keyspace, the cluster map refuses the change with its own
+     * message. */
     row->has_taker = !cluster_list_has(members, node) || size < needed || size == 0 ||
                      voters[kind_of(cluster, node, node)] == 0;
 }
 
-/* A keyspace with a replica on every node. */
+/* Returns whether the keyspace has a replica on every node (rf "all"). */
 static bool is_on_all(const json_t *cluster, const char *name)
 {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
@@ -246,8 +251,8 @@ static void forecast_shard(const json_t *cluster,
     } else if (spare.all > 0) {
         row->has_taker = false;
     } else if (is_on_all(cluster, row->keyspace) && row->voters > 1) {
-        /* It becomes smaller: by a silent replica, if the node is needed for a majority. Of any
-         * other keyspace the map refuses the change, and says why. */
+        /* The group shrinks, and drops a dead replica instead if it needs `node` for a majority.
+         * For other keyspaces the cluster map refuses the change with its own message. */
         row->voters_after--;
         row->has_taker = live_others == row->live || is_majority(live_others, row->voters_after);
         row->live_after = row->has_taker ? live_others : row->live;
@@ -367,7 +372,8 @@ static void name_group(const struct quorum_row *row, char *out, size_t size)
     }
 }
 
-/* "2 (10.0.0.2:7482), 3 (...)": all dead nodes but this one; empty when there is none. */
+/* Lists all dead nodes other than `but`, as in "2 (10.0.0.2:7482), 3 (...)". `out` is empty if
+ * there are none. */
 static void name_dead(const json_t *cluster, int64_t but, char *out, size_t size)
 {
     size_t used = 0;

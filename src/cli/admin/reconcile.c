@@ -58,7 +58,7 @@ static bool has_joined(const json_t *nodes, const json_t *address)
     return false;
 }
 
-/* NULL if the unlisted node meets the condition. */
+/* Returns why an unlisted node does not meet the condition, or NULL if it does. */
 static const char *obstacle_of(const json_t *node, enum condition condition)
 {
     switch (condition) {
@@ -101,7 +101,7 @@ static bool holds(struct reconciler *reconciler, enum condition condition)
     return true;
 }
 
-/* As cluster_fetch, also while no node has answered yet. */
+/* Like cluster_fetch, but first finds a node if none has answered yet. */
 static json_t *fetch_map(const struct cluster_client *client, FILE *errors)
 {
     char error[LOCATOR_ERROR_SIZE];
@@ -117,7 +117,8 @@ static json_t *fetch_map(const struct cluster_client *client, FILE *errors)
     return NULL;
 }
 
-/* Prints each new reason for waiting. False when the time is up. */
+/* Polls until the condition holds, printing each new reason for waiting. Returns false on a
+ * timeout. */
 static bool wait_until(struct reconciler *reconciler, enum condition condition)
 {
     const struct cluster_client *client = reconciler->request->client;
@@ -160,7 +161,8 @@ static bool applies(enum action action, const json_t *node, bool listed)
     switch (action) {
     case RESUME_LISTED: return listed && has_state(node, "draining");
     case DRAIN_OTHERS:
-    case UNDO_DRAINS: return !listed && has_state(node, "normal"); /* By the same map. */
+    /* The undo sees the map from before the drains. */
+    case UNDO_DRAINS: return !listed && has_state(node, "normal");
     case REMOVE_OTHERS: return !listed && !has_state(node, "removing");
     }
     return false;
@@ -174,7 +176,7 @@ static enum cli_exit apply(const struct reconciler *reconciler, enum action acti
     struct member_request change = {.client = *reconciler->request->client,
                                     .takes_back = action == RESUME_LISTED || action == UNDO_DRAINS};
     change.client.output = CLI_TABLE;
-    change.client.out = change.client.errors; /* Single changes are progress. */
+    change.client.out = change.client.errors; /* Print each change as progress, not as a result. */
     enum cli_exit result = CLI_OK;
     for (size_t i = json_array_size(nodes); i > 0 && result == CLI_OK; i--) {
         const json_t *node = json_array_get(nodes, i - 1);
@@ -195,7 +197,7 @@ static enum cli_exit drain_others(struct reconciler *reconciler)
     /* All drains begin at once, so that replicas do not move to a node that is next. */
     result = apply(reconciler, DRAIN_OTHERS);
     if (result != CLI_OK) {
-        (void)apply(reconciler, UNDO_DRAINS); /* It prints its own failure. */
+        (void)apply(reconciler, UNDO_DRAINS); /* Prints its own errors. */
         return result;
     }
     return wait_until(reconciler, OTHERS_EMPTY) ? CLI_OK : CLI_ERROR;

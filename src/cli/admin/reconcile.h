@@ -9,11 +9,13 @@
 #include "cli/connect/cluster_client.h"
 
 struct reconcile_request {
-    const struct cluster_client *client; /* Its locator need not have found a node yet. */
-    const json_t *addresses; /* Peer addresses. That of a first cell stands for its process. */
+    const struct cluster_client *client; /* The client's locator need not have found a node yet. */
+    /* The wanted members' peer addresses. The address of a process's first cell covers all its
+     * cells. */
+    const json_t *addresses;
     bool only_drains;
     uint64_t wait_ms;        /* For all steps together. */
-    uint64_t unreachable_ms; /* Give up when no member has answered for so long; 0 = never. */
+    uint64_t unreachable_ms; /* Give up when no member has answered for this long; 0 = never. */
 };
 
 enum cli_exit reconcile_run(const struct reconcile_request *request);

@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #define LOOK_MS 200
-/* A node that does not answer is asked again for so long. */
+/* How long to keep polling when no node answers. */
 #define PATIENCE_MS 30000
 
-/* Borrowed from `cluster`; NULL = it is not there. */
+/* Returns the keyspace, borrowed from `cluster`, or NULL if it does not exist. */
 static const json_t *find_keyspace(const json_t *cluster, const char *name)
 {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
@@ -27,7 +27,7 @@ static const json_t *find_keyspace(const json_t *cluster, const char *name)
     return NULL;
 }
 
-/* One line that is written over again. */
+/* On a terminal, overwrites the progress line. */
 static void show_progress(const struct cluster_client *client,
                           const json_t *reshard,
                           uint64_t since_ms)
@@ -76,7 +76,7 @@ static void print_done(const struct reshard_request *request, int64_t shards, ui
     }
 }
 
-/* Until the map says that it is over. */
+/* Polls until the cluster map shows that the reshard has finished. */
 static enum cli_exit await_reshard(const struct reshard_request *request, uint64_t version)
 {
     const struct cluster_client *client = &request->client;
@@ -122,7 +122,8 @@ static bool changes_prefixes(const struct reshard_request *request)
     return json_array_size(request->prefixes) + json_array_size(request->dropped_prefixes) > 0;
 }
 
-/* The keyspace's rules afterwards; NULL after a complaint. The caller owns the result. */
+/* Returns the keyspace's prefix rules after the change, or prints an error and returns NULL. The
+ * caller owns the result. */
 static json_t *wanted_prefixes(const struct reshard_request *request, const json_t *keyspace)
 {
     json_t *rules = json_array();
@@ -144,7 +145,7 @@ static json_t *wanted_prefixes(const struct reshard_request *request, const json
     return rules;
 }
 
-/* What to ask for; 0 after a complaint. */
+/* Returns the number of shards to request, or prints an error and returns 0. */
 static int64_t wanted_shards(const struct reshard_request *request, const json_t *keyspace)
 {
     const int64_t present = cluster_number(keyspace, "shards");
@@ -165,7 +166,7 @@ static int64_t wanted_shards(const struct reshard_request *request, const json_t
     return request->shards > 0 ? request->shards : present + (int64_t)splits;
 }
 
-/* NULL after a complaint. The caller owns the result. */
+/* Returns the request body, or prints an error and returns NULL. The caller owns the result. */
 static json_t *make_body(const struct reshard_request *request, const json_t *keyspace)
 {
     const int64_t shards = wanted_shards(request, keyspace);
@@ -189,7 +190,8 @@ static bool may_have_prefixes(const json_t *keyspace)
            json_object_get(keyspace, "cross_shard") == NULL;
 }
 
-/* The result of a dry run; otherwise a warning, if there is a reason for one. */
+/* Prints the forecast as the result of a dry run. In a real run, prints it as a warning, and only
+ * if requests will cross shards or a node did not contribute. */
 static enum cli_exit print_forecast(const struct reshard_request *request,
                                     const json_t *keyspace,
                                     json_t *body)

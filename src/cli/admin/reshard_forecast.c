@@ -7,14 +7,15 @@
 
 #define NODE_TIMEOUT_MS   2000
 #define KEYS_SHOWN        10
-#define PREFIXES_SHOWN    7 /* So many fit a keyspace at any length. */
+#define PREFIXES_SHOWN    7 /* This many prefix rules of any length fit in a keyspace. */
 #define PROPOSAL_SIZE_MIN 3
 #define PROPOSAL_SIZE_MAX 63
-/* A key is hot if it is in so many samples, and in one of HOT_SHARE of those with its prefix. */
+/* A key is hot if it occurs in at least HOT_SAMPLES_MIN samples, and in at least 1/HOT_SHARE of the
+ * samples with its prefix. */
 #define HOT_SAMPLES_MIN 3
 #define HOT_SHARE       4
 #define RATE            "requests_per_second"
-/* Characters that stand for themselves in an encoded key and in a shell. */
+/* Characters that need no escaping in an encoded key or in a shell. */
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:/@"
 
 /* ---- merging ---- */
@@ -51,8 +52,9 @@ static void count_keys(json_t *tallies, const json_t *keys, double rate)
     }
 }
 
-/* What all keys begin with, up to its last colon, or else without final digits. False if that is
- * too short, or a key is hidden or may have a hash tag. */
+/* Finds the common prefix of `keys`, up to its last colon or, if it has none, without trailing
+ * digits. Returns false if the prefix is too short, or if a key is hidden (the user may not read
+ * it) or may have a hash tag. */
 static bool common_prefix(const json_t *keys, char out_prefix[PROPOSAL_SIZE_MAX + 1])
 {
     const char *first = json_string_value(json_array_get(keys, 0));
@@ -79,7 +81,8 @@ static bool common_prefix(const json_t *keys, char out_prefix[PROPOSAL_SIZE_MAX 
     return has_colon || size >= PROPOSAL_SIZE_MIN;
 }
 
-/* Without a hot key, requests do not wait for each other, and their keys are better spread. */
+/* Only a prefix with a hot key is proposed. Without one, requests do not wait for each other, and
+ * it is better to spread their keys over the shards. */
 static bool has_hot_key(const json_t *prefix)
 {
     json_t *keys = json_object_get(prefix, "keys");
@@ -92,7 +95,8 @@ static bool has_hot_key(const json_t *prefix)
     return false;
 }
 
-/* The hot prefixes. Each includes the rates of the longer ones that begin with it. */
+/* Returns tallies of the prefixes that have a hot key. Each includes the rates of the longer
+ * prefixes that begin with it. */
 static json_t *choose_prefixes(json_t *all)
 {
     json_t *hot = json_object();
@@ -116,7 +120,7 @@ static json_t *choose_prefixes(json_t *all)
     return chosen;
 }
 
-/* Takes over the tallies, and returns rows for those with the highest rates. */
+/* Takes ownership of `tallies`, and returns rows for up to `most` of them, highest rate first. */
 static json_t *rank(json_t *tallies, const char *field, size_t most)
 {
     json_t *rows = json_array();
@@ -182,7 +186,7 @@ json_t *reshard_forecast_merge(const json_t *answers, bool may_have_prefixes)
                      rank(chosen, "prefix", PREFIXES_SHOWN));
 }
 
-/* ---- asking ---- */
+/* ---- querying the nodes ---- */
 
 static const char *problem_of(const json_t *node, int status, const json_t *answer)
 {
@@ -232,7 +236,8 @@ json_t *reshard_forecast_fetch(const struct cluster_client *client,
 
 /* ---- printing ---- */
 
-/* The columns of a list. */
+/* How to print one list of a forecast: the JSON names of the list and of its two columns, and a
+ * title. */
 struct columns {
     const char *list;
     const char *number;

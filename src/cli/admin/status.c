@@ -5,11 +5,11 @@
 
 #include <string.h>
 
-/* Some hundred shards; the rest is cut off. */
+/* Size of a printed list of shard numbers. A longer list is truncated. */
 #define LEADS_SIZE        512
 #define REFILLS_SHOWN_MAX 10
 
-/* "1 2 7", or "-". */
+/* Formats a list of numbers as in "1 2 7", or as "-" if it is empty. */
 static void join_numbers(const json_t *list, char *out, size_t size)
 {
     size_t used = 0;
@@ -39,7 +39,7 @@ static void print_keyspaces(const json_t *keyspaces, FILE *out)
     }
 }
 
-/* ", 12 s, about 30 s left" */
+/* Ends the line with the elapsed and remaining time, as in ", 12 s, about 30 s left". */
 static void print_time(const json_t *object, FILE *out)
 {
     char a[24];
@@ -70,7 +70,7 @@ void status_print_moves(const json_t *status, FILE *out)
     print_time(moves, out);
 }
 
-/* What is under way, if anything is. */
+/* Prints the progress of any reshards and replica moves. */
 static void print_progress(const json_t *status, FILE *out)
 {
     char a[24];
@@ -106,7 +106,7 @@ static void print_refills(const json_t *status, FILE *out)
     }
 }
 
-/* Who has not got yet what was written to keyspaces without a leader. */
+/* Prints the peers that have not yet received this node's writes to leaderless keyspaces. */
 static void print_backlog(const json_t *status, FILE *out)
 {
     const json_t *backlog = json_object_get(json_object_get(status, "leaderless"), "backlog");
@@ -124,7 +124,8 @@ static void print_backlog(const json_t *status, FILE *out)
     }
 }
 
-/* Damage that no replica can set right. */
+/* Reports leaderless keys that differ between replicas and cannot be repaired, because no majority
+ * agrees. */
 static void print_differences(const json_t *status, FILE *out)
 {
     const json_t *copies = json_object_get(status, "leaderless");
@@ -186,7 +187,7 @@ static void print_unavailable(const json_t *status, FILE *out)
     }
 }
 
-/* What `quorate leader` has set, and stays until it is undone. */
+/* Prints the evictions and pins set by `quorate leader`, which last until they are undone. */
 static void print_leader_settings(const json_t *status, FILE *out)
 {
     char a[24];
@@ -325,7 +326,7 @@ static void print_table(const json_t *status, FILE *out)
     }
 }
 
-/* One thing a line, tabs between: for awk and cut. */
+/* Prints one tab-separated record per line, for awk and cut. */
 static void print_plain(const json_t *status, FILE *out)
 {
     char a[24];

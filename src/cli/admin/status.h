@@ -1,4 +1,4 @@
-/* `quorate status`: what the cluster looks like from one of its nodes. */
+/* `quorate status`: prints the state of the cluster as one of its nodes sees it. */
 #ifndef Q_CLI_ADMIN_STATUS_H
 #define Q_CLI_ADMIN_STATUS_H
 
@@ -7,11 +7,12 @@
 enum cli_exit status_run(const struct cluster_client *client);
 /* Prints a line if a status document says that replicas move. */
 void status_print_moves(const json_t *status, FILE *out);
-/* How many shards of a keyspace a status document calls unavailable. */
+/* Counts the shards of `keyspace` that `status`, the reply to GET /status, marks as unavailable. */
 size_t status_unavailable_count(const json_t *status, const json_t *keyspace);
 
 #define STATUS_SET_ASIDE_SIZE 1600
-/* Describes an entry of the status document's `set_aside`. False past the last one. */
+/* Describes entry `place` of the status document's `set_aside`, which lists data that removed nodes
+ * have kept. Returns false past the last entry. */
 bool status_describe_set_aside(const json_t *status, size_t place, char out[STATUS_SET_ASIDE_SIZE]);
 
 #endif

@@ -46,7 +46,7 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
                       cluster_field(upgrade, "finalized", unused));
     } else {
         char summary[UPGRADE_SUMMARY_SIZE];
-        (void)upgrade_summarize(upgrade, summary); /* The text says it. */
+        (void)upgrade_summarize(upgrade, summary); /* Only the text is needed. */
         (void)fprintf(client->out, "%s\n\n%-5s %-*s %-9s %s\n", summary, "NODE", width, "ADDRESS",
                       "SUPPORTS", "CONVERTING");
     }
@@ -65,7 +65,7 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
     }
 }
 
-/* NULL after a sentence on client->errors. */
+/* Fetches the upgrade status, or prints an error and returns NULL. */
 static json_t *fetch(const struct cluster_client *client)
 {
     json_t *cluster = cluster_fetch(client, client->errors);
@@ -82,7 +82,8 @@ static json_t *fetch(const struct cluster_client *client)
     return cluster_get(client, UPGRADE_PATH, "nodes");
 }
 
-/* Each node knows only of its own replicas. One that does not answer gets no number. */
+/* Adds each node's `converting` count to `upgrade`. Each node is queried separately, because it
+ * knows only its own replicas. A node that does not answer gets no count. */
 static void ask_converting(const struct cluster_client *client, json_t *upgrade)
 {
     json_t *status = cluster_fetch_members(client, NULL);
@@ -133,7 +134,8 @@ enum cli_exit upgrade_finalize(const struct cluster_client *client)
     if (code != CLI_OK) {
         return code;
     }
-    /* So that the next command to this node finds the new features enabled. */
+    /* Wait for the new map, so that the next command to this node finds the new features
+     * enabled. */
     json_t *cluster = cluster_fetch_version(client, map_version);
     if (client->output == CLI_JSON) {
         (void)fprintf(client->out, "{\"cluster_version\": %llu, \"version\": %llu}\n",

@@ -1,4 +1,4 @@
-/* `quorate upgrade`: shows how far a rolling upgrade is, and finalizes it. */
+/* `quorate upgrade`: shows the progress of a rolling upgrade, and finalizes it. */
 #ifndef Q_CLI_ADMIN_UPGRADE_H
 #define Q_CLI_ADMIN_UPGRADE_H
 

@@ -16,7 +16,7 @@ static bool has_no_keyspace(const json_t *user)
     return json_is_array(keyspaces) && json_array_size(keyspaces) == 0;
 }
 
-/* With the selectors, and a terminator. */
+/* Appends the user's command rules, its selectors and a terminating NUL. */
 static void append_commands(struct buf *out, const json_t *user)
 {
     static const char *const parts[] = {"keys", "channels", "commands"};
@@ -63,7 +63,8 @@ static void print_user(const struct cluster_client *client, const json_t *user)
     buf_deinit(&keys);
 }
 
-/* NULL, or what is wrong. */
+/* Appends the space-separated rules in `text` to `rules`. Returns an error message, or NULL on
+ * success. */
 static const char *add_rules(json_t *rules, const char *text)
 {
     for (text += strspn(text, " "); *text != '\0'; text += strspn(text, " ")) {
@@ -80,14 +81,15 @@ static const char *add_rules(json_t *rules, const char *text)
     return NULL;
 }
 
-/* NULL, or what is wrong. */
+/* Returns an error message, or NULL on success. */
 static const char *add_password(json_t *rules, struct bytes password)
 {
     json_t *rule = json_sprintf(">%.*s", (int)password.size, (const char *)password.data);
     return json_array_append_new(rules, rule) == 0 ? NULL : "a password must be UTF-8 or UTF-16";
 }
 
-/* NULL, or what is wrong. */
+/* Appends rules that replace the user's passwords by those read from `in`. Returns an error
+ * message, or NULL on success. */
 static const char *add_passwords(const struct cluster_client *client, json_t *rules, FILE *in)
 {
     const char *const none = "--password-stdin wants a password on each line, and at least one";
@@ -110,7 +112,7 @@ static const char *add_passwords(const struct cluster_client *client, json_t *ru
     return reader.problem != NULL ? reader.problem : mistake;
 }
 
-/* What keeps the user from working. */
+/* Prints a note if the user cannot log in, or has no commands or no keyspace. */
 static void explain_limits(const struct cluster_client *client, const json_t *user)
 {
     char unused[24];
@@ -140,7 +142,7 @@ static bool switches_off(const json_t *body)
     return is_off;
 }
 
-/* Takes over `body`; without one the user is deleted. */
+/* Changes the user, taking ownership of `body`, or deletes the user if `body` is NULL. */
 static enum cli_exit change(const struct cluster_client *client, const char *name, json_t *body)
 {
     const bool deletes = body == NULL;
@@ -151,7 +153,7 @@ static enum cli_exit change(const struct cluster_client *client, const char *nam
     const int status = cluster_ask(client, deletes ? "DELETE" : "PATCH", path, body, &answer);
     const enum cli_exit code = status == 200 ? CLI_OK : cluster_error_of(client, status, answer);
     const int64_t version = cluster_number(answer, "version");
-    const json_t *user = json_object_get(answer, "user"); /* 0.1.0 does not tell. */
+    const json_t *user = json_object_get(answer, "user"); /* Release 0.1.0 omits it. */
     if (code == CLI_OK && client->output == CLI_JSON) {
         (void)fprintf(client->out, "{\"name\": \"%s\", \"version\": %llu}\n", name,
                       (unsigned long long)version);

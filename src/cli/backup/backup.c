@@ -14,14 +14,15 @@
 #include <poll.h>
 #include <string.h>
 
-/* Keyspaces or shards that change during the backup. */
+/* Attempts at a backup. It starts over when keyspaces or shards change. */
 #define TRIES_MAX 5
-/* For the node that is asked to learn of such a change. */
+/* The pause before starting over, so that the queried node learns of the change. */
 #define MAP_PAUSE_MS 200
 
-/* ---- the manifest, and what is said in the end ---- */
+/* ---- the manifest and the summary ---- */
 
-/* The first keys of the ranges but of the first, ascending; without those that a reshard adds. */
+/* Returns the keyspace's split keys in ascending order: the first key of every range except the
+ * first range. Ranges that a running reshard adds are left out. */
 static json_t *make_splits(const json_t *map, const json_t *keyspace)
 {
     const char *name = json_string_value(json_object_get(keyspace, "name"));
@@ -135,7 +136,7 @@ void backup_print(const struct cluster_client *client, const struct backup_resul
     }
 }
 
-/* ---- all of it ---- */
+/* ---- taking the backup ---- */
 
 static void forget_shards(struct backup *backup)
 {
@@ -150,7 +151,7 @@ static void forget_shards(struct backup *backup)
     backup->map = NULL;
 }
 
-/* Reports a failure of the store. */
+/* Returns whether `result`, from the object store, is Q_OK, and prints the store's error if not. */
 static bool is_written(const struct backup *backup, int result)
 {
     if (result != Q_OK) {
@@ -212,7 +213,8 @@ void backup_warn_of_imports(const struct cluster_client *client, const json_t *m
     }
 }
 
-/* Makes a file of the old backup one of this. Returns the store's result. */
+/* Makes a file of the old backup part of this backup, by reference or by copying. Returns the
+ * object store's result. */
 static int share_file(struct backup *backup, uint32_t number, struct data_file *file)
 {
     struct object_store *source = data_file_store(backup->old.store, file);
@@ -234,7 +236,7 @@ static int share_file(struct backup *backup, uint32_t number, struct data_file *
     return result;
 }
 
-/* This comes last, because a copy may take longer than nodes keep an unused cut. */
+/* Sharing comes last, because copying a file may take longer than nodes keep an unused snapshot. */
 static bool share_files(struct backup *backup)
 {
     int result = Q_OK;
@@ -281,18 +283,19 @@ static bool open_old(struct backup *backup)
     return false;
 }
 
-/* A node that is cut off may not know the newest keyspaces, users and functions. */
+/* Prefers a node that is ready, because a node that is cut off may not know the newest keyspaces,
+ * users and functions. */
 static bool connect_to_ready_node(struct backup *backup)
 {
     const struct cluster_client *client = &backup->request->client;
     char error[LOCATOR_ERROR_SIZE];
-    json_t *cluster = cluster_fetch(client, client->errors); /* It sets the cluster id. */
+    json_t *cluster = cluster_fetch(client, client->errors); /* Learns the cluster id. */
     if (cluster == NULL) {
         return false;
     }
     json_decref(cluster);
     cluster_learn_members(client);
-    (void)locator_find(client->locator, error); /* Else the next request says why. */
+    (void)locator_find(client->locator, error); /* On failure, the next request reports it. */
     return snapshot_client_init(&backup->snapshots, client);
 }
 

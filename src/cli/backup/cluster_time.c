@@ -8,7 +8,7 @@
 
 #define SECONDS_MAX (INT64_C(1) << 38)
 
-/* 0 = the node does not tell. */
+/* Returns cluster time in ms from /metrics, or 0 if the node does not report it. */
 static uint64_t ask_metrics(const struct cluster_client *client)
 {
     const struct http_call call = {.address = client->http,
@@ -34,7 +34,7 @@ static uint64_t ask_metrics(const struct cluster_client *client)
     return time_ms;
 }
 
-/* 0 = the node does not tell. */
+/* Returns the node's clock in ms from the TIME command, or 0 on failure. */
 static uint64_t ask_node_clock(struct cluster_session *session)
 {
     if (cluster_session_ask(session, bytes_of_text("TIME\r\n"), 1, NULL, NULL) != Q_OK) {

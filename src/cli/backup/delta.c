@@ -1,10 +1,10 @@
-/* One shard of a backup as a delta to the old one, which is rewritten when its deltas have grown.
- */
+/* Stores one shard of a backup as a delta against the previous backup. When the deltas have grown
+ * too large or too many, the shard is rewritten as one full file. */
 #include "base/err.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/shard_diff.h"
 
-/* A smaller shard is not worth another file. */
+/* A shard smaller than this is always rewritten: a delta is not worth another file. */
 #define SHARED_SIZE_MIN ((uint64_t)64 * 1024)
 
 struct comparison {
@@ -34,7 +34,8 @@ static int add_old(void *context, const struct record *record)
     return shard_diff_add(context, record);
 }
 
-/* A backup takes at most about 1.5 times the space, and the time to read, of a full one. */
+/* Limits the deltas, so that a backup needs at most about 1.5 times the space and reading time of a
+ * full backup. */
 static bool needs_rewrite(const struct shard_chain *chain, const struct shard_diff *diff)
 {
     const uint64_t slots = diff->keys < SHARD_SLOTS_MAX ? diff->keys : SHARD_SLOTS_MAX;
@@ -43,7 +44,8 @@ static bool needs_rewrite(const struct shard_chain *chain, const struct shard_di
            shard_chain_size(chain) + diff->delta->out.file.size > full_size + full_size / 2;
 }
 
-/* Replaces the new delta by a shard file. Only the table is fetched for that. */
+/* Merges the old files and the new delta into one shard file, and deletes the delta. Only the table
+ * of slots is fetched from the node. */
 static int rewrite(struct backup *backup,
                    struct backup_shard *shard,
                    const json_t *old,
@@ -72,7 +74,7 @@ static int store_result(struct backup *backup,
     manifest_get_chain(old, &chain);
     const size_t shared_count = chain.count;
     if (cluster_number(backup->map, "cluster_version") >= 5) {
-        /* A delta may hold newer records than the shard file before it. */
+        /* A delta may hold records of a newer format than the shard file before it. */
         backup_need_format(backup,
                            remote_snapshot_seen_format(&backup->snapshots, &shard->snapshot));
     }
@@ -99,7 +101,8 @@ static int store_result(struct backup *backup,
 int backup_copy_changes(struct backup *backup, struct backup_shard *shard)
 {
     const json_t *old = previous_backup_find_shard(&backup->old, shard->keyspace, shard->index);
-    /* Until version 4, a node may lack the routes, and the release before must read the backup. */
+    /* Before cluster version 4, a node may lack the routes for deltas, and the previous release
+     * must be able to read the backup. */
     if (old == NULL || remote_snapshot_needs_share(shard->keyspace) ||
         cluster_number(backup->map, "cluster_version") < 4) {
         return Q_ESTALE;
@@ -124,6 +127,6 @@ int backup_copy_changes(struct backup *backup, struct backup_shard *shard)
     err = err == Q_OK ? store_result(backup, shard, old, diff) : err;
     backup->reused += err == Q_OK ? diff->kept_size : 0;
     delta_writer_close(&delta);
-    /* The sound slots of a damaged shard are still of use. */
+    /* If the old shard is damaged, copying by slots can still reuse its intact slots. */
     return err == Q_ECORRUPT ? Q_ESTALE : err;
 }

@@ -10,7 +10,9 @@
 
 /* ---- one folder ---- */
 
-/* Replaces *store if it is the name of an object that names a sibling. False with `error`. */
+/* *store is a location that ends in `latest`. If an object of that name exists, it holds the name
+ * of a sibling folder, and *store is replaced by that folder. Returns false on failure, with a
+ * message in `error`. */
 static bool follow_latest(struct object_store **store, char *error, size_t error_size)
 {
     struct object_store *parent = object_store_at(*store, "..");
@@ -61,7 +63,7 @@ struct object_store *backup_folder_open(const char *location,
 
 struct deletion {
     struct object_store *store;
-    const json_t *spared; /* By name; may be NULL. */
+    const json_t *spared; /* File names to keep, as object keys; may be NULL. */
     int err;
 };
 
@@ -87,7 +89,7 @@ int backup_folder_clear(struct object_store *backup)
     return err == Q_OK ? delete_data_files(backup, NULL) : err;
 }
 
-/* ---- siblings ---- */
+/* ---- sibling folders ---- */
 
 struct listing {
     const char *pattern;

@@ -45,7 +45,8 @@ static bool have_same(const json_t *a, const json_t *b, const char *member)
     return json_equal(json_object_get(a, member), json_object_get(b, member));
 }
 
-/* The entries of the keyspace of the same name and placement; NULL if there are no records. */
+/* Returns the shard entries of the old keyspace with the same name and placement. Returns NULL if
+ * there is none, or if it was backed up as raw rows instead of records. */
 static const json_t *find_entries(const struct previous_backup *old, const json_t *keyspace)
 {
     const json_t *keyspaces = json_object_get(old->manifest, "keyspaces");
@@ -65,7 +66,7 @@ const json_t *previous_backup_find_shard(const struct previous_backup *old,
 {
     const json_t *entries = find_entries(old, keyspace);
     const json_t *found = NULL;
-    size_t count = 0; /* During a reshard, an index is there twice. */
+    size_t count = 0; /* During a reshard, an index can occur twice. */
     for (size_t i = 0; i < json_array_size(entries); i++) {
         if (cluster_number(json_array_get(entries, i), "index") == index) {
             found = json_array_get(entries, i);
@@ -81,7 +82,7 @@ struct reading {
     struct previous_backup *old;
     record_visit_fn visit;
     void *context;
-    size_t size; /* Since the last tick. */
+    size_t size; /* Bytes read since the last call of old->tick. */
     int err;
 };
 
@@ -103,13 +104,14 @@ int previous_backup_read(struct previous_backup *old,
                          void *context)
 {
     struct reading reading = {.old = old, .visit = visit, .context = context};
-    close_stream(old); /* For its memory. */
+    close_stream(old); /* Frees the stream's memory. */
     const int err =
         shard_read(old->store, data, visit_and_tick, &reading, old->error, sizeof old->error);
     return err == reading.err ? err : Q_ECORRUPT;
 }
 
-/* Of a shard without deltas. The caller owns the table also after a failure. */
+/* Reads the slot table of a shard. Returns false on failure, or if the shard has deltas. The caller
+ * owns the table even then. */
 static bool read_table(const struct previous_backup *old,
                        const json_t *data,
                        struct shard_table *table)
@@ -157,7 +159,8 @@ static int index_record(void *context, const struct record *record)
     return Q_OK;
 }
 
-/* Notes where the slots of a shard are. Deltas have no table, so their records are read. */
+/* Records the locations of a shard's slots in old->slots. A shard with deltas has no valid table,
+ * so all its records are read. */
 static void index_shard(struct previous_backup *old, const json_t *data)
 {
     struct indexing indexing = {.slots = old->slots, .data = data};
@@ -171,7 +174,7 @@ static void index_shard(struct previous_backup *old, const json_t *data)
         }
     } else {
         (void)previous_backup_read(old, data, index_record,
-                                   &indexing); /* Missing slots are fetched. */
+                                   &indexing); /* On failure, missing slots are fetched. */
     }
     shard_table_deinit(&table);
 }

@@ -1,67 +1,75 @@
-/* An earlier backup, from which the next one takes what has not changed. */
+/* Reads the previous backup, so that a new backup can reuse the data that has not changed. */
 #ifndef Q_CLI_BACKUP_PREVIOUS_H
 #define Q_CLI_BACKUP_PREVIOUS_H
 
 #include "cli/backup/format/shard_reader.h"
 
-/* Where a hash slot lies in it. */
+/* The location of one hash slot's records in the previous backup. */
 struct old_slot {
-    struct shard_slot sums; /* No keys = there is none. */
-    const json_t *data;     /* Its shard in the manifest. */
-    uint64_t offset;        /* In that shard's records. */
+    /* The slot's key count and digest. A count of 0 means that the slot is absent. */
+    struct shard_slot sums;
+    const json_t *data; /* The manifest entry of the slot's shard. */
+    uint64_t offset;    /* Offset within that shard's records. */
 };
 
-/* All zero = there is none. */
+/* A zeroed struct means that there is no previous backup. */
 struct previous_backup {
     struct object_store *store; /* Owned. */
     json_t *manifest;           /* Owned. */
-    /* Set by the caller, and called now and then during long reads. False cancels them. */
+    /* Set by the caller, and called periodically during long reads. Returning false cancels the
+     * read. */
     bool (*tick)(void *context);
     void *context;
     char error[OBJECT_ERROR_SIZE];
-    /* Owned: SHARD_SLOTS_MAX, of the keyspace and shard that were asked for last. */
+    /* Owned: SHARD_SLOTS_MAX entries, for the shard last passed to previous_backup_select_shard. */
     struct old_slot *slots;
     char keyspace[64];
     int64_t index;
     struct shard_reader stream;
-    const json_t *stream_data; /* NULL = `stream` is closed. */
+    const json_t *stream_data; /* The manifest entry that `stream` reads; NULL if it is closed. */
 };
 
-/* False: old->error says what is wrong. It must be closed in any case. */
+/* Returns false on failure, with a message in old->error. `old` must be closed in either case. */
 bool previous_backup_open(struct previous_backup *old,
                           const char *location,
                           const struct object_store_options *options);
 void previous_backup_close(struct previous_backup *old);
 
-/* The shard of that index, if the keyspace has kept its layout; else NULL. */
+/* Returns the manifest entry of shard `index`, or NULL if there is none or the keyspace's layout
+ * has changed. */
 const json_t *previous_backup_find_shard(const struct previous_backup *old,
                                          const json_t *keyspace,
                                          int64_t index);
-/* As shard_read. Any failure of the files is Q_ECORRUPT, with old->error. */
+/* Reads the shard with the manifest entry `data`, like shard_read. Any failure of the files gives
+ * Q_ECORRUPT, with a message in old->error. */
 int previous_backup_read(struct previous_backup *old,
                          const json_t *data,
                          record_visit_fn visit,
                          void *context);
-/* The format that a manifest needs to share that shard. */
+/* Returns the manifest format that a backup needs in order to share the shard with the entry
+ * `data`. */
 unsigned previous_backup_format(const struct previous_backup *old, const json_t *data);
 
-/* Turns to a shard. Where keys are placed by hash slots a slot may have been in another shard; in
- * the other placements a slot has keys in every shard, and only the same one will do. */
+/* Selects the shard for the lookups that follow. With placement by hash slots, a slot is found even
+ * if it was in another shard. With other placements every shard has keys of each slot, so only the
+ * shard with the same index is searched. */
 void previous_backup_select_shard(struct previous_backup *old,
                                   const json_t *keyspace,
                                   int64_t index);
-/* The same slot with the same contents; NULL when there is none. */
+/* Returns the old slot with the same number and contents as `slot`, or NULL. */
 const struct old_slot *previous_backup_find(const struct previous_backup *old,
                                             const struct shard_slot *slot);
-/* The shard that claims exactly the contents of the table; NULL when there is none. */
+/* Returns the manifest entry of the old shard whose recorded contents equal `table`, or NULL. */
 const json_t *previous_backup_find_same(const struct previous_backup *old,
                                         const struct shard_table *table);
 
-/* These give records to the writer. Q_OK; Q_ECORRUPT with old->error; Q_EIO of the writer. */
+/* Copies the records of an old slot to `writer`. This and previous_backup_merge return Q_OK,
+ * Q_ECORRUPT with a message in old->error, or Q_EIO if the writer fails. */
 int previous_backup_copy(struct previous_backup *old,
                          const struct old_slot *slot,
                          struct shard_writer *writer);
-/* A whole shard, with one more delta, which is in `store`. */
+/* Writes the whole old shard `data` to `writer`, with one more `delta` applied, which is in
+ * `store`. */
 int previous_backup_merge(struct previous_backup *old,
                           const json_t *data,
                           const struct object_store *store,

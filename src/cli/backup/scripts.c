@@ -5,7 +5,8 @@
 
 #include <string.h>
 
-/* What SCRIPT LOAD keeps, and what leaves room in a manifest. Loaded scripts are listed first. */
+/* The count is as many scripts as SCRIPT LOAD keeps, and the size leaves room in a manifest. Nodes
+ * list the scripts from SCRIPT LOAD first. */
 #define SCRIPT_COUNT_MAX  4096
 #define SCRIPT_BASE64_MAX ((size_t)24 * 1024 * 1024)
 
@@ -60,7 +61,7 @@ bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest)
     return status == 200 || status == 404;
 }
 
-/* Replaces the contents of `out`. */
+/* Decodes a base64 JSON string, replacing the contents of `out`. */
 static bool decode(const json_t *json, struct buf *out)
 {
     const struct bytes text = bytes_of(json_string_value(json), json_string_length(json));

@@ -15,22 +15,22 @@
 #include <unistd.h>
 
 #define NAME_SIZE 20
-/* Of a backup that is being written or deleted. */
+/* Name suffix of a backup that is being written or deleted. */
 #define PARTIAL ".partial"
 
 struct series {
     const struct cluster_client *client;
-    struct object_store *store; /* Owned, as are the next two. */
-    json_t *names;              /* Of the backups that it had at the start, the oldest first. */
-    json_t *references;         /* Theirs, as backup_folders_note_references gives them. */
+    struct object_store *store; /* Owned, as are `names` and `references`. */
+    json_t *names;      /* The backups that the series had when it was opened, oldest first. */
+    json_t *references; /* Files that these backups share; see backup_folders_note_references. */
 };
 
-/* What a backup says of itself. */
+/* Facts from a backup's manifest. */
 struct summary {
     char cluster[40];
     uint64_t keys;
     uint64_t cut_ms;
-    bool is_half_restored; /* Its cluster was being restored. */
+    bool is_half_restored; /* The backup was taken while its cluster was being restored. */
     char error[OBJECT_ERROR_SIZE];
 };
 
@@ -39,7 +39,7 @@ static void join(const struct series *series, const char *name, char out[PATH_MA
     (void)snprintf(out, PATH_MAX, "%.3800s/%.255s", object_store_location(series->store), name);
 }
 
-/* Reports a failure of the store. */
+/* Returns whether `err` is Q_OK, and prints the store's error if not. */
 static bool succeeds(const struct series *series, int err)
 {
     if (err != Q_OK) {
@@ -48,7 +48,8 @@ static bool succeeds(const struct series *series, int err)
     return err == Q_OK;
 }
 
-/* Reads the manifest, and with `verifies` every file. Q_OK, or out->error says what is wrong. */
+/* Reads a backup's manifest and, if `verifies` is set, checks every file. Returns Q_OK, or an error
+ * code with a message in out->error. */
 static int summarize(const struct series *series,
                      const char *name,
                      bool verifies,
@@ -76,7 +77,7 @@ static int summarize(const struct series *series,
     return err;
 }
 
-/* These two return false after a message. */
+/* open_series and list_backups print an error and return false on failure. */
 static bool open_series(struct series *series,
                         const struct cluster_client *client,
                         const char *location,
@@ -94,8 +95,8 @@ static bool open_series(struct series *series,
     return series->store != NULL;
 }
 
-/* On S3, and in a copy from there, a folder without a manifest is an unfinished or deleted backup.
- * Otherwise it is a damaged one. */
+/* Fills series->names. On S3, and in a directory copied from S3, a folder without a manifest is an
+ * unfinished or deleted backup, and is left out. Elsewhere such a folder is a damaged backup. */
 static bool list_backups(struct series *series)
 {
     series->names = backup_folders_list(series->store, SERIES_PATTERN);
@@ -139,13 +140,14 @@ static bool lock_series(const struct series *series, const char *location)
     for (size_t i = 0; i < json_array_size(leftovers); i++) {
         char path[PATH_MAX];
         join(series, json_string_value(json_array_get(leftovers, i)), path);
-        (void)backup_remove(path); /* Or next time. */
+        (void)backup_remove(path); /* On failure, the next run retries. */
     }
     json_decref(leftovers);
     return true;
 }
 
-/* Waits for the next second if this one has a folder already. */
+/* Names the new backup after the current time. Waits for the next second if a folder of that name
+ * exists. */
 static bool choose_name(const struct series *series, char name[NAME_SIZE])
 {
     for (;;) {
@@ -164,7 +166,7 @@ static bool choose_name(const struct series *series, char name[NAME_SIZE])
 }
 
 /* A directory is renamed first, so that an interrupted deletion leaves nothing that looks like a
- * backup. On S3 only the manifest goes, and `collect` deletes the files. */
+ * backup. On S3 only the manifest is deleted here, and collect_garbage deletes the data files. */
 static bool delete_backup(const struct series *series, const char *name)
 {
     char path[PATH_MAX];
@@ -193,7 +195,8 @@ static bool collect_garbage(const struct series *series)
     return false;
 }
 
-/* `since` is the name of a backup, or NULL. */
+/* Takes a backup and verifies it, deleting it if that fails. `since` is the name of the previous
+ * backup, or NULL. */
 static bool take_verified(const struct series *series,
                           struct backup_request request,
                           const char *name,
@@ -245,7 +248,8 @@ static bool link_latest(const struct series *series, const char *name)
     return is_durable;
 }
 
-/* The manifest that `latest` leads to. The caller owns it. NULL: `error` says why there is none. */
+/* Loads the manifest that `latest` points to. The caller owns it. Returns NULL on failure, with a
+ * message in `error`. */
 static json_t *load_latest(const struct series *series,
                            const struct object_store_options *storage,
                            char error[OBJECT_ERROR_SIZE])
@@ -259,7 +263,8 @@ static json_t *load_latest(const struct series *series,
     return manifest;
 }
 
-/* A new cluster may be backed up on schedule before it has been restored from `latest`. */
+/* Returns whether `latest` must keep pointing to a backup of another cluster. A scheduled backup
+ * may run on a new cluster before that has been restored from `latest`. */
 static bool leaves_latest(const struct series *series,
                           const struct object_store_options *storage,
                           const struct summary *added)
@@ -281,7 +286,8 @@ static bool leaves_latest(const struct series *series,
     return is_foreign;
 }
 
-/* The new backup is not in series->names, and counts as the first of those that are kept. */
+/* Deletes this cluster's backups other than the newest `keep`. The backup just taken counts as one
+ * of these, but is not in series->names. */
 static bool prune(const struct series *series, const char *cluster, size_t keep)
 {
     const struct cluster_client *client = series->client;
@@ -289,7 +295,7 @@ static bool prune(const struct series *series, const char *cluster, size_t keep)
     size_t kept = 1;
     for (size_t i = json_array_size(series->names); i > 0; i--) {
         const char *name = json_string_value(json_array_get(series->names, i - 1));
-        /* In a copy from S3, later backups may need the files in this directory. */
+        /* In a series copied from S3, later backups may need the files in this directory. */
         const bool is_needed = object_store_is_directory(series->store) &&
                                json_object_get(series->references, name) != NULL;
         char path[PATH_MAX];
@@ -377,7 +383,8 @@ static bool verify_one(const struct series *series,
     return is_sound;
 }
 
-/* On S3, only `latest` tells a backup that has lost its manifest from a deleted one. */
+/* Checks that `latest` points to a readable manifest. On S3, only this distinguishes a backup that
+ * has lost its manifest from a deleted one. */
 static bool verify_latest(const struct series *series, const struct object_store_options *storage)
 {
     if (object_store_stat(series->store, SERIES_LATEST, NULL) != Q_OK) {

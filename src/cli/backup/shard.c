@@ -1,4 +1,5 @@
-/* One shard of a backup: what has changed is fetched, the rest is taken from the old one. */
+/* Copies one shard into a backup. Changed data is fetched from the shard's backup snapshot, and the
+ * rest is taken from the previous backup. */
 #include "base/err.h"
 #include "base/min_max.h"
 #include "base/os/clock.h"
@@ -10,19 +11,21 @@
 #include <math.h>
 #include <string.h>
 
-/* Leaders that die one after the other are no bad luck any more. */
+/* Attempts per shard. Losing this many snapshots in a row means that the cluster is unstable. */
 #define TRIES_MAX 10
 /* A replica that cannot be read hands over to another, but there may be none that can. */
 #define READ_FAILURES_MAX 3
-/* Well within a cut's lease of 60 s (node/control/backup/backup_snapshot.h). */
+/* Interval between renewals, well within a snapshot's lease of 60 s
+ * (node/control/backup/backup_snapshot.h). */
 #define RENEW_MS 15000
-/* Slots that have not changed are fetched, too, when asking twice would cost more. */
+/* Up to this many bytes of unchanged slots between changed ones are fetched too, because a second
+ * request would cost more. */
 #define GAP_MAX               ((uint64_t)16 * 1024)
 #define FETCH_SHARE_DIRECTORY 0.9
 #define FETCH_SHARE_S3        0.5
 
-/* A node that does not answer, or not for one of its cuts, is not asked for the others either: they
- * are made anew when their turn comes. */
+/* Marks all snapshots on the node at `address` as lost, after it failed to renew one. Each is taken
+ * again when its shard is copied. */
 static void forget_snapshots(struct backup *backup, const char *address)
 {
     char lost[sizeof backup->shards->snapshot.address];
@@ -35,7 +38,7 @@ static void forget_snapshots(struct backup *backup, const char *address)
     }
 }
 
-/* Cuts that are not read yet would be dropped. */
+/* Renews the snapshots that have not been read yet, which their nodes would otherwise drop. */
 static void renew_snapshots(struct backup *backup)
 {
     const uint64_t now_ms = clock_monotonic_ms();
@@ -90,7 +93,7 @@ static int fetch(struct backup *backup,
     for (size_t i = at; i < end; i++) {
         left += slots[i].size;
     }
-    /* An END comes last, which is not kept. */
+    /* The last record is an END, which is not stored. */
     size_t end_left = RECORD_END_SIZE;
     struct buf page = {0};
     int result = Q_OK;
@@ -116,7 +119,8 @@ static int fetch(struct backup *backup,
     return result;
 }
 
-/* Behind the last slot of the run to be fetched that begins at `at`. */
+/* Returns the end (exclusive) of the run of slots to fetch that begins at index `at` of the
+ * table. */
 static size_t find_end(const struct backup *backup, const struct shard_table *table, size_t at)
 {
     size_t end = at + 1;
@@ -180,14 +184,15 @@ uint32_t backup_file_number(const struct backup *backup, const struct backup_sha
     return (uint32_t)(shard - backup->shards);
 }
 
-/* The newest that the release of the cluster's version reads; the two have the same numbers. */
+/* Returns the newest record format that every release at the cluster's version can read. Format
+ * numbers equal cluster versions. */
 static unsigned format_limit(const struct backup *backup)
 {
     const int64_t version = cluster_number(backup->snapshots.cluster, "cluster_version");
     return version > 1 ? (unsigned)version : RECORD_FORMAT_1;
 }
 
-/* Once the node has read all keys of the cut. */
+/* Sets the table's record format. Call it only after the node has read all keys of the snapshot. */
 static void choose_format(struct backup *backup,
                           const struct remote_snapshot *snapshot,
                           struct shard_table *table)
@@ -228,7 +233,8 @@ int backup_finish_file(struct backup *backup,
     return result;
 }
 
-/* Shares the files of an old shard that has the same contents, if they are sound. */
+/* Reuses the files of an old shard that has the same contents, if they are intact. Returns whether
+ * it did. */
 static bool share_old(struct backup *backup,
                       struct backup_shard *shard,
                       const struct shard_table *table)
@@ -273,7 +279,8 @@ static double fetch_share(const struct backup *backup)
     return object_store_is_directory(backup->store) ? FETCH_SHARE_DIRECTORY : FETCH_SHARE_S3;
 }
 
-/* Q_ESTALE: the spool has failed. */
+/* Fetches all records of the shard into the spool, and builds `table` from them. Returns Q_ESTALE
+ * if the spool fails. */
 static int fill_spool(struct backup *backup,
                       const struct backup_shard *shard,
                       struct shard_spool *spool,
@@ -304,7 +311,7 @@ static int fill_spool(struct backup *backup,
     return result == Q_EIO ? Q_ESTALE : result;
 }
 
-/* Likewise. */
+/* Moves the spooled records to `writer`. Returns Q_ESTALE if the spool fails. */
 static int drain_spool(struct backup *backup,
                        struct shard_spool *spool,
                        struct shard_writer *writer)
@@ -320,8 +327,8 @@ static int drain_spool(struct backup *backup,
     return result == Q_ECORRUPT ? Q_ESTALE : result;
 }
 
-/* Computes the table from the records, so that the node reads the shard only once. Q_ESTALE: there
- * is no spool, or it has failed. */
+/* Copies a shard through a temporary spool and computes the slot table from the records, so that
+ * the node reads the shard only once. Returns Q_ESTALE if the spool cannot be created or fails. */
 static int copy_through_spool(struct backup *backup, struct backup_shard *shard)
 {
     struct shard_spool *spool = shard_spool_new(backup->store);
@@ -369,7 +376,7 @@ static int copy_rows(struct backup *backup, struct backup_shard *shard)
     return result;
 }
 
-/* Q_EGONE: the cut is lost. */
+/* Makes one attempt to copy the shard. Returns Q_EGONE if its snapshot is lost. */
 static int try_copy(struct backup *backup, struct backup_shard *shard)
 {
     backup->shard_progress = 0;

@@ -4,21 +4,23 @@
 #include "base/os/heap.h"
 #include "db/machine/keys.h"
 
-/* A larger key gets a range of its exact place, so that a new neighbour does not fetch it again. */
+/* A key with more bytes than this gets a range of exactly its own place, so that a new neighbouring
+ * key does not cause it to be fetched again. */
 #define SMALL_KEY_SIZE 256
 /* The spans in a group of the first round, and the factor by which each round divides that. With
  * 1 % of the keys changed, this costs one digest for seven keys. */
 #define GROUP_SPANS 64
 #define FAN_OUT     8
-/* A group also ends at so many bytes for each span that it may have: the node reads it again if it
- * differs. */
+/* A group also ends when it has this many bytes per span allowed in it, because the node reads the
+ * whole group again if it differs. */
 #define GROUP_SIZE_PER_SPAN 4096
 
 enum span_state { SPAN_SUSPECT, SPAN_SAME, SPAN_CHANGED };
 
-/* A range of places with the old keys in it: one, none beside a large key, or all of one place. */
+/* A range of places (positions in the key order) and the old keys in it. A span normally has one
+ * key. It has none in the gap beside a large key, and several if they share one place. */
 struct span {
-    uint64_t to; /* It begins where the one before ends. */
+    uint64_t to; /* The end. A span begins where the previous one ends. */
     uint64_t size;
     uint64_t digest;
     uint32_t keys;
@@ -30,21 +32,22 @@ struct pass {
     struct shard_diff *diff;
     struct span *spans;
     size_t count;
-    size_t asked;    /* The spans before it are in requests, ... */
-    size_t answered; /* ... and those before this are dealt with. */
+    size_t asked;    /* Spans before this index have been requested. */
+    size_t answered; /* Spans before this index have been processed. */
     /* The current request. */
     struct place_range *ranges;
     struct remote_snapshot_run run;
     uint64_t page;
     struct buf bytes;
-    /* The cut's totals up to the end of the window, as the node gives them. */
+    /* The snapshot's totals up to the end of the window, as the node reports them. */
     uint64_t keys;
     uint64_t digest;
 };
 
 /* ---- requests ---- */
 
-/* Groups the next spans in that state into the ranges of a request. False: there are none. */
+/* Groups the next spans that are in `state` into the ranges of one request. Returns false if no
+ * such span is left. */
 static bool begin_request(struct pass *pass, enum span_state state, size_t group_spans)
 {
     size_t count = 0;
@@ -219,7 +222,8 @@ static int compare_window(struct shard_diff *diff)
     return err == Q_OK && (diff->keys != pass.keys || diff->digest != pass.digest) ? Q_ESTALE : err;
 }
 
-/* The last span reaches to the end, until this divides it. */
+/* Ends the last span at `from`, and begins a new one that extends to the end of the key order.
+ * Compares the window first if it is full. */
 static int begin_span(struct shard_diff *diff, uint64_t from)
 {
     if (span_count(diff) > 0) {
@@ -231,7 +235,8 @@ static int begin_span(struct shard_diff *diff, uint64_t from)
     return err;
 }
 
-/* Begins an empty span for the places before `next`, at the start and behind a large key. */
+/* Begins an empty span for the places before `next`, if this is the start of the shard or follows a
+ * large key. */
 static int begin_gap(struct shard_diff *diff, uint64_t next)
 {
     if (span_count(diff) == 0) {

@@ -12,13 +12,16 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* For a shard to have a leader: some elections, and a node that comes back. */
+/* How long to wait for a shard to have a leader: enough for several elections and a node's
+ * restart. */
 #define OPEN_MS 30000
-/* A node that is there answers sooner; one that hangs must not take all the time. */
+/* Timeout of one request. A healthy node answers sooner, and one that hangs must not use up
+ * OPEN_MS. */
 #define ANSWER_MS 5000
 #define PATH_SIZE 200
 
-/* Each node knows where the others are reached, as soon as it has heard of them. */
+/* Updates snapshots->addresses from one node's member list. Each node knows the HTTP addresses of
+ * the nodes it has heard from. */
 static void note_addresses(struct snapshot_client *snapshots)
 {
     json_t *status = cluster_fetch_members(&snapshots->client, NULL);
@@ -76,7 +79,8 @@ const char *snapshot_client_address(const struct snapshot_client *snapshots, int
     return json_string_value(json_object_get(snapshots->addresses, text));
 }
 
-/* An advertised address may lead elsewhere from here, a loopback address for example. */
+/* Returns whether a node of this cluster answers at `address`. From this machine, an advertised
+ * address such as a loopback address may lead to another cluster. */
 static bool is_of_cluster(const struct snapshot_client *snapshots, const char *address)
 {
     const json_t *checked = json_object_get(snapshots->checked, address);
@@ -110,7 +114,7 @@ bool snapshot_client_refresh(struct snapshot_client *snapshots)
 
 /* ---- one request ---- */
 
-/* The HTTP status; 0 when there was no answer. The caller owns `out_body`. */
+/* Returns the HTTP status, or 0 if there was no answer. The caller owns `out_body`. */
 static int call_node(const struct snapshot_client *snapshots,
                      struct http_call call,
                      struct buf *out_body)
@@ -121,8 +125,7 @@ static int call_node(const struct snapshot_client *snapshots,
     struct http_answer answer;
     char error[400];
     if (http_call(&call, &answer, error, sizeof error) != Q_OK) {
-        (void)json_object_del(snapshots->checked,
-                              call.address); /* Another node may come up there. */
+        (void)json_object_del(snapshots->checked, call.address); /* Another node may start there. */
         return 0;
     }
     *out_body = answer.body;
@@ -180,7 +183,8 @@ bool remote_snapshot_needs_share(const json_t *keyspace)
            strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
 }
 
-/* By the last map, asking again is in vain. */
+/* Returns whether retrying is pointless, because by the latest map the shard is gone or a reshard
+ * has begun. */
 static bool has_changed(const struct snapshot_client *snapshots, int64_t shard, struct bytes share)
 {
     const json_t *name = json_object_get(find_shard(snapshots, shard), "keyspace");
@@ -213,13 +217,14 @@ static void take_snapshot(struct remote_snapshot *out_cut,
     (void)snprintf(out_cut->address, sizeof out_cut->address, "%s", address);
 }
 
-/* Why a node gave no cut. */
+/* Why a node refused to take a snapshot. */
 struct refusal {
-    int64_t next;     /* The node to ask next; 0 = it knows none. */
-    char reason[400]; /* The last one given, other than not leading; may be empty. */
+    int64_t next;     /* The node to ask next; 0 if the refusing node named no leader. */
+    char reason[400]; /* The last error message other than not_leader; may be empty. */
 };
 
-/* Asks the node at that address. Q_OK, Q_EGONE, or Q_EUNAVAILABLE with *refusal. */
+/* Asks the node at `address` for a snapshot. Returns Q_OK; Q_EGONE for an unknown shard; Q_EINVAL
+ * if access is denied; Q_EPROTO if the node rejects `share`; or Q_EUNAVAILABLE with *refusal. */
 static int try_open(const struct snapshot_client *snapshots,
                     const char *address,
                     int64_t shard,
@@ -257,7 +262,8 @@ static int try_open(const struct snapshot_client *snapshots,
     return result;
 }
 
-/* Says so if the node runs, and waiting will not make it reachable from here. */
+/* Prints an error and returns true if `node` is alive but has no HTTP address usable from here, so
+ * that waiting would not help. */
 static bool is_out_of_reach(const struct snapshot_client *snapshots, int64_t node, int64_t shard)
 {
     char number[24];
@@ -345,7 +351,7 @@ int remote_snapshot_open(struct snapshot_client *snapshots,
     return result;
 }
 
-/* ---- what is there ---- */
+/* ---- open snapshots ---- */
 
 static bool ask_of(const struct snapshot_client *snapshots,
                    const struct remote_snapshot *snapshot,
@@ -367,8 +373,7 @@ static bool ask_of(const struct snapshot_client *snapshots,
 void remote_snapshot_close(struct snapshot_client *snapshots, struct remote_snapshot *snapshot)
 {
     if (snapshot->address[0] != '\0') {
-        (void)ask_of(snapshots, snapshot, "DELETE",
-                     NULL); /* Else it is dropped when its time is up. */
+        (void)ask_of(snapshots, snapshot, "DELETE", NULL); /* On failure, the lease expires. */
         snapshot->address[0] = '\0';
     }
 }
@@ -383,7 +388,7 @@ unsigned remote_snapshot_seen_format(const struct snapshot_client *snapshots,
                                      const struct remote_snapshot *snapshot)
 {
     json_t *json = NULL;
-    (void)ask_of(snapshots, snapshot, "GET", &json); /* A lost cut shows at the next page. */
+    (void)ask_of(snapshots, snapshot, "GET", &json); /* The next page detects a lost snapshot. */
     const unsigned format = (unsigned)cluster_number(json, "record_format");
     json_decref(json);
     return format;
@@ -479,7 +484,7 @@ int remote_snapshot_read_table(struct snapshot_client *snapshots,
     return result;
 }
 
-/* ---- pauses ---- */
+/* ---- write pauses ---- */
 
 static int ask_about_pause(const struct snapshot_client *snapshots,
                            const char *method,

@@ -1,8 +1,9 @@
-/* Which cuts a backup consists of (docs/internals/backup.md).
+/* Decides which backup snapshots a backup consists of, and takes them (docs/internals/backup.md).
  *
- * A Raft keyspace that is being resharded needs two for a shard that both gives and receives. The
- * sources are cut first. The targets then contribute exactly the slots that their sources had
- * passed, so each key is in one cut, and the reshard does not have to pause.
+ * In a Raft keyspace that is being resharded, a shard may be both a source and a target of slot
+ * migration, and then needs two snapshots. The sources are snapshotted first. Each reports as
+ * `passed` how far it has migrated its slots. The targets then contribute exactly those slots, so
+ * each key is in one snapshot, and the reshard does not have to pause.
  */
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -12,10 +13,11 @@
 #include <inttypes.h>
 #include <poll.h>
 
-/* For a source to hand over its frozen slots, which may hold a large collection. */
+/* How long to wait for a source to migrate its frozen slots, which may hold a large collection. */
 #define PIECE_MS       (UINT64_C(10) * 60 * 1000)
 #define PIECE_PAUSE_MS 20
-/* For a long script or transaction to end. Each try holds up writes, so they are seconds apart. */
+/* How long to wait for a long script or transaction to end. Each attempt at a pause delays writes,
+ * so attempts are seconds apart. */
 #define BUSY_MS       120000
 #define BUSY_RETRY_MS 4000
 
@@ -38,7 +40,7 @@ bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace)
            (!backup->request->only_leaderless || is_leaderless(keyspace));
 }
 
-/* ---- the list ---- */
+/* ---- the list of shards ---- */
 
 static void add_shards(struct backup *backup, const json_t *keyspace, bool are_targets)
 {
@@ -59,14 +61,15 @@ static void add_shards(struct backup *backup, const json_t *keyspace, bool are_t
     }
 }
 
-/* By the map as it is now. False after a message. */
+/* Lists the shards to copy, by the current cluster map. Prints an error and returns false if there
+ * are none. */
 static bool list_shards(struct backup *backup)
 {
     backup->map = json_incref(backup->snapshots.cluster);
     const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
     const size_t count = json_array_size(json_object_get(backup->map, "shards"));
     backup->shards = heap_alloc((2 * count + 1) * sizeof *backup->shards);
-    backup->format = RECORD_FORMAT_1; /* Which 0.1.0 can read. */
+    backup->format = RECORD_FORMAT_1; /* Release 0.1.0 can read this format. */
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (!backup_has_keyspace(backup, keyspace)) {
@@ -92,8 +95,8 @@ static bool list_shards(struct backup *backup)
     return backup->shard_count > 0;
 }
 
-/* The keyspaces and the ids of their shards, without the progress of reshards. The caller owns the
- * result. */
+/* Returns the keyspaces and the ids of their shards, without the progress of reshards. The caller
+ * owns the result. */
 static json_t *layout_of(const json_t *map)
 {
     json_t *layout = json_deep_copy(json_object_get(map, "keyspaces"));
@@ -122,9 +125,10 @@ static bool layout_is_same(struct backup *backup)
     return is_same;
 }
 
-/* ---- one cut ---- */
+/* ---- one snapshot ---- */
 
-/* 0 unless the keyspace's cuts need a share. */
+/* Returns the id of the running reshard of the shard's keyspace, or 0 if there is none or the
+ * keyspace is leaderless. */
 static int64_t reshard_of(const struct backup_shard *shard)
 {
     return remote_snapshot_needs_share(shard->keyspace)
@@ -132,7 +136,8 @@ static int64_t reshard_of(const struct backup_shard *shard)
                : 0;
 }
 
-/* A shard that has not heard of the reshard tells the progress of an earlier one. */
+/* Returns whether the snapshot's progress refers to the running reshard. A shard that has not yet
+ * heard of that reshard reports the progress of an earlier one. */
 static bool is_snapshot_in_reshard(const struct backup_shard *shard)
 {
     return reshard_of(shard) != 0 && shard->snapshot.reshard == reshard_of(shard);
@@ -173,14 +178,15 @@ static int open_once(struct backup *backup, struct backup_shard *shard)
                         : remote_snapshot_open_share(&backup->snapshots, shard->id,
                                                      buf_bytes(&share), &shard->snapshot);
     buf_deinit(&share);
-    /* A reshard is named by the map version in which it began. */
+    /* A reshard's id is the map version in which it began. */
     const bool is_after_reshard =
         result == Q_OK && shard->snapshot.reshard > cluster_number(backup->map, "version");
     return result == Q_EGONE || is_after_reshard ? Q_ESTALE : result;
 }
 
-/* The target of frozen slots may own them already, and have acknowledged writes that the source
- * lacks. So the source is cut again once it has passed the slots that were frozen at first. */
+/* Slots are frozen on their source while they migrate. Their target may own them already, and have
+ * acknowledged writes that the source lacks. So a source's snapshot is retaken until the source has
+ * passed the slots that were frozen at the first attempt. */
 static int open_snapshot(struct backup *backup, struct backup_shard *shard)
 {
     int result = open_once(backup, shard);
@@ -206,7 +212,8 @@ static int open_snapshot(struct backup *backup, struct backup_shard *shard)
 
 /* ---- one point in time ---- */
 
-/* Its shards are cut while its writes are paused. */
+/* Returns whether the keyspace's writes must be paused while its shards are snapshotted, so that
+ * all show one point in time. */
 static bool needs_pause(const struct backup *backup, const json_t *keyspace)
 {
     return cluster_number(backup->map, "cluster_version") >= 3 && !is_leaderless(keyspace) &&
@@ -228,13 +235,15 @@ static bool begin_pause(struct backup *backup,
     return true;
 }
 
-/* The shards of one keyspace follow each other in the list. */
+/* Takes the snapshots of one keyspace, whose shards are adjacent in the list from index *at on, and
+ * advances *at past them. */
 static int snapshot_keyspace(struct backup *backup, size_t *at)
 {
     const struct backup_shard *first = &backup->shards[*at];
     const bool pauses = needs_pause(backup, first->keyspace);
     struct remote_snapshot_pause pause;
-    /* Without the pause the cuts are of no use, but their errors name the cause. */
+    /* If the pause fails, the snapshots are useless, but are still tried because their errors name
+     * the cause. */
     const bool is_paused = pauses && begin_pause(backup, first->id, &pause);
     if (!is_paused && backup->is_cancelled) {
         return Q_EBUSY;
@@ -280,10 +289,10 @@ int backup_snapshot_all(struct backup *backup)
 int backup_snapshot_again(struct backup *backup, struct backup_shard *shard)
 {
     if (shard->has_rows || needs_pause(backup, shard->keyspace)) {
-        return Q_ESTALE; /* A later cut would not fit the others. */
+        return Q_ESTALE; /* A later snapshot would be inconsistent with the others. */
     }
-    /* A source has passed more slots by now. Its targets are copied later, and are cut anew then.
-     */
+    /* A source has migrated more slots since its lost snapshot, so the targets' snapshots are
+     * dropped too. Targets are copied later, and get new snapshots then. */
     for (size_t i = 0; i < backup->shard_count && !shard->is_target; i++) {
         if (backup->shards[i].keyspace == shard->keyspace && backup->shards[i].is_target) {
             remote_snapshot_close(&backup->snapshots, &backup->shards[i].snapshot);

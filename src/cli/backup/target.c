@@ -15,8 +15,8 @@
 #define PARTIAL ".partial"
 #define EXISTS  "%s exists already, and a backup never overwrites anything: name another directory"
 
-/* Calls `visit` with each name in a directory, until it returns false. False then, or when the
- * directory cannot be read. */
+/* Calls `visit` with each name in a directory, until it returns false. Returns false in that case,
+ * or if the directory cannot be read. */
 static bool for_each_name(int fd,
                           bool (*visit)(int fd, const char *name, int other_fd),
                           int other_fd)
@@ -54,7 +54,8 @@ static bool move_data_file(int fd, const char *name, int to_fd)
     return !data_file_is_name(name) || renameat(fd, name, to_fd, name) == 0;
 }
 
-/* What an empty file system has, and what a run that was killed while it moved its files left. */
+/* Returns whether the directory still counts as empty with this entry: a new file system has it, or
+ * a run that was killed while moving its files left it. */
 static bool is_dispensable(int fd, const char *name, int unused)
 {
     (void)unused;
@@ -69,12 +70,12 @@ static void remove_unfinished(const char *directory)
     char error[OBJECT_ERROR_SIZE];
     struct object_store *store = object_store_open(directory, NULL, error, sizeof error);
     if (store != NULL) {
-        (void)object_store_sweep(store); /* They only take space. */
+        (void)object_store_sweep(store); /* Leftovers only waste space. */
     }
     object_store_close(store);
 }
 
-/* Other files stay, and then the directory does. */
+/* Deletes the files of an unfinished backup, and no others. */
 static void remove_files(const struct backup_target *target)
 {
     if (target->existing_fd >= 0 && faccessat(target->fd, MANIFEST_NAME, F_OK, 0) == 0) {
@@ -148,7 +149,8 @@ static bool note_leftover(void *context, const struct object_entry *entry)
     return !found->has_others;
 }
 
-/* The name decides, because the manifests beside it may have another key, or be out of reach. */
+/* Returns whether sibling backups may refer to files in this folder. Only the folder's name
+ * decides, because the siblings' manifests may have another encryption key or be inaccessible. */
 static bool may_share_files(const struct object_store *store)
 {
     const struct bytes location = bytes_of_text(object_store_location(store));
@@ -156,7 +158,8 @@ static bool may_share_files(const struct object_store *store)
            glob_matches(bytes_of_text("*/bases/" BASE_PATTERN), location, GLOB_EXACT);
 }
 
-/* Prepares a folder that is written in place. Only a single backup locks it. */
+/* Prepares a folder that is written in place. `locks` is false if the caller, a series or an
+ * archive, holds the lock already. */
 static bool prepare_folder(struct object_store *store,
                            const struct cluster_client *client,
                            bool locks)
@@ -182,7 +185,7 @@ static bool prepare_folder(struct object_store *store,
     return err == Q_OK;
 }
 
-/* NULL after a message. */
+/* Prints an error and returns NULL on failure. */
 static struct object_store *open_store(const struct backup_request *request, const char *location)
 {
     char error[OBJECT_ERROR_SIZE];
@@ -255,7 +258,7 @@ void backup_target_close(struct backup_target *target, bool is_complete)
         (void)rmdir(target->partial);
         (void)close(target->fd);
     } else if (target->store != NULL && !is_complete) {
-        (void)backup_folder_clear(target->store); /* Or the next run does. */
+        (void)backup_folder_clear(target->store); /* On failure, the next run retries. */
     }
     object_store_close(target->store);
     if (target->existing_fd >= 0) {

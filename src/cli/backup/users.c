@@ -60,7 +60,7 @@ bool backup_users_restore(const struct cluster_client *client,
                           const json_t *users,
                           struct restored_users *out_restored)
 {
-    const json_t *last = NULL; /* It may be who we are, and be off. */
+    const json_t *last = NULL; /* `default` goes last: it may be disabled, and be our login. */
     *out_restored = (struct restored_users){0};
     for (size_t i = 0; i < json_array_size(users); i++) {
         const json_t *user = json_array_get(users, i);

@@ -14,7 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A certificate is valid at once also on a machine whose clock is behind. */
+/* Certificates are backdated, so that they are valid at once even on a machine whose clock is
+ * behind. */
 #define BACKDATE_S  3600
 #define SERIAL_BITS 127
 /* RFC 5280's limit of a common name. */
@@ -75,7 +76,8 @@ static void list_host(struct buf *list, const char *host)
     }
 }
 
-/* A host as people write it: several with commas, an IPv6 address in brackets, a final dot. */
+/* Adds hosts as people write them: separated by commas, with IPv6 addresses in brackets, or with a
+ * final dot. */
 static bool list_hosts(struct buf *list, const char *text, char *error, size_t error_size)
 {
     for (text += strspn(text, ", "); *text != '\0'; text += strspn(text, ", ")) {
@@ -97,7 +99,8 @@ static bool list_hosts(struct buf *list, const char *text, char *error, size_t e
     return true;
 }
 
-/* The value of subjectAltName as a C string; nothing but for a node. */
+/* Validates the request's names. For a node, writes the value of subjectAltName to `out_list` as a
+ * C string. */
 static bool read_names(const struct cert_request *request,
                        struct buf *out_list,
                        char *error,
@@ -125,7 +128,7 @@ static bool read_names(const struct cert_request *request,
             return false;
         }
     }
-    (void)list_hosts(out_list, "localhost,127.0.0.1,::1", error, error_size); /* They are hosts. */
+    (void)list_hosts(out_list, "localhost,127.0.0.1,::1", error, error_size); /* Cannot fail. */
     buf_chop_to(out_list, buf_size(out_list) - 1);
     buf_append(out_list, bytes_of("", 1));
     return true;
@@ -160,7 +163,8 @@ static bool set_purpose(X509 *certificate, X509 *issuer, enum cert_kind kind, co
            (kind != CERT_NODE || extend(certificate, issuer, NID_subject_alt_name, hosts));
 }
 
-/* Two CAs of one bundle need different subjects for some TLS libraries to tell them apart. */
+/* A CA's subject gets a random tag, because some TLS libraries cannot tell two CAs of one bundle
+ * apart if their subjects are equal. */
 static bool set_serial_and_subject(X509 *certificate, const struct cert_request *request)
 {
     char name[COMMON_NAME_MAX + 1];
@@ -217,7 +221,7 @@ static bool make_identity(const struct cert_request *request,
 
 /* ---- files ---- */
 
-/* ca.crt may be a bundle, as it is during a rotation: the key says which CA signs. */
+/* ca.crt may be a bundle, as it is during a rotation. The CA that matches ca.key signs. */
 static bool read_ca(const char *directory, struct identity *ca, char *error, size_t error_size)
 {
     struct paths paths;
@@ -244,7 +248,8 @@ static bool read_ca(const char *directory, struct identity *ca, char *error, siz
     return ca->certificate != NULL;
 }
 
-/* By rename: a node that reloads never sees half a file, and a symbolic link is not followed. */
+/* Writes a temporary file and renames it, so that a node that reloads never sees half a file, and a
+ * symbolic link is not followed. */
 static bool write_pem(const char *path, const struct identity *identity, bool is_key)
 {
     char temporary[PATH_MAX + 8];
@@ -269,14 +274,14 @@ static bool write_pem(const char *path, const struct identity *identity, bool is
     return is_written;
 }
 
-/* With its parents, which are ordinary directories. */
+/* Creates the directory with mode 0700, and any missing parents with mode 0755. */
 static bool make_directory(const char *directory)
 {
     char parent[PATH_MAX];
     for (const char *at = strchr(directory, '/'); at != NULL && at[strspn(at, "/")] != '\0';
          at = strchr(at + 1, '/')) {
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(at - directory), directory);
-        (void)mkdir(parent, 0755); /* If it matters, the last one fails too. */
+        (void)mkdir(parent, 0755); /* If a failure matters, the last mkdir fails too. */
     }
     return mkdir(directory, 0700) == 0 || errno == EEXIST;
 }

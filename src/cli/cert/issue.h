@@ -1,5 +1,5 @@
-/* Makes a CA, and certificates for nodes and clients: ECDSA P-256 keys in PEM files of a directory.
- */
+/* `quorate cert`: creates a CA, and certificates for nodes and clients, as PEM files in a
+ * directory. Keys are ECDSA P-256. */
 #ifndef Q_CLI_CERT_ISSUE_H
 #define Q_CLI_CERT_ISSUE_H
 
@@ -15,15 +15,16 @@ enum cert_kind { CERT_CA, CERT_NODE, CERT_CLIENT };
 
 struct cert_request {
     enum cert_kind kind;
-    const char *directory;    /* Made for a CA; for the others it has ca.crt and ca.key. */
-    const char *name;         /* Of the files NAME.crt and NAME.key, and the common name. */
-    const char *const *hosts; /* Of a node, besides its name and the loopback addresses. */
+    const char *directory;    /* Created for a CA; otherwise it must contain ca.crt and ca.key. */
+    const char *name;         /* Names the files NAME.crt and NAME.key, and the subject. */
+    const char *const *hosts; /* A node's hosts, besides its name and the loopback addresses. */
     size_t host_count;
-    uint32_t days; /* Cut to the end of the CA's validity. */
-    bool replaces; /* Files that are there; else they are an error. */
+    uint32_t days; /* Shortened to the end of the CA's validity. */
+    bool replaces; /* Overwrite existing files instead of failing. */
 };
 
-/* Q_OK; Q_EINVAL: a name or a host is none; Q_EEXIST, Q_EIO. `error` says what and why. */
+/* Returns Q_OK; Q_EINVAL for an invalid name or host; Q_EEXIST; or Q_EIO. On failure, `error` has a
+ * message. */
 int cert_issue(const struct cert_request *request, char *error, size_t error_size);
 
 #endif

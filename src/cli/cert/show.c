@@ -16,7 +16,8 @@ static const char *kind_of(X509 *certificate)
     return X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1 ? "client" : "other";
 }
 
-/* OpenSSL escapes control characters and all that is not ASCII. */
+/* Converts and frees `memory`. The text is valid in JSON, because OpenSSL has escaped control
+ * characters and everything that is not ASCII. */
 static json_t *take_text(BIO *memory)
 {
     char *data = NULL;

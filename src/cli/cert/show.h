@@ -1,10 +1,11 @@
-/* Says what the certificates of a PEM file are: kind, subject, issuer, hosts and expiry. */
+/* `quorate cert show`: prints the kind, subject, issuer, hosts and expiry of each certificate in a
+ * PEM file. */
 #ifndef Q_CLI_CERT_SHOW_H
 #define Q_CLI_CERT_SHOW_H
 
 #include "cli/connect/cluster_client.h"
 
-/* In the client's form of output. CLI_ERROR after a message. */
+/* Prints in the client's output format. Returns CLI_ERROR after printing an error. */
 enum cli_exit cert_show(const struct cluster_client *client, const char *path);
 
 #endif

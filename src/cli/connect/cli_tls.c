@@ -14,7 +14,7 @@ static struct {
     char ca[PATH_MAX];
     char cert[PATH_MAX];
     char key[PATH_MAX];
-    struct transport_tls *tls; /* Owned. NULL while it is on: `error` says why. */
+    struct transport_tls *tls; /* Owned. If NULL although `is_on` is set, `error` says why. */
     char error[600];
 } state;
 
@@ -34,7 +34,7 @@ static bool is_one_of(const char *text, const char *const words[4])
     return false;
 }
 
-/* Sets is_on. False: QUORATE_TLS is not understood. */
+/* Sets state.is_on. Returns false if QUORATE_TLS has an invalid value. */
 static bool choose_use(enum cli_tls_use use)
 {
     static const char *const yes[] = {"true", "yes", "on", "1"};

@@ -1,4 +1,4 @@
-/* Whether this process uses TLS to reach nodes, and with which files.
+/* Configures whether the CLI uses TLS to reach nodes, and with which files.
  *
  * The setting is process-wide, as the credentials are: socket_dial and http_call follow it. Until
  * cli_tls_configure is called, the environment alone decides.
@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "client/transport.h"
 
-/* Ends a sentence about a server that requires TLS. */
+/* Appended to an error message about a server that requires TLS. */
 #define CLI_TLS_HINT                                                                               \
     " (give --tls-ca or QUORATE_TLS_CA; a URL needs rediss:// or https://, not redis:// or "       \
     "http://)"
@@ -28,19 +28,23 @@ struct cli_tls {
     const char *key;
 };
 
-/* Copies the settings and reads the files. Not while connections are open or other threads run.
- * False: `error` says what is wrong, and connections fail with the same message. */
+/* Copies the settings and reads the files. Must not be called while connections are open or other
+ * threads run. On failure returns false with a message in `error`, and later connections fail with
+ * the same message. */
 bool cli_tls_configure(const struct cli_tls *settings, char *error, size_t error_size);
-/* Plain from now on, whatever the environment says: QUORATE_TLS_CA may be meant for another
+/* Turns TLS off from now on, whatever the environment says: QUORATE_TLS_CA may be meant for another
  * cluster. */
 void cli_tls_turn_off(void);
 bool cli_tls_is_on(void);
-/* QUORATE_TLS_CA, QUORATE_TLS_CERT or QUORATE_TLS_KEY: `serve` reads the same names. */
+/* Returns whether `name` is QUORATE_TLS_CA, QUORATE_TLS_CERT or QUORATE_TLS_KEY. `quorate serve`
+ * reads the same variables. */
 bool cli_tls_is_file_variable(struct bytes name);
 
-/* For connections: *out_tls is NULL without TLS, else borrowed. False as cli_tls_configure. */
+/* Gets the TLS state for a new connection: *out_tls is borrowed, or NULL without TLS. Fails like
+ * cli_tls_configure. */
 bool cli_tls_transport(const struct transport_tls **out_tls, char *error, size_t error_size);
-/* The files in use, for libcurl; NULL where there is none. Borrowed. */
+/* Returns the files in use, for libcurl. The strings are borrowed, and NULL where no file is
+ * set. */
 struct cli_tls cli_tls_files(void);
 
 #endif

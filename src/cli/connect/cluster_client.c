@@ -12,13 +12,13 @@
 #include <stdarg.h>
 
 #define CLUSTER_PATH "/v1/cluster"
-/* A map that was just made is everywhere within a message or two. */
+/* A new map version reaches all nodes within a message or two, so a short wait is enough. */
 #define VERSION_WAIT_MS 1000
 #define VERSION_POLL_MS 20
 
 void cluster_error(const struct cluster_client *client, const char *format, ...)
 {
-    (void)fflush(NULL); /* What was printed before comes first, also in a pipe. */
+    (void)fflush(NULL); /* Keep the order with earlier output, even in a pipe. */
     (void)fprintf(client->errors, "quorate %s: ", client->command);
     va_list arguments;
     va_start(arguments, format);
@@ -99,8 +99,8 @@ bool cluster_list_has(const json_t *list, int64_t number)
     return false;
 }
 
-/* jansson leaves DEL and the C1 controls as they are, and terminals act on those. It hands over
- * whole characters. */
+/* Escapes DEL and the C1 controls, which jansson leaves as they are and terminals act on. jansson
+ * never splits a character between two calls. */
 static int write_json(const char *text, size_t size, void *out)
 {
     const uint8_t *bytes = (const uint8_t *)text;
@@ -122,7 +122,7 @@ void cluster_print_json(const json_t *json, FILE *out)
     (void)fputc('\n', out);
 }
 
-/* Parses and drops the body. NULL when it is no object. */
+/* Parses and frees the answer's body. Returns NULL if it is not a JSON object. */
 static json_t *take_object(struct http_answer *answer)
 {
     json_error_t reason;
@@ -136,7 +136,7 @@ static json_t *take_object(struct http_answer *answer)
     return json;
 }
 
-/* What a node answered instead of what it was asked for. */
+/* Prints the error that a node's answer contains, or else its HTTP status. */
 static void complain_of_answer(const struct cluster_client *client, int status, const json_t *json)
 {
     const char *message = json_string_value(json_object_get(json, "message"));
@@ -154,7 +154,7 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
                   has_detail ? ")" : "", credentials_hint(status));
 }
 
-/* NULL if the client is bound to one node. */
+/* Returns the locator for failover, or NULL if the client is bound to one node. */
 static struct locator *followed_locator(const struct cluster_client *client)
 {
     const bool follows = client->locator != NULL && client->http == client->locator->address;
@@ -168,7 +168,8 @@ struct cluster_client cluster_client_at(const struct cluster_client *client, con
     return bound;
 }
 
-/* Releases before 0.4.0 ignore the header Quorate-Cluster, but two pages show their cluster. */
+/* Releases before 0.4.0 ignore the header Quorate-Cluster, so this checks the cluster id in the
+ * answers of /status and /v1/cluster. */
 static bool is_of_other_cluster(
     struct locator *locator, const char *path, const json_t *page, char *error, size_t error_size)
 {
@@ -182,7 +183,8 @@ static bool is_of_other_cluster(
     return locator != NULL && locator_check_cluster(locator, id, error, error_size) == Q_EINVAL;
 }
 
-/* One request to one node. As cluster_ask, but it replaces *answer. */
+/* Sends one request to one node. Returns the same as cluster_ask, and frees and replaces
+ * *answer. */
 static int call_node(const struct cluster_client *client, struct http_call call, json_t **answer)
 {
     struct http_answer raw;
@@ -204,7 +206,8 @@ static int call_node(const struct cluster_client *client, struct http_call call,
     return status;
 }
 
-/* A node that has come back with an empty disk answers, but is "not_ready". */
+/* Returns whether a member of this cluster has answered. A node that has restarted with an empty
+ * disk answers too, but with "not_ready". */
 static bool is_from_member(int status, const json_t *answer)
 {
     char unused[24];
@@ -212,7 +215,8 @@ static bool is_from_member(int status, const json_t *answer)
            strcmp(cluster_field(answer, "error", unused), "not_ready") != 0;
 }
 
-/* A GET, at one node after the other until one of the cluster answers. As call_node. */
+/* Sends a GET to one node after another until a member of the cluster answers. Results are as for
+ * call_node. */
 static int read_any_node(const struct cluster_client *client, const char *path, json_t **answer)
 {
     struct locator *locator = followed_locator(client);
@@ -224,7 +228,7 @@ static int read_any_node(const struct cluster_client *client, const char *path, 
     return status;
 }
 
-/* `errors` NULL: silent. */
+/* Prints nothing if `errors` is NULL. */
 static json_t *fetch(const struct cluster_client *client,
                      const char *path,
                      const char *array,
@@ -382,7 +386,7 @@ enum cli_exit cluster_error_of(const struct cluster_client *client,
         complain_of_answer(client, status, answer);
         return status == 504 ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
     }
-    /* Whoever was reached may have begun. */
+    /* If a node was reached, it may have begun the change. */
     const bool is_sent = status != Q_EINVAL && status != Q_EUNAVAILABLE;
     char unused[24];
     cluster_error(client, "%s%s", cluster_field(answer, "message", unused),

@@ -1,6 +1,6 @@
-/* Administration as a client of /v1/cluster (docs/reference/http.md): fetching the map, asking for
- * changes, and saying what came of it.
- */
+/* The CLI's client of the administrative HTTP API under /v1/cluster (docs/reference/http.md). It
+ * fetches the cluster map, requests changes, and prints errors. Also has helpers to read the JSON
+ * answers. */
 #ifndef Q_CLI_CONNECT_CLUSTER_CLIENT_H
 #define Q_CLI_CONNECT_CLUSTER_CLIENT_H
 
@@ -15,65 +15,70 @@
 struct locator;
 
 struct cluster_client {
-    const char *command; /* "member drain": begins every message. */
+    const char *command; /* The subcommand, such as "member drain". Every message names it. */
     const char *http;    /* host:port of any node. */
-    /* The nodes that the user has named; may be NULL. While `http` points to its address, requests
-     * go to another node when that one fails, and never to another cluster. */
+    /* The nodes that the user has named; may be NULL. While `http` points to locator->address,
+     * requests fail over to another node, but never to another cluster. */
     struct locator *locator;
-    int timeout_ms; /* Of one request. */
+    int timeout_ms; /* The timeout of one request. */
     enum cli_output output;
     FILE *out;
     FILE *errors; /* Also for progress, so that `out` can be piped. */
 };
 
-/* A client of the one node at `address`, which it borrows. That must be of the same cluster. */
+/* Returns a client for only the node at `address`, which it borrows. The node must belong to the
+ * same cluster. */
 struct cluster_client cluster_client_at(const struct cluster_client *client, const char *address);
 
-/* GET of a path, which is to answer an object with an array of that name. NULL after a sentence on
- * client->errors. The caller owns the result. */
+/* Sends a GET of `path`, whose answer must be an object with an array named `array`. On failure,
+ * prints an error and returns NULL. The caller owns the result. */
 json_t *cluster_get(const struct cluster_client *client, const char *path, const char *array);
-/* GET /v1/cluster. NULL after a sentence on `errors`, which may be NULL: then it is silent. The
- * caller owns the result. */
+/* Sends GET /v1/cluster. On failure returns NULL, and prints an error to `errors` unless that is
+ * NULL. The caller owns the result. */
 json_t *cluster_fetch(const struct cluster_client *client, FILE *errors);
-/* As cluster_fetch, but waits, for a second, until the node knows this version. */
+/* Like cluster_fetch, but waits up to a second until the node's map has reached `version`. */
 json_t *cluster_fetch_version(const struct cluster_client *client, uint64_t version);
 
-/* As cluster_fetch, for a command that visits all members: /status, with the addresses of
- * cli/connect/member_addresses.h. */
+/* Like cluster_fetch, for a command that contacts all members: returns /status, with the addresses
+ * that cli/connect/member_addresses.h adds. */
 json_t *cluster_fetch_members(const struct cluster_client *client, FILE *errors);
 /* Lets a long command fail over to members that the user did not list. */
 void cluster_learn_members(const struct cluster_client *client);
 
 #define KEYSPACE_NAME_SIZE 128
 
-/* The name of the keyspace that `text` names or numbers. A name wins; a text that is neither is
- * passed on, for the node to refuse. False after a sentence: the cluster cannot be asked. */
+/* Resolves `text`, a keyspace's name or number, to its name. A name takes precedence. A text that
+ * is neither is passed on, for the node to refuse. Prints an error and returns false if the cluster
+ * cannot be queried. */
 bool cluster_keyspace_name(const struct cluster_client *client,
                            const char *text,
                            char out_name[KEYSPACE_NAME_SIZE]);
 
-/* One request, silently; takes over `body`, which may be NULL. Returns the HTTP status, or the
- * error of http_call. The caller owns *out_answer, an object or NULL. */
+/* Sends one request without printing anything, and takes ownership of `body`, which may be NULL.
+ * Returns the HTTP status, or the error of http_call. The caller owns *out_answer, an object or
+ * NULL. */
 int cluster_ask(const struct cluster_client *client,
                 const char *method,
                 const char *path,
                 json_t *body,
                 json_t **out_answer);
-/* The same for a request that is safe to repeat, through elections and failovers. Borrows `body`.
- * *out_was_in_doubt: an attempt may have taken effect without saying so. */
+/* Like cluster_ask, but retries through elections and failovers, so the request must be safe to
+ * repeat. Borrows `body`. *out_was_in_doubt is set if an attempt with an unknown outcome may have
+ * taken effect. */
 int cluster_ask_until_served(const struct cluster_client *client,
                              const char *method,
                              const char *path,
                              json_t *body,
                              json_t **out_answer,
                              bool *out_was_in_doubt);
-/* Says why that has failed, and returns the exit code for a change that has. */
+/* Prints why a request has failed, and returns the exit code for a change that fails in this
+ * way. */
 enum cli_exit cluster_error_of(const struct cluster_client *client,
                                int status,
                                const json_t *answer);
 
-/* Asks for a change; takes over `body`, which may be NULL. CLI_OK; else a sentence was printed.
- * `out_id` and `out_version` are of the answer. */
+/* Requests a change, and takes ownership of `body`, which may be NULL. Prints an error unless it
+ * returns CLI_OK. *out_id and *out_version are taken from the answer. */
 enum cli_exit cluster_change(const struct cluster_client *client,
                              const char *method,
                              const char *path,
@@ -81,21 +86,22 @@ enum cli_exit cluster_change(const struct cluster_client *client,
                              uint64_t *out_id,
                              uint64_t *out_version);
 
-/* A line on client->errors: "quorate <command>: ..." */
+/* Prints a line "quorate <command>: ..." to client->errors. */
 void cluster_error(const struct cluster_client *client, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* A member of an object; "-" when there is none, "yes" and "no" for truth. `scratch` holds numbers.
- */
+/* Formats a member of an object as text: "-" if it is missing, "yes" or "no" for a boolean. A
+ * number is formatted into `scratch`. */
 const char *cluster_field(const json_t *object, const char *name, char scratch[24]);
-/* The address that names a node in an answer: its peer address if it has one. "-" = none. */
+/* Returns the address that identifies a node in an answer: its peer address if it has one, and "-"
+ * if it has no address. */
 const char *cluster_node_address(const json_t *node);
-/* The width of a table's column for the addresses of `nodes`, at least `least`. */
+/* Returns the width of a table column for the addresses of `nodes`, at least `least`. */
 int cluster_address_width(const json_t *nodes, size_t least);
-/* 0 when it is no whole number. */
+/* Returns an integer member, or 0 if it is missing or not an integer. */
 int64_t cluster_number(const json_t *object, const char *name);
 bool cluster_truth(const json_t *object, const char *name);
-/* The node with that number; NULL when it is no member. Borrowed. */
+/* Returns the node with that number, borrowed, or NULL if it is not a member. */
 const json_t *cluster_node(const json_t *cluster, int64_t number);
 bool cluster_list_has(const json_t *list, int64_t number);
 

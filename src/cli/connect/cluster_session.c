@@ -30,7 +30,7 @@ void cluster_session_select(struct cluster_session *session, const char *keyspac
     (void)snprintf(session->label, sizeof session->label, "%s", keyspace);
 }
 
-/* The limit of the next wait for the node. */
+/* Returns the timeout for the next wait for the node. */
 static int wait_ms(const struct cluster_session *session)
 {
     if (session->deadline_ms == 0) {
@@ -48,7 +48,8 @@ static bool is_overdue(const struct cluster_session *session)
 
 /* ---- connecting ---- */
 
-/* `second` and `third` may be NULL. Results as of resp_connection_prepare. */
+/* Runs a setup command of up to three words; `second` and `third` may be NULL. Results are as for
+ * resp_connection_prepare. */
 static int prepare(struct cluster_session *session,
                    const char *name,
                    const char *second,
@@ -81,7 +82,7 @@ static int identify(struct cluster_session *session)
     int result = prepare(session, "Q.IDENTITY", NULL, NULL);
     if (result == Q_OK && reply->item_count > 1) {
         bytes_to_text(reply->items[1].bytes, id, sizeof id);
-    } else if (result == Q_EINVAL) { /* Before 0.4.0, only users with +info can tell. */
+    } else if (result == Q_EINVAL) { /* Before 0.4.0, use INFO, which needs +info. */
         result = prepare(session, "INFO", "quorate", NULL);
         (void)resp_info_cluster_id(result == Q_OK ? reply->items[0].bytes : bytes_of_text(""), id);
     }
@@ -89,7 +90,7 @@ static int identify(struct cluster_session *session)
         return result;
     }
     if (resp_connection_failed(reply, "NOAUTH")) {
-        return Q_OK; /* The connection can do nothing yet, and is asked again at its next use. */
+        return Q_OK; /* Without a login nothing works yet. The id is checked at the next use. */
     }
     result = locator_check_cluster(session->locator, id, session->error, sizeof session->error);
     session->is_refused = result == Q_EINVAL;
@@ -100,7 +101,8 @@ static int identify(struct cluster_session *session)
     return result == Q_OK ? Q_OK : Q_EUNAVAILABLE;
 }
 
-/* Commands are already written for one form of options, so all later nodes must take that form. */
+/* Turns trailing options off if possible. Once the first node has decided between Q.WITH and
+ * trailing options, commands are encoded that way, so all later nodes must accept that form. */
 static int negotiate_options(struct cluster_session *session)
 {
     const int result = prepare(session, "CLIENT", "TRAILING-OPTIONS", "OFF");
@@ -120,7 +122,8 @@ static int connect_to_node(struct cluster_session *session)
     session->connection = connection;
     session->move_count = session->locator->move_count;
     session->is_refused = false;
-    result = result == Q_OK ? identify(session) : result; /* Even SELECT can create a keyspace. */
+    /* Before SELECT, which can create a keyspace. */
+    result = result == Q_OK ? identify(session) : result;
     if (result == Q_OK) {
         result = resp_connection_select(connection, session->label, wait_ms(session),
                                         session->error, sizeof session->error);
@@ -237,7 +240,8 @@ int cluster_session_ask_number(struct cluster_session *session,
     return Q_OK;
 }
 
-/* Leaves the unfinished commands in the batch. False: a refusal has failed it. */
+/* Sends the batch once, and leaves the unfinished commands in it. Returns false if a refusal fails
+ * the batch. */
 static bool write_once(struct cluster_session *session,
                        struct resp_batch *batch,
                        session_refusal_fn refused,

@@ -37,7 +37,7 @@ const char *cluster_url_merge(struct url *shared, const struct url *entry)
     return NULL;
 }
 
-/* NULL, or why the entry is refused. */
+/* Returns NULL, or why the entry is refused. */
 static const char *add_entry(struct cluster_url *url,
                              struct bytes text,
                              enum url_protocol inherited)

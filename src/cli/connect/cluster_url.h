@@ -1,4 +1,5 @@
-/* How a user names a cluster: a comma-separated list of node URLs (base/text/url.h).
+/* Parses the text with which a user names a cluster: a comma-separated list of node URLs
+ * (base/text/url.h).
  *
  * An entry without a scheme has that of the entry before it. The login, the keyspace and the use of
  * TLS belong to the whole list: one entry may give them, and entries must not contradict each
@@ -18,19 +19,21 @@ struct cluster_url_node {
 struct cluster_url {
     struct cluster_url_node nodes[CLUSTER_NODES_MAX];
     size_t count;
-    /* Login, database and TLS. Its protocol is URL_UNSPECIFIED if no entry has a scheme. */
+    /* The login, database and TLS use of the whole list. Its protocol is URL_UNSPECIFIED if no
+     * entry has a scheme. */
     struct url shared;
 };
 
-/* `protocol` is that of entries in front of the first scheme. False: `error` says why; it quotes
- * nothing that could be a password. */
+/* `protocol` applies to the entries before the first scheme. On failure returns false, with a
+ * message in `error` that quotes nothing that could be a password. */
 bool cluster_url_read(const char *text,
                       enum url_protocol protocol,
                       struct cluster_url *out_url,
                       char *error,
                       size_t error_size);
 
-/* Adds the scheme, login and keyspace of `entry` to `shared`. NULL, or the contradiction. */
+/* Merges the scheme, login and keyspace of `entry` into `shared`. Returns NULL, or a message if
+ * they contradict it. */
 const char *cluster_url_merge(struct url *shared, const struct url *entry);
 
 #endif

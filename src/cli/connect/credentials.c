@@ -24,8 +24,8 @@ static char password_path[PATH_MAX]; /* Empty = the password is not from a file.
 static const struct renewal *_Atomic newest;
 static pthread_mutex_t rereading = PTHREAD_MUTEX_INITIALIZER;
 
-/* `$(cat FILE)` keeps the byte order mark and the CR of a file from Windows. They were dropped
- * when the password was set from that file. */
+/* Returns a variable without a byte order mark or line end. `$(cat FILE)` keeps the mark and the CR
+ * of a file from Windows, but they were dropped when the password was set from that file. */
 static struct bytes get_variable(const char *name)
 {
     const char *text = getenv(name);
@@ -42,7 +42,7 @@ static void set_variable(const char *name, struct bytes value)
     buf_append(&text, value);
     buf_append(&text, bytes_of("", 1));
     if (value.size == 0 || setenv(name, (const char *)buf_bytes(&text).data, 1) != 0) {
-        (void)unsetenv(name); /* Fails only for a name that is none. */
+        (void)unsetenv(name); /* Fails only for an invalid name. */
     }
     buf_deinit(&text);
 }
@@ -66,7 +66,8 @@ bool credentials_load(char *error, size_t error_size)
     struct buf password = {0};
     const bool is_read =
         text_file_read_secret(getenv(CREDENTIALS_PASSWORD_FILE), &password, error, error_size);
-    /* /proc shows only the environment that a process was started with. */
+    /* The variable is safe here: /proc shows only the environment that a process was started
+     * with. */
     set_variable(CREDENTIALS_PASSWORD, buf_bytes(&password));
     (void)snprintf(password_path, sizeof password_path, "%s", getenv(CREDENTIALS_PASSWORD_FILE));
     (void)unsetenv(CREDENTIALS_PASSWORD_FILE);

@@ -1,7 +1,7 @@
-/* Who this process is to nodes: QUORATE_USER (else `default`) and QUORATE_PASSWORD, or
- * the file that QUORATE_PASSWORD_FILE names.
+/* The login that the CLI sends to nodes: the user in QUORATE_USER (or `default`), and the password
+ * in QUORATE_PASSWORD or in the file that QUORATE_PASSWORD_FILE names.
  *
- * There are no flags for them: everybody on a machine can read command lines.
+ * There are no flags for these, because every user of a machine can read command lines.
  */
 #ifndef Q_CLI_CONNECT_CREDENTIALS_H
 #define Q_CLI_CONNECT_CREDENTIALS_H
@@ -11,25 +11,29 @@
 #define CREDENTIALS_USER          "QUORATE_USER"
 #define CREDENTIALS_PASSWORD      "QUORATE_PASSWORD"
 #define CREDENTIALS_PASSWORD_FILE "QUORATE_PASSWORD_FILE"
-/* Ends a sentence about a login that is missing or was refused. */
+/* Appended to an error message about a missing or refused login. */
 #define CREDENTIALS_HINT " (" CREDENTIALS_USER " and " CREDENTIALS_PASSWORD " say who you are)"
 
-/* Reads the password file, if one is named. False: `error` says why. */
+/* Reads the password file, if one is named. Returns false on failure, with a message in `error`. */
 bool credentials_load(char *error, size_t error_size);
-/* The words of AUTH, borrowed until the credentials change. False: there are none. */
+/* Gets the words of the AUTH command, which are valid until the credentials change. Returns false
+ * if there are no credentials. */
 bool credentials_command(struct bytes out_words[3]);
-/* Changes whenever the password file gives a new password. Take it before a login. */
+/* Returns a number that changes whenever the password file gives a new password. Read it before a
+ * login, for credentials_reread. */
 unsigned credentials_generation(void);
-/* After a refused login: reads the password file again. True if there is a newer password than that
- * of `generation`, so that another attempt is worthwhile. For any thread. */
+/* Reads the password file again after a refused login. Returns true if there is a newer password
+ * than that of `generation`, so that another attempt is worthwhile. May be called from any
+ * thread. */
 bool credentials_reread(unsigned generation);
-/* Appends the line of an HTTP head, if there are any. */
+/* Appends an HTTP Authorization header line, if there are credentials. */
 void credentials_append_header(struct buf *out);
-/* CREDENTIALS_HINT for 401 and 403, else "". */
+/* Returns CREDENTIALS_HINT for the statuses 401 and 403, and otherwise "". */
 const char *credentials_hint(int status);
-/* For connections that are made from now on; both empty = none. Not while other threads run. */
+/* Sets the credentials for later connections; both empty = none. Must not be called while other
+ * threads run. */
 void credentials_replace(struct bytes user, struct bytes password);
-/* While suspended there are none. Not while other threads run. */
+/* While suspended, no credentials are sent. Must not be called while other threads run. */
 void credentials_suspend(bool suspends);
 
 #endif

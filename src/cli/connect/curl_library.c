@@ -26,8 +26,8 @@ CURL *curl_library_new_handle(void)
     return is_loaded ? curl.easy_init() : NULL;
 }
 
-/* libcurl ignores the variables with which OpenSSL, and so our Redis client, finds the system's
- * CAs. */
+/* libcurl ignores SSL_CERT_FILE and SSL_CERT_DIR, with which OpenSSL, and so the CLI's RESP client,
+ * finds the system's CAs. */
 static void set_from_environment(CURL *handle, CURLoption option, const char *variable)
 {
     const char *path = getenv(variable);
@@ -43,7 +43,7 @@ void curl_library_set_trust(CURL *handle, const char *ca_file)
     (void)curl.easy_setopt(handle, CURLOPT_CA_CACHE_TIMEOUT, 0L);
     if (ca_file != NULL) {
         (void)curl.easy_setopt(handle, CURLOPT_CAINFO, ca_file);
-        (void)curl.easy_setopt(handle, CURLOPT_CAPATH, NULL); /* Not the system's as well. */
+        (void)curl.easy_setopt(handle, CURLOPT_CAPATH, NULL); /* Exclude the system's CAs. */
     } else {
         set_from_environment(handle, CURLOPT_CAINFO, "SSL_CERT_FILE");
         set_from_environment(handle, CURLOPT_CAPATH, "SSL_CERT_DIR");

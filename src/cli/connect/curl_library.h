@@ -1,4 +1,4 @@
-/* libcurl, loaded on first use, so that a node never maps it and its many dependencies. */
+/* Loads libcurl on first use, so that a node never maps it and its many dependencies. */
 #ifndef Q_CLI_CONNECT_CURL_LIBRARY_H
 #define Q_CLI_CONNECT_CURL_LIBRARY_H
 
@@ -22,9 +22,11 @@ struct curl_functions {
 /* Constant once curl_library_new_handle has succeeded. */
 extern struct curl_functions curl;
 
-/* The caller frees it with curl.easy_cleanup. NULL: the library cannot be loaded. */
+/* Returns a new handle, which the caller frees with curl.easy_cleanup, or NULL if the library
+ * cannot be loaded. */
 CURL *curl_library_new_handle(void);
-/* Requires TLS 1.2, and trusts only the CAs in `ca_file`; NULL = those of the system. */
+/* Requires at least TLS 1.2, and trusts only the CAs in `ca_file`, or the system's if that is
+ * NULL. */
 void curl_library_set_trust(CURL *handle, const char *ca_file);
 
 #endif

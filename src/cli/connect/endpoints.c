@@ -35,7 +35,7 @@ struct address endpoints_split(const char *text)
     return address;
 }
 
-/* Unless the port is none. An address is listed once. */
+/* Adds an address, unless its port is invalid or it is listed already. */
 static void add_candidate(struct candidates *candidates,
                           const char *host,
                           int64_t port,
@@ -54,8 +54,9 @@ static void add_candidate(struct candidates *candidates,
     candidates->count += place == candidates->count ? 1 : 0;
 }
 
-/* A loopback address means the node's machine. That is this one only if the node was reached at
- * loopback, and at a port of its own instead of through a tunnel. */
+/* Decides whether an advertised address counts as known. A loopback address means the node's
+ * machine, which is this machine only if the node was reached at loopback, and at its own port
+ * instead of through a tunnel. */
 static enum source source_of_advertised(const struct address *advertised,
                                         const struct address *given,
                                         bool is_own_port)
@@ -70,7 +71,8 @@ static bool has_unprotected_login(void)
     return credentials_command(words) && !cli_tls_is_on();
 }
 
-/* True: the login is suspended until end_visit. */
+/* Suspends the login until end_visit if the candidate is a guess and there is no TLS. Returns
+ * whether it did. */
 static bool begin_visit(const struct candidates *candidates, size_t place)
 {
     const bool withholds = !candidates->is_known[place] && has_unprotected_login();
@@ -80,8 +82,8 @@ static bool begin_visit(const struct candidates *candidates, size_t place)
     return withholds;
 }
 
-/* `failure` is NULL, or why the candidate gave no id. If it wants the login that was withheld,
- * `out_reason` says so. */
+/* `failure` is NULL, or why the candidate gave no cluster id. If the candidate requires the login
+ * that was withheld, `out_reason` is set to say so. */
 static void end_visit(bool withheld,
                       const char *address,
                       const char *failure,
@@ -123,7 +125,8 @@ int endpoints_identify(const char *resp,
         (void)snprintf(out_endpoints->http, ENDPOINT_SIZE, "%.*s", (int)http.size,
                        (const char *)http.data);
         (void)snprintf(out_endpoints->resp, ENDPOINT_SIZE, "%s", resp);
-        /* A node without a replica of the first shard is in no term, and forwards. */
+        /* A node without a replica of the first shard reports term 0, and forwards requests, so it
+         * counts too. */
         out_endpoints->has_leader =
             !is_zero(info, "booted") && (!is_zero(info, "leader") || is_zero(info, "term"));
     } else if (is_answered && connection->items[0].type == RESP_TYPE_ERROR) {
@@ -194,7 +197,7 @@ static void list_resp_candidates(const json_t *status,
                           ? SOURCE_GUESSED
                           : source_of_advertised(&advertised, &given, own.port == given.port));
     }
-    if (flags->tries_local) { /* As in 0.1.0, which is right behind a tunnel. */
+    if (flags->tries_local) { /* The default of 0.1.0, which is correct behind a tunnel. */
         add_candidate(out, flags->host != NULL ? host : LOCAL_HOST,
                       flags->port != 0 ? flags->port : PORT_RESP, SOURCE_KNOWN);
     }
@@ -241,7 +244,8 @@ bool endpoints_from_http(const char *http,
 
 /* ---- from RESP to HTTP ---- */
 
-/* Whether the node at `resp` itself listens at the port of that address. */
+/* Returns whether the node at `resp` itself listens at that address's port, so that there is no
+ * tunnel or port mapping in between. */
 static bool is_own_resp_port(const char *resp, int timeout_ms)
 {
     char error[ENDPOINT_ERROR_SIZE];
@@ -276,7 +280,7 @@ static void list_http_candidates(const struct endpoints *endpoints,
     add_candidate(out, given.host, advertised.port, SOURCE_GUESSED);
     add_candidate(out, advertised.host, advertised.port,
                   source_of_advertised(&advertised, &given, is_own_port));
-    /* Behind port mappings, and for 0.1.0: by default the HTTP port follows the RESP port. */
+    /* For port mappings, and for 0.1.0: by default the HTTP port is the RESP port plus one. */
     add_candidate(out, given.host, given.port + 1, SOURCE_GUESSED);
     add_candidate(out, given.host, PORT_HTTP, SOURCE_GUESSED);
     add_candidate(out, LOCAL_HOST, tries_local ? PORT_HTTP : 0, SOURCE_KNOWN);

@@ -19,7 +19,7 @@
 #define POOL_CONNECTIONS_MAX    128L
 
 struct http_pool {
-    CURL *handle; /* It owns the connections; NULL before the first call. */
+    CURL *handle; /* Owns the connections; NULL before the first call. */
 };
 
 static size_t take_body(char *data, size_t one, size_t size, void *context)
@@ -42,7 +42,7 @@ static struct curl_slist *headers_of(const struct http_call *call)
         buf_append_text(&lines, "Content-Type: application/json\r\n");
     }
     if (call->headers != NULL) {
-        buf_append_text(&lines, call->headers); /* Of a dialect, which has its own login. */
+        buf_append_text(&lines, call->headers); /* For a dialect, which has its own login. */
     } else {
         credentials_append_header(&lines);
     }
@@ -63,8 +63,8 @@ static void set_tls(CURL *handle, const struct transport_tls *tls)
 {
     const struct cli_tls files = cli_tls_files();
     curl_library_set_trust(handle, files.ca);
-    /* libcurl needs the own certificate first, and the file may have any order. It reads the key
-     * again for each connection. */
+    /* libcurl needs the client's own certificate first, but the file may have any order, so the
+     * chain is passed sorted. libcurl reads the key file again for each connection. */
     char *chain = renewing_tls_chain_pem(tls);
     if (chain != NULL) {
         struct curl_blob blob = {.data = chain, .len = strlen(chain), .flags = CURL_BLOB_COPY};
@@ -86,7 +86,7 @@ static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *
     }
     (void)curl.easy_setopt(handle, CURLOPT_URL, url);
     (void)curl.easy_setopt(handle, CURLOPT_REQUEST_TARGET, call->path);
-    (void)curl.easy_setopt(handle, CURLOPT_PROXY, ""); /* Whatever the environment says. */
+    (void)curl.easy_setopt(handle, CURLOPT_PROXY, ""); /* Ignore any proxy in the environment. */
     (void)curl.easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
     (void)curl.easy_setopt(handle, CURLOPT_MAXCONNECTS, POOL_CONNECTIONS_MAX);
     (void)curl.easy_setopt(handle, CURLOPT_TIMEOUT_MS,
@@ -106,8 +106,8 @@ static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *
     return code;
 }
 
-/* Of the failures that come before the server reads a request, also in TLS 1.3, where a refused
- * client certificate shows only after the request was sent. */
+/* Returns whether TLS failed before the server could read the request. In TLS 1.3, a refused client
+ * certificate shows only after the request was sent. */
 static bool is_tls_failure(CURLcode code, const char *detail)
 {
     return code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
@@ -116,7 +116,8 @@ static bool is_tls_failure(CURLcode code, const char *detail)
             (strstr(detail, "certificate") != NULL || strstr(detail, "unknown ca") != NULL));
 }
 
-/* The result of a call that has failed. Once the request has left, it may have been done. */
+/* Writes the message and returns the error code for a failed call. Once the request has been sent,
+ * it may have taken effect. */
 static int explain_failure(
     CURL *handle, CURLcode code, const struct http_call *call, char *error, size_t size)
 {
@@ -158,7 +159,7 @@ static int explain_failure(
     return Q_EUNKNOWN;
 }
 
-/* A host and a port, and nothing else that a URL may have. */
+/* Returns whether `text` is HOST:PORT without any other part of a URL. */
 static bool is_address(const char *text)
 {
     const char *colon = strrchr(text, ':');
@@ -183,7 +184,7 @@ static int call_once(const struct http_call *call,
                      size_t error_size)
 {
     const struct transport_tls *tls = NULL;
-    if (!cli_tls_transport(&tls, error, error_size)) { /* Its messages are better than libcurl's. */
+    if (!cli_tls_transport(&tls, error, error_size)) { /* Gives better messages than libcurl. */
         return Q_EINVAL;
     }
     CURL *handle = handle_for(call->pool);

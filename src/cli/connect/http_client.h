@@ -1,8 +1,8 @@
-/* One HTTP request to a node and its answer: what administration commands need, and no more.
+/* A minimal blocking HTTP client, with which the CLI sends requests to nodes.
  *
- * On libcurl, which is loaded at the first call: a node that only serves never maps it, or the
- * thirty libraries that it needs. Blocking, with one deadline over everything: looking up,
- * connecting, sending, receiving.
+ * It uses libcurl, which is loaded at the first call, so a node that only serves never maps libcurl
+ * or the thirty libraries that it needs. One deadline covers name lookup, connecting, sending and
+ * receiving.
  */
 #ifndef Q_CLI_CONNECT_HTTP_CLIENT_H
 #define Q_CLI_CONNECT_HTTP_CLIENT_H
@@ -11,7 +11,7 @@
 
 struct http_answer {
     int status;
-    struct buf body; /* Owned by the caller: buf_deinit. */
+    struct buf body; /* The caller frees it with buf_deinit. */
 };
 
 /* Connections that stay open between calls, for one thread at a time. */
@@ -22,24 +22,26 @@ void http_pool_free(struct http_pool *pool);
 struct http_call {
     const char *address; /* host:port */
     const char *method;
-    const char *path;    /* Percent-encoded by the caller. */
-    const char *headers; /* More of them, each a whole line with its CR LF; NULL = none. */
-    struct bytes body;   /* JSON; not for GET. */
+    const char *path; /* Percent-encoded by the caller. */
+    /* Extra header lines, each with its CR LF, sent instead of the login; NULL = none. */
+    const char *headers;
+    struct bytes body; /* JSON; not for GET. */
     int timeout_ms;
-    const char *cluster_id; /* Nodes of any other answer 421; NULL or empty = any cluster. */
-    /* NULL = a connection of its own. If a kept one turns out to be closed, the request is sent
-     * again, so it must be safe to repeat. */
+    /* Nodes of any other cluster answer 421; NULL or empty = any cluster. */
+    const char *cluster_id;
+    /* If NULL, the call uses a new connection. If a pooled connection turns out to be closed, the
+     * request is sent again, so it must be safe to repeat. */
     struct http_pool *pool;
 };
 
-/* Q_OK whatever the status; Q_EINVAL (bad address), Q_EUNAVAILABLE
- * (nobody there), Q_EUNKNOWN (no answer in time), Q_EPROTO (not HTTP), Q_ETOOBIG: `error` then says
- * what. */
+/* Returns Q_OK for any HTTP status. Otherwise sets `error` and returns Q_EINVAL (bad address),
+ * Q_EUNAVAILABLE (cannot connect), Q_EUNKNOWN (no answer in time), Q_EPROTO (not HTTP) or
+ * Q_ETOOBIG. */
 int http_call(const struct http_call *call,
               struct http_answer *out_answer,
               char *error,
               size_t error_size);
-/* The same for a GET without more ado. */
+/* Calls http_call for a plain GET. */
 int http_get(const char *address,
              const char *path,
              int timeout_ms,

@@ -5,7 +5,8 @@
 
 #include <stdio.h>
 
-/* What a node gets at least, so that one that hangs delays a command only briefly. */
+/* The minimum timeout of a probe. Probes are short, so that a node that hangs delays a command only
+ * briefly. */
 #define PROBE_MS 2000
 
 enum verdict { VERDICT_NONE, VERDICT_ANSWERS, VERDICT_READY };
@@ -42,7 +43,7 @@ static void format_entry(const struct cluster_url_node *node,
     address_format(&address, out);
 }
 
-/* URL_UNSPECIFIED when only trying can tell. */
+/* Returns the entry's protocol, or URL_UNSPECIFIED if only a probe can tell. */
 static enum url_protocol protocol_of(const struct locator *locator, size_t place)
 {
     const struct cluster_url_node *node = &locator->url.nodes[place];
@@ -86,7 +87,7 @@ static void probe_resp(const struct locator *locator, const char *address, struc
     const int result = endpoints_identify(address, probe_ms(locator), &endpoints, probe->error);
     if (result != Q_EUNAVAILABLE) {
         memcpy(probe->address, address, ENDPOINT_SIZE);
-        /* A user who may not ask would get the same from every node. */
+        /* A refused login counts as ready, because every node would refuse it too. */
         probe->verdict = result != Q_OK || endpoints.has_leader ? VERDICT_READY : VERDICT_ANSWERS;
     }
 }
@@ -139,7 +140,7 @@ static void note_error(const struct locator *locator,
                    locator->url.count > 1 ? "\n  " : "", probe->error);
 }
 
-/* Among `count` entries from `first` on, going round. */
+/* Chooses the best of `count` entries from `first` on, wrapping around. */
 static bool choose(struct locator *locator, size_t first, size_t count, char *error)
 {
     enum verdict best = VERDICT_NONE;

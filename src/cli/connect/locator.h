@@ -1,8 +1,10 @@
-/* The cluster that a command works on: its id, its nodes, and the node in use.
+/* Chooses the node that a CLI command talks to, from the entries that the user has listed, and
+ * fails over to others. Also remembers the cluster's id.
  *
- * Entries are tried in their order. The first node that is ready is taken; when none is, the first
- * that answers. An entry of the other protocol is asked for the address that the command needs
- * (cli/connect/endpoints.h). A single entry of the right protocol is used without asking anything.
+ * Entries are tried in their order. The first node that is ready is taken or, if none is, the first
+ * that answers. An entry of the other protocol (HTTP or RESP) is asked for the address that the
+ * command needs (cli/connect/endpoints.h). A single entry of the right protocol is used without
+ * probing.
  */
 #ifndef Q_CLI_CONNECT_LOCATOR_H
 #define Q_CLI_CONNECT_LOCATOR_H
@@ -13,56 +15,62 @@
 
 #define LOCATOR_ERROR_SIZE 2000
 
-/* A listed node that has said who it is. */
+/* A listed node that has reported its id. */
 struct located_node {
     char id[48]; /* As in /status; empty: unknown. */
     char http[ENDPOINT_SIZE];
 };
 
-/* The caller fills the first three fields and zeroes the rest. It is large: keep it on the heap. */
+/* The caller fills the first three fields and zeroes the rest. The struct is large, so keep it on
+ * the heap. */
 struct locator {
     struct cluster_url url;
-    enum url_protocol protocol;  /* What the command speaks. */
-    int timeout_ms;              /* Of the command; a node gets a part of it to answer. */
+    enum url_protocol protocol;  /* The protocol that the command uses. */
+    int timeout_ms;              /* The command's timeout. A probe of one node gets a part of it. */
     char address[ENDPOINT_SIZE]; /* HOST:PORT of the chosen node; changes on failover. */
-    size_t chosen;               /* Its entry. */
-    size_t learned_count;        /* Entries behind those of `url`, which the cluster has named. */
+    size_t chosen;               /* The index of that node's entry. */
+    size_t learned_count;        /* Entries after those of `url`, learned from the cluster. */
     uint64_t move_count;         /* Failovers so far. */
-    char cluster_id[CLUSTER_ID_TEXT_SIZE]; /* Of the first node that told it; empty until then. */
+    char cluster_id[CLUSTER_ID_TEXT_SIZE]; /* As first reported by a node; empty until then. */
     bool has_surveyed;
     struct located_node surveyed[CLUSTER_NODES_MAX];
 };
 
-/* Sets `address`. False: `error` says why each entry is of no use. */
+/* Chooses a node, and sets `address`. Returns false if none is usable, with the reason for each
+ * entry in `error`. */
 bool locator_find(struct locator *locator, char error[LOCATOR_ERROR_SIZE]);
 
-/* Instead of locator_find: uses that node of that cluster, whether it is listed or not. */
+/* Replaces locator_find: uses the given node and cluster id, whether the node is listed or not. */
 void locator_start_at(struct locator *locator, const char *address, const char *cluster_id);
 
-/* Checks the id that the node in use reports, which is empty if it tells none. Q_EINVAL: the node
- * is of another cluster; Q_EUNAVAILABLE: it cannot show that it is of this one. */
+/* Checks the cluster id that the node in use reports, which is empty if it reports none. Returns
+ * Q_EINVAL if the node belongs to another cluster, and Q_EUNAVAILABLE if it cannot show that it
+ * belongs to this one. */
 int locator_check_cluster(struct locator *locator, const char *id, char *error, size_t error_size);
 
-/* Returns the entry of that address, which is added unless the list is full. */
+/* Returns the index of the entry for `address`, adding one if needed. If the list is full, returns
+ * the entry in use. */
 size_t locator_add(struct locator *locator, const struct address *address);
-/* Adds the member that advertises `other`; the node in use advertises `own`. Behind a tunnel or a
- * port mapping such addresses may lead anywhere, so they are not added, and get no login. */
+/* Adds the member that advertises the address `other`. `own` is the address that the node in use
+ * advertises. If these suggest a tunnel or a port mapping, `other` may lead anywhere, so it is not
+ * added and never receives the login. */
 void locator_learn(struct locator *locator, const char *own, const char *other);
 size_t locator_node_count(const struct locator *locator);
 
-/* Moves `address` to another node. False: no other answers, and it stays. NULL is fine. */
+/* Moves `address` to another node. Returns false, leaving it unchanged, if no other node answers.
+ * Accepts NULL. */
 bool locator_fail_over(struct locator *locator);
 
-/* Appends the addresses of the listed nodes, with commas between and a terminator. Those that do
- * not answer are left out, unless `is_trusted` and their protocol is known to be the right one.
- * False as for locator_find. */
+/* Appends the addresses of the listed nodes to `out`, separated by commas and NUL-terminated. Nodes
+ * that do not answer are left out, unless `is_trusted` is set and their protocol is known to be the
+ * right one. Fails like locator_find. */
 bool locator_find_all(struct locator *locator,
                       bool is_trusted,
                       struct buf *out,
                       char error[LOCATOR_ERROR_SIZE]);
 
-/* The HTTP address under which the list names the node with that /status id; NULL when it does not.
- * The first call asks every entry. Borrowed. */
+/* Returns the listed HTTP address of the node with that id in /status, borrowed, or NULL if the
+ * node is not listed. The first call queries every entry. */
 const char *locator_http_of(struct locator *locator, const char *id);
 
 #endif

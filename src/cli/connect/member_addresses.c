@@ -5,7 +5,7 @@
 
 #define PROBLEM_FIELD "http_problem"
 
-/* The host is empty when there is none of that name. */
+/* Returns the node's address called `name`. The host is empty if there is none. */
 static struct address address_named(const json_t *node, const char *name)
 {
     struct address address = {0};
@@ -16,8 +16,8 @@ static struct address address_named(const json_t *node, const char *name)
     return address;
 }
 
-/* Nodes with different peer hosts may still share a machine. They then have different HTTP ports,
- * and all of them are on loopback. */
+/* Returns whether `node` serves HTTP only on the loopback of another machine. Nodes with different
+ * peer hosts may still share a machine; they then all use loopback, with different HTTP ports. */
 static bool is_on_foreign_loopback(const json_t *node,
                                    const struct address *own_http,
                                    const struct address *own_peer)

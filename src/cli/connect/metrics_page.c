@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-/* Up to `end`, or to the end of `text` when it has none. */
+/* Returns the text before the first `end`, or all of it if there is none. */
 static struct bytes text_before(struct bytes text, char end)
 {
     const uint8_t *at = text.size > 0 ? memchr(text.data, end, text.size) : NULL;
@@ -50,7 +50,7 @@ struct bytes metrics_label(const struct metrics_line *line, const char *name)
         if (bytes_equal(key, wanted)) {
             return value;
         }
-        rest = text_from(rest, key.size + value.size + 4); /* =" and ", */
+        rest = text_from(rest, key.size + value.size + 4); /* 4 is for =" and ", */
     }
     return bytes_of(NULL, 0);
 }
@@ -59,7 +59,7 @@ double metrics_label_number(const struct metrics_line *line, const char *name)
 {
     const struct bytes value = metrics_label(line, name);
     char *end = NULL;
-    /* A quote ends it. */
+    /* The closing quote stops strtod. */
     const double number = value.size > 0 ? strtod((const char *)value.data, &end) : 0;
     return end == (const char *)value.data + value.size && value.size > 0 ? number : -1;
 }

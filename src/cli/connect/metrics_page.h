@@ -1,4 +1,5 @@
-/* A node's /metrics, line by line: Prometheus' text form, as far as nodes print it. */
+/* Parses a node's /metrics line by line. Supports as much of the Prometheus text format as nodes
+ * print. */
 #ifndef Q_CLI_CONNECT_METRICS_PAGE_H
 #define Q_CLI_CONNECT_METRICS_PAGE_H
 
@@ -6,16 +7,16 @@
 
 struct metrics_line {
     struct bytes name;
-    struct bytes labels; /* What stands between the braces: a="1",b="x". */
+    struct bytes labels; /* The text between the braces: a="1",b="x". */
     double value;
 };
 
-/* The next sample of `page`, which moves behind it; false at the end. `page` is a C string of that
- * size. What is borrowed from it stays good. */
+/* Reads the next sample and advances `page` past it. Returns false at the end. The text of `page`
+ * must be followed by a NUL. The result borrows from that text. */
 bool metrics_next(struct bytes *page, struct metrics_line *out_line);
-/* The value of a label; empty when there is none. */
+/* Returns the value of a label, or empty bytes if there is none. */
 struct bytes metrics_label(const struct metrics_line *line, const char *name);
-/* The same as a number; -1 when it is none. */
+/* Returns the value of a label as a number, or -1 if it is missing or not a number. */
 double metrics_label_number(const struct metrics_line *line, const char *name);
 
 #endif

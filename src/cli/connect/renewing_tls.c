@@ -12,11 +12,12 @@
 enum { CA, CERT, KEY, FILE_COUNT };
 
 struct renewing_tls {
-    struct transport_tls tls;     /* First, so that a transport's `tls` is this object. */
-    struct renewing_tls *self;    /* Transports only have a const pointer. */
-    struct transport_tls *loaded; /* Owned. tls.context is its context. */
-    pthread_mutex_t mutex;        /* For the context and the stamp. */
-    uint64_t stamp;               /* Of the files, before the context was made from them. */
+    /* Must be first, so that a transport's `tls` points to this object. */
+    struct transport_tls tls;
+    struct renewing_tls *self;    /* A mutable pointer, since transports only have a const one. */
+    struct transport_tls *loaded; /* Owned. tls.context equals loaded->context. */
+    pthread_mutex_t mutex;        /* Protects the context and `stamp`. */
+    uint64_t stamp;               /* stamp_files from just before the context was loaded. */
     char paths[FILE_COUNT][PATH_MAX];
 };
 
@@ -25,7 +26,8 @@ static struct renewing_tls *renewing_of(const struct transport_tls *tls)
     return ((const struct renewing_tls *)(const void *)tls)->self;
 }
 
-/* Changes when a file is written or replaced. 0: one is missing, or is not a regular file. */
+/* Returns a hash that changes when a file is written or replaced, or 0 if a file is missing or not
+ * regular. */
 static uint64_t stamp_files(const struct renewing_tls *renewing)
 {
     uint64_t stamp = 1;
@@ -45,7 +47,7 @@ static uint64_t stamp_files(const struct renewing_tls *renewing)
     return stamp;
 }
 
-/* With the mutex held. Open connections keep their own reference to the old context. */
+/* The caller holds the mutex. Open connections keep their own reference to the old context. */
 static void reload(struct renewing_tls *renewing)
 {
     const uint64_t stamp = stamp_files(renewing);
@@ -64,7 +66,8 @@ static void reload(struct renewing_tls *renewing)
     }
 }
 
-/* Only the first step reads tls.context, and no step waits for the network. */
+/* Only the first step of a handshake reads tls.context and so needs the mutex. No step waits for
+ * the network. */
 static bool handshake(struct transport *transport, char *error, size_t size)
 {
     struct renewing_tls *renewing = renewing_of(transport->tls);

@@ -51,7 +51,7 @@ bool resp_is_like_option(struct bytes word)
 struct bytes resp_word_of(struct bytes command, size_t place)
 {
     size_t at = 0;
-    int64_t size = -2; /* The first line has the count of words, and nothing follows it. */
+    int64_t size = -2; /* The first line is the count of words, which no data follows. */
     for (size_t i = 0; i < place + 2; i++) {
         at += (size_t)(size + 2);
         const uint8_t *line = command.data + at;

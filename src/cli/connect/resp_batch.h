@@ -1,4 +1,4 @@
-/* RESP commands, encoded to be sent together. */
+/* Encodes RESP commands into a batch, to be sent together. */
 #ifndef Q_CLI_CONNECT_RESP_BATCH_H
 #define Q_CLI_CONNECT_RESP_BATCH_H
 
@@ -7,20 +7,19 @@
 #include <stdbool.h>
 
 struct resp_batch {
-    struct buf bytes; /* The commands, one behind the other. */
-    size_t *ends;     /* Owned: where each ends in `bytes`. */
+    struct buf bytes; /* The encoded commands, back to back. */
+    size_t *ends;     /* Owned: the offset in `bytes` at which each command ends. */
     size_t count;
     size_t room;
 };
 
 void resp_batch_deinit(struct resp_batch *batch);
-/* Adds a command. */
 void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t count);
-/* Adds one that resp_command has written. */
+/* Adds a command that resp_command has already encoded. */
 void resp_batch_add_written(struct resp_batch *batch, struct bytes command);
-/* Borrowed until the batch changes. */
+/* Returns the encoded command with index `place`, valid until the batch changes. */
 struct bytes resp_batch_at(const struct resp_batch *batch, size_t place);
-/* A command in three pieces, of which resp_word has written the middle one. */
+/* A command in three pieces. The words in `middle` are already encoded by resp_word. */
 struct resp_pieces {
     const struct bytes *first;
     size_t first_count;
@@ -32,9 +31,9 @@ struct resp_pieces {
 void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces);
 void resp_word(struct buf *out, struct bytes word);
 void resp_command(struct buf *out, const struct bytes *words, size_t count);
-/* A word that a node of 0.1.0 may take for a trailing option, or for the name of one. */
+/* Returns whether a node of 0.1.0 may mistake `word` for a trailing option or the name of one. */
 bool resp_is_like_option(struct bytes word);
-/* The word at `place` of a command that was written so; it has that many. */
+/* Returns the word with index `place` of an encoded command, which must have that many words. */
 struct bytes resp_word_of(struct bytes command, size_t place);
 
 #endif

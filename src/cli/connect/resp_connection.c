@@ -12,7 +12,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* The timeout of a send holds for each step, so that a slow link can carry a large batch. */
+/* The timeout of a send applies to each step of this size, so that a slow link can carry a large
+ * batch. */
 #define SEND_STEP ((size_t)256 * 1024)
 /* The longest wait for a login at a node that answers other connections. */
 #define LOGIN_MS_MAX 60000
@@ -93,7 +94,7 @@ static int take_only_reply(struct resp_connection *connection, int timeout_ms)
 {
     const int result = resp_connection_next(connection, timeout_ms);
     const bool is_alone = connection->reply_size == buf_size(&connection->in);
-    return result == Q_OK && !is_alone ? Q_EPROTO : result; /* Nothing else was asked. */
+    return result == Q_OK && !is_alone ? Q_EPROTO : result; /* Only one reply was expected. */
 }
 
 int resp_connection_ask(struct resp_connection *connection,
@@ -166,7 +167,8 @@ static bool is_denied(const struct resp_connection *connection)
            resp_connection_failed(connection, "NOPERM");
 }
 
-/* Judges the `result` of a command that sets a connection up. errno was 0 before that command. */
+/* Checks the `result` and reply of a command that sets up a connection. The caller sets errno to 0
+ * before that command. */
 static int check_setup(const struct resp_connection *connection,
                        int result,
                        int timeout_ms,
@@ -174,7 +176,7 @@ static int check_setup(const struct resp_connection *connection,
                        size_t error_size)
 {
     const char *address = connection->address;
-    if (result != Q_OK && errno == EPROTO) { /* TLS 1.3 refuses a client only now. */
+    if (result != Q_OK && errno == EPROTO) { /* TLS 1.3 reports a refused client only now. */
         (void)snprintf(error, error_size, "no TLS connection to %s: %s", address,
                        transport_failure(&connection->transport, EPROTO));
         return Q_EUNAVAILABLE;
@@ -233,7 +235,7 @@ int resp_connection_select(struct resp_connection *connection,
         (void)snprintf(error, error_size,
                        "there is no keyspace '%.100s': see quorate keyspace list", keyspace);
     }
-    /* A connection begins in keyspace 0. */
+    /* A connection begins in keyspace 0, so a denied SELECT 0 is harmless. */
     return result == Q_EINVAL && is_denied(connection) && strcmp(keyspace, "0") == 0 ? Q_OK
                                                                                      : result;
 }
@@ -278,7 +280,7 @@ static int ms_until(uint64_t at_ms)
     return (int)(at_ms - min_u64(at_ms, clock_monotonic_ms()));
 }
 
-/* Any reply counts, NOAUTH too. */
+/* Returns whether the node answers PING on a new connection. Any reply counts, even NOAUTH. */
 static bool answers_ping(const char *address, uint64_t until_ms)
 {
     const struct bytes ping = bytes_of_text("PING");
@@ -291,8 +293,8 @@ static bool answers_ping(const char *address, uint64_t until_ms)
     return answers;
 }
 
-/* A busy node takes seconds to hash a password. So the timeout begins again whenever the node
- * answers a second connection, and a node that hangs costs no extra time. */
+/* A busy node takes seconds to hash a password. So the timeout restarts whenever the node answers a
+ * PING on a second connection, while a node that hangs costs no extra time. */
 static int log_in(struct resp_connection *connection,
                   const struct bytes words[3],
                   int timeout_ms,

@@ -1,4 +1,4 @@
-/* The reply to INFO: lines of the form `name:value`, from a node or from a Redis server. */
+/* Parses the reply to INFO, from a node or a Redis server: lines of the form `name:value`. */
 #ifndef Q_CLI_CONNECT_RESP_INFO_H
 #define Q_CLI_CONNECT_RESP_INFO_H
 
@@ -11,9 +11,9 @@
 
 /* Takes everything up to `separator`, or all that is left, from the front of `rest`. */
 struct bytes resp_info_take(struct bytes *rest, char separator);
-/* The value of a field, borrowed from `info`; empty when there is no such field. */
+/* Returns the value of a field, borrowed from `info`, or empty bytes if there is no such field. */
 struct bytes resp_info_field(struct bytes info, const char *name);
-/* False when the server is no Quorate node. */
+/* Reads the field cluster_id. Returns false if the server is not a Quorate node. */
 bool resp_info_cluster_id(struct bytes info, char out_id[CLUSTER_ID_TEXT_SIZE]);
 
 #endif

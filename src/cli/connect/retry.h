@@ -1,5 +1,5 @@
-/* The tools' one rule for repeating a request: when to pause, to change the node, and to give up.
- */
+/* The retry policy that all CLI tools share: when to pause, when to fail over to another node, and
+ * when to give up. */
 #ifndef Q_CLI_CONNECT_RETRY_H
 #define Q_CLI_CONNECT_RETRY_H
 
@@ -10,16 +10,18 @@ struct retry {
     int timeout_ms;
     uint64_t until_ms;
     uint64_t moved_at_ms;
-    /* A node that hangs uses up all the time. Unless this is set, the next one gets it once more.
-     */
+    /* If false, the first failover restarts the timeout, because a node that hangs may have used up
+     * all of it. */
     bool is_deadline_final;
 };
 
 /* Call it before the first attempt, and again after any progress. */
 struct retry retry_begin(struct locator *locator, int timeout_ms);
-/* Moves to another node if this one has made no progress for a while. True if it did. */
+/* Moves to another node if the current one has made no progress for a while. Returns whether it
+ * did. */
 bool retry_fail_over(struct retry *retry);
-/* After a failed attempt: retry_fail_over and a pause. False: the time is up. */
+/* Call it after a failed attempt: pauses, and calls retry_fail_over. Returns false if the time is
+ * up. */
 bool retry_again(struct retry *retry);
 
 #endif

@@ -26,7 +26,8 @@
 
 /* ---- the temporary backup ---- */
 
-/* A child process deletes `directory` when this one closes the pipe, also by being killed. */
+/* Starts a child process that deletes `directory` when this process closes the pipe, even by being
+ * killed. */
 static bool start_cleaner(struct exporting *exporting, const char *directory)
 {
     int ends[2];
@@ -224,7 +225,7 @@ void export_close(struct exporting *exporting)
 
 struct walk {
     struct exporting *exporting;
-    int err; /* Of the encoder or its sink, as opposed to the backup's files. */
+    int err; /* An error of the encoder or its sink, as opposed to the backup's files. */
 };
 
 static int take_record(void *context, const struct record *record)

@@ -14,12 +14,12 @@
 
 struct export_request {
     struct cluster_client client;
-    const char *backup;                  /* Its directory; NULL = the cluster. */
-    struct object_store_options storage; /* Of `backup`. */
+    const char *backup;                  /* The backup's directory; NULL = export the cluster. */
+    struct object_store_options storage; /* The storage options of `backup`. */
     const char *keyspace; /* Name or number; NULL = all, each as the database of its number. */
-    int64_t database;     /* For `keyspace`; -1 = its number, or 0 if it has none. */
+    int64_t database;     /* The database for `keyspace`; -1 = its number, or 0 if it has none. */
     bool skips_functions;
-    bool is_forced; /* Data is replaced even if guard.h objects. */
+    bool is_forced; /* Replace data even if the checks of guard.h object. */
 };
 
 /* `path` may be "-". A file appears only when it is complete. */
@@ -32,7 +32,7 @@ enum cli_exit export_redis(const struct export_request *request,
                            const struct import_redis_options *server,
                            bool flushes);
 
-/* ---- for the files of export ---- */
+/* ---- internals, shared by the files of this folder ---- */
 
 /* A keyspace of the backup, and the database that it fills. */
 struct export_job {
@@ -45,30 +45,31 @@ struct exporting {
     const struct export_request *request;
     json_t *manifest; /* Owned. */
     struct object_store *store;
-    struct export_job *jobs; /* Owned: none is without keys. */
+    struct export_job *jobs; /* Owned. Keyspaces without keys have no job. */
     size_t job_count;
-    const json_t *keyspace; /* The single one in `manifest`, or NULL, ... */
-    uint64_t database;      /* ... and the database that it fills. */
-    bool has_import_keys;   /* A walk has met, and left out, the state of `--follow`. */
-    json_t *unnumbered;     /* Owned: names of keyspaces that have keys and cannot be databases. */
-    struct buf functions;   /* Owned: the code of each library behind its size. */
+    const json_t *keyspace; /* The only keyspace to export, in `manifest`; NULL = all. */
+    uint64_t database;      /* The database that `keyspace` fills. */
+    /* export_walk has skipped state keys of `quorate import redis --follow`. */
+    bool has_import_keys;
+    json_t *unnumbered; /* Owned: names of keyspaces that have keys but no number for a database. */
+    struct buf functions; /* Owned: the code of each library, prefixed by its size. */
     size_t function_count;
-    struct value_encoder encoder; /* Of the last export_walk. */
+    struct value_encoder encoder; /* The encoder of the last export_walk. */
     struct progress progress;
-    uint64_t bytes; /* Of the backup: read so far, and in all. */
+    uint64_t bytes; /* Bytes of the backup read so far, out of `total_bytes`. */
     uint64_t total_bytes;
-    int cleaner_fd; /* Closing it has the temporary backup deleted; -1 = there is none. */
+    int cleaner_fd; /* Closing it makes a child process delete the temporary backup; -1 = none. */
     int cleaner_pid;
 };
 
-/* Opens the backup, or takes a temporary one in the directory `parent`. False after a message.
- * Call export_close in any case. */
+/* Opens the backup, or takes a temporary one in the directory `parent`. Prints an error and returns
+ * false on failure. Call export_close in either case. */
 bool export_open(struct exporting *exporting,
                  const struct export_request *request,
                  const char *parent);
 void export_close(struct exporting *exporting);
-/* Writes all keys to the sink, and calls `select` before those of each job. Callbacks that fail
- * print why. False after a message. */
+/* Writes all keys to the sink, and calls `select` before the keys of each job. Callbacks print
+ * their own errors. Prints an error and returns false on failure. */
 bool export_walk(struct exporting *exporting,
                  const struct export_server *server,
                  const struct value_sink *sink,

@@ -1,18 +1,19 @@
 #include "cli/export/guard.h"
 
-/* Without an import record, a master with fewer keys may simply have been drained here. */
+/* Without an import record, a master with fewer keys than this raises no objection: its keys may
+ * simply have been deleted in Quorate. */
 #define UNRECORDED_MASTER_KEYS 100
 #define SHRINK_FACTOR_MAX      10
 
 /* What the keyspaces of the backup say about one database of the target. */
 struct evidence {
-    bool has_records;   /* An exported keyspace has an import record, ... */
-    bool covers_all;    /* ... and each is of a finished import of all databases. */
-    bool was_imported;  /* A finished import has brought the database. */
-    bool is_unfinished; /* The import of the database, or into its keyspace. */
+    bool has_records;   /* An exported keyspace has an import record. */
+    bool covers_all;    /* Every such record is of a finished import of all databases. */
+    bool was_imported;  /* An import has copied the database. */
+    bool is_unfinished; /* The import of the database, or into its keyspace, is unfinished. */
     bool is_partial;    /* That import has left out keys. */
-    bool is_left_out;   /* It was imported into a keyspace that is not exported. */
-    bool has_keyspace;  /* An exported keyspace that has been in use stands for it. */
+    bool is_left_out;   /* The database was imported into a keyspace that is not exported. */
+    bool has_keyspace;  /* An exported keyspace that is not provisional maps to the database. */
 };
 
 static bool has_state(const json_t *keyspace, enum import_state state)
@@ -22,7 +23,7 @@ static bool has_state(const json_t *keyspace, enum import_state state)
     return text != NULL && strcmp(text, import_state_text(state)) == 0;
 }
 
-/* The database that a keyspace is exported as; -1 = none. */
+/* Returns the database that a keyspace is exported as, or -1. */
 static int64_t destination_of(const struct exporting *exporting, const json_t *keyspace)
 {
     if (exporting->keyspace != NULL) {
@@ -62,7 +63,8 @@ static struct evidence gather(const struct exporting *exporting, int64_t databas
             evidence.is_unfinished |= has_state(keyspace, IMPORT_UNFINISHED);
             evidence.is_partial |= has_state(keyspace, IMPORT_PARTIAL);
         }
-        /* An empty keyspace may be left from a trial with --all, before a narrower import. */
+        /* An empty keyspace is no proof: it may be left from a trial with --all, before a narrower
+         * import. */
         evidence.was_imported |= is_copy && (!is_of_all || has_keys(exporting, keyspace));
     }
     return evidence;
@@ -92,7 +94,8 @@ const char *export_objection(const struct exporting *exporting, int64_t database
                : "it was outside the move; --keyspace and --db export into one database";
 }
 
-/* The record of the next exported keyspace with that state, from *index on; NULL at the end. */
+/* Returns the import record of the next exported keyspace with that state, from *index on, or NULL
+ * at the end. */
 static const json_t *next_record(const struct exporting *exporting,
                                  enum import_state state,
                                  size_t *index)

@@ -1,4 +1,4 @@
-/* `quorate export rdb`: the file. */
+/* `quorate export rdb`: writes the exported keyspaces to an RDB file, or to standard output. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/export/export.h"
@@ -32,7 +32,7 @@ static void write_output(void *context, struct bytes bytes)
     }
 }
 
-/* Q_OK, or Q_EIO after a message. */
+/* Returns Q_OK, or prints the write error and returns Q_EIO. */
 static int check_output(void *context)
 {
     const struct output *output = context;
@@ -50,7 +50,7 @@ static int select_database(void *context, const struct export_job *job)
     rdb_write_length(writer, job->database);
     rdb_write_uint(writer, RDB_OPCODE_SIZES, 1);
     rdb_write_length(writer, job->keys);
-    rdb_write_length(writer, 0); /* Of those that expire; both are hints. */
+    rdb_write_length(writer, 0); /* Keys that expire. Both sizes are only hints. */
     return Q_OK;
 }
 
@@ -103,7 +103,8 @@ static bool write_all(struct exporting *exporting,
 
 /* ---- a file that appears when it is complete ---- */
 
-/* What an interrupted export has left is overwritten; one that still runs holds a lock. */
+/* Opens and locks the temporary file. One that an interrupted export has left is overwritten; a
+ * running export holds the lock. */
 static FILE *open_partial(const struct cluster_client *client, const char *partial)
 {
     const int fd = open(partial, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -166,7 +167,7 @@ static bool write_file(struct exporting *exporting,
     if (!is_done) {
         (void)unlink(partial);
     }
-    (void)fclose(output->file); /* It is synced, or given up. */
+    (void)fclose(output->file); /* The file is already synced, or abandoned. */
     return is_done;
 }
 

@@ -1,6 +1,9 @@
-/* `quorate export redis`: pipelined RESTORE into a server, or into the masters of a Redis Cluster.
+/* `quorate export redis`: sends the keys with pipelined RESTORE to a server, or to the masters of a
+ * Redis Cluster.
  *
- * The target must be empty or be flushed. Merging would bring back keys that were deleted here.
+ * The target must be empty or be flushed. Merging would bring back keys that were deleted in
+ * Quorate. A "cut-over" is the last step of an earlier `quorate import redis --follow`, which
+ * closed this server to writes.
  */
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -19,36 +22,37 @@
 #define BATCH_SIZE  ((size_t)1024 * 1024)
 /* Redis's default for proto-max-bulk-len. */
 #define PAYLOAD_SIZE_MAX ((size_t)512 * 1024 * 1024)
-/* Redirections in a row after which no key was accepted. */
+/* The most consecutive redirections during which no key is accepted. */
 #define REDIRECTS_MAX 16
 
 struct target {
     struct exporting *exporting;
     const struct import_redis_options *peer;
     struct export_server server;
-    struct masters *masters;     /* Owned; NULL if the peer is no cluster. */
+    struct masters *masters;     /* Owned; NULL if the peer is not a cluster. */
     struct redis *redis;         /* Owned: the current connection. */
     uint64_t evictions;          /* Summed over the masters. */
     bool is_refused;             /* The server's keys must stay. */
     bool lacks_statistics;       /* A master does not count its commands. */
-    uint32_t write_digest;       /* Of all masters. */
+    uint32_t write_digest;       /* A digest of the write counts of all masters. */
     const char *write_objection; /* NULL, or a static text about writes after the cut-over. */
-    uint32_t *slot_keys;         /* Owned: exported keys by slot. */
-    size_t job;                  /* The index of the one that is being written. */
-    int64_t *missing; /* Owned. By job: keys without expiry that were sent, less those counted. */
-    bool is_dry;      /* Values are encoded and not sent. */
+    uint32_t *slot_keys;         /* Owned: the number of exported keys in each hash slot. */
+    size_t job;                  /* The index of the job that is being written. */
+    /* Owned. By job: keys without expiry that were sent, minus those the target counts. */
+    int64_t *missing;
+    bool is_dry; /* Values are encoded and not sent. */
     struct resp_batch batch;
     /* The current key. */
     struct rdb_writer writer;
     struct buf payload;
     struct bytes key;
     uint64_t expires_ms;
-    bool is_in_pieces; /* It is a large bitmap, which SETRANGE writes. */
+    bool is_in_pieces; /* The key is a large bitmap, written with SETRANGE. */
 };
 
 /* ---- connections ---- */
 
-/* Returns false. */
+/* Always returns false. */
 static bool print_error(const struct target *target, const char *error)
 {
     cluster_error(&target->exporting->request->client, "%s", error);
@@ -61,14 +65,15 @@ static bool fail_with(struct target *target, const char *problem)
     return false;
 }
 
-/* A cut-over leaves the server paused. */
+/* Reports an unanswered write. A likely cause is that a cut-over has left the server paused. */
 static bool fail_unanswered(struct target *target)
 {
     return fail_with(target, "a write was not answered; if its clients are paused, send CLIENT "
                              "UNPAUSE, or run `quorate import redis --reopen`");
 }
 
-/* Under Sentinel, a cut-over leaves the server refusing writes. Returns false. */
+/* Explains NOREPLICAS: under Sentinel, a cut-over leaves the server refusing writes. Always returns
+ * false. */
 static bool explain_refusal(struct target *target)
 {
     return resp_connection_failed(target->redis->connection, "NOREPLICAS") &&
@@ -141,7 +146,8 @@ static bool identify(struct target *target)
     if (!export_server_read(name, &target->server)) {
         return fail_with(target, "it must be Redis 5 or later, or Valkey");
     }
-    /* Outside a cluster, the master of a replica is not the server that the user has named. */
+    /* Only in a cluster are masters looked up. Otherwise only the server that the user has named
+     * may be written, never its master. */
     if (!bytes_equal(resp_info_field(info, "cluster_enabled"), bytes_of_text("1"))) {
         return true;
     }
@@ -150,8 +156,8 @@ static bool identify(struct target *target)
     return masters_find(target->masters, "") == Q_OK || print_error(target, target->masters->error);
 }
 
-/* Takes from INFO the next database that has keys and is replaced. An export of all keyspaces also
- * replaces those that it has no keys for. */
+/* Reads from the text of INFO the next database that has keys and that the export replaces. An
+ * export of all keyspaces also replaces the databases for which it has no keys. */
 static bool next_replaced(const struct target *target,
                           struct bytes *info,
                           int64_t *out_database,
@@ -191,7 +197,8 @@ static bool add_write_digest(struct target *target)
     return true;
 }
 
-/* Sets write_objection. False after a message. */
+/* Sets write_objection if the target may have taken writes since the cut-over. Prints an error and
+ * returns false on failure. */
 static bool find_later_writes(struct target *target)
 {
     if (!export_has_import(target->exporting, IMPORT_CUT_OVER)) {
@@ -211,7 +218,8 @@ static bool find_later_writes(struct target *target)
     return true;
 }
 
-/* The number of exported keys for the current master. The last reply is CLUSTER NODES. */
+/* Returns the number of exported keys for the current master. The last reply must be that of
+ * CLUSTER NODES. */
 static int64_t count_share(const struct target *target)
 {
     struct bytes ranges = redis_own_master(last_reply(target)).slots;
@@ -258,7 +266,8 @@ static bool may_flush(struct target *target)
            print_error(target, "nothing was done. --force deletes them anyway");
 }
 
-/* A replica's keys are replaced at its next synchronization. The last reply is INFO. */
+/* Refuses a replica, whose keys would be replaced at its next synchronization. The last reply must
+ * be that of INFO. */
 static bool is_master(struct target *target)
 {
     return resp_info_field(last_reply(target), "master_host").size == 0 ||
@@ -304,7 +313,7 @@ static bool flush_keys(struct target *target)
                              : err == Q_OK || print_error(target, target->redis->source.error);
 }
 
-/* "MOVED slot host:port". Redis leaves the host out to mean the one that the client uses. */
+/* Parses "MOVED slot host:port". An empty host means the host of the current connection. */
 static void read_redirection(const struct target *target, char out[ADDRESS_SIZE_MAX])
 {
     struct bytes rest = last_reply(target);
@@ -334,8 +343,8 @@ static bool fail_command(struct target *target, struct bytes command)
     return explain_refusal(target);
 }
 
-/* Sends the batch once. What belongs to other masters stays in it, and `out_next` is one of these.
- */
+/* Sends the batch once. Commands that were redirected stay in the batch, and `out_next` is the
+ * address of one of their masters. */
 static bool exchange_batch(struct target *target, char out_next[ADDRESS_SIZE_MAX])
 {
     struct resp_connection *connection = target->redis->connection;
@@ -359,8 +368,8 @@ static bool exchange_batch(struct target *target, char out_next[ADDRESS_SIZE_MAX
     return err == Q_OK ? is_accepted : fail_unanswered(target);
 }
 
-/* MOVED names a master by its IP address, while its certificate may have only the host name that it
- * announces. */
+/* MOVED names a master by its IP address, but its certificate may cover only the host name that it
+ * announces. So with TLS, that name is looked up. */
 static bool connect_to_master(struct target *target, const char *address)
 {
     if (target->peer->tls == NULL) {
@@ -413,7 +422,7 @@ static bool load_functions(struct target *target)
     return send_batch(target);
 }
 
-/* The dry run selects too, to find a database that the server lacks. */
+/* The dry run also selects each database, to detect early that the server lacks one. */
 static int select_database(void *context, const struct export_job *job)
 {
     struct target *target = context;
@@ -533,14 +542,14 @@ static bool has_all_keys(struct target *target)
     return has_all;
 }
 
-/* CLIENT UNPAUSE at the master leaves the rest of a cut-over in place, and a paused replica would
- * not apply the export. */
+/* Undoes a cut-over's write block on all servers. CLIENT UNPAUSE at the master leaves the rest in
+ * place, and a paused replica would not apply the export. */
 static void reopen_servers(const struct target *target)
 {
     struct masters *masters = heap_alloc(sizeof *masters);
     struct write_block write_block = {.masters = masters};
     masters->options = target->peer;
-    /* A master that stays closed fails the export. */
+    /* Warn only about replicas: a master that stays closed fails the export anyway. */
     if (masters_find(masters, "") != Q_OK ||
         (!write_block_undo(&write_block, false) && write_block.count > masters->count)) {
         cluster_error(&target->exporting->request->client,
@@ -582,7 +591,8 @@ enum cli_exit export_redis(const struct export_request *request,
     struct exporting exporting = {.request = request, .cleaner_fd = -1};
     struct target target = {.exporting = &exporting, .peer = server};
     enum cli_exit code = CLI_ERROR;
-    /* The server may close a connection that is idle while the backup is taken. */
+    /* Reconnect after export_open, because the server may close a connection that is idle while the
+     * backup is taken. */
     if (identify(&target) && export_open(&exporting, request, spool_directory()) &&
         connect_to(&target, server->address)) {
         target.slot_keys = heap_alloc(SLOT_COUNT * sizeof *target.slot_keys);

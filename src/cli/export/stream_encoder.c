@@ -9,7 +9,7 @@
 /* Redis's default for stream-node-max-bytes. */
 #define NODE_SIZE 4096
 
-/* A group, a consumer or a pending entry, as it lies in encoder->pairs. */
+/* A group, a consumer or a pending entry, as stored in encoder->pairs. */
 struct stored_pair {
     const uint8_t *at;
     size_t size;
@@ -53,7 +53,7 @@ bool stream_encoder_add(struct stream_encoder *encoder, struct bytes name, struc
         return false;
     }
     if (pair.item.kind == RDB_ITEM_STATE) {
-        encoder->state = pair.item.state; /* It is the first pair. */
+        encoder->state = pair.item.state; /* The state is always the first pair. */
     } else if (pair.item.kind == RDB_ITEM_ENTRY) {
         if (encoder->state.length++ == 0) {
             encoder->state.first_id = pair.item.entry.id;
@@ -75,13 +75,14 @@ bool stream_encoder_add(struct stream_encoder *encoder, struct bytes name, struc
 
 /* ---- consumer groups ---- */
 
-/* With `group` and `owner` set for all kinds: a group and a consumer have their own names there. */
+/* Decodes a pair. For sorting, also sets `group` of a group and `owner` of a consumer to their own
+ * names. */
 static struct stream_pair decode(const struct stored_pair *stored)
 {
     struct reader r = reader_of(bytes_of(stored->at, stored->size));
     const struct bytes name = read_sized(&r);
     struct stream_pair pair = {0};
-    (void)stream_pair_read(name, read_sized(&r), &pair); /* It was checked when it was added. */
+    (void)stream_pair_read(name, read_sized(&r), &pair); /* Checked when it was added. */
     if (pair.item.kind == RDB_ITEM_GROUP) {
         pair.group = pair.item.group.name;
     } else if (pair.item.kind == RDB_ITEM_CONSUMER) {
@@ -90,7 +91,8 @@ static struct stream_pair decode(const struct stored_pair *stored)
     return pair;
 }
 
-/* The backup's order, which within one group is: the group, its consumers, its pending entries. */
+/* Compares by the backup's order, which within one group is: the group, its consumers, its pending
+ * entries. */
 static int compare_places(const void *a, const void *b)
 {
     const uint8_t *first = ((const struct stored_pair *)a)->at;
@@ -120,7 +122,8 @@ static size_t count_kind(const struct stored_pair *pairs, size_t count, enum rdb
     return found;
 }
 
-/* `pairs` are the consumers and pending entries of one group. False: an entry has no owner. */
+/* `pairs` are the consumers and pending entries of one group. Returns false if an entry has no
+ * owner. */
 static bool write_consumers(struct rdb_writer *writer, struct stored_pair *pairs, size_t count)
 {
     qsort(pairs, count, sizeof *pairs, compare_owners);

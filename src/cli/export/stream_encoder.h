@@ -1,29 +1,34 @@
-/* Writes a stream as an RDB value, from the pairs of its backup record (cli/stream_pairs.h).
+/* Writes a Redis stream as an RDB value, from the name-value pairs of its backup record
+ * (cli/stream_pairs.h).
  *
- * The two orders differ: a backup has the state first and all groups before all consumers. Entries
- * wait in a spool; groups, consumers and pending entries wait in memory.
+ * The two formats order the parts differently: a backup has the stream's state first, and all
+ * groups before all consumers. So entries are buffered in a spool, and groups, consumers and
+ * pending entries in memory.
  */
 #ifndef Q_CLI_EXPORT_STREAM_ENCODER_H
 #define Q_CLI_EXPORT_STREAM_ENCODER_H
 
 #include "cli/export/counted_items.h"
 
-/* Begins all zero. */
+/* Must be zeroed at first. */
 struct stream_encoder {
     struct rdb_stream_state state;
     struct counted_items nodes;
-    /* The node that is being filled. Its entries have only the sizes of their fields. */
+    /* The RDB stream node that is being filled. Only the sizes of its entries' fields are valid;
+     * the bytes are in `fields`. */
     struct rdb_entry entries[RDB_NODE_ENTRIES];
     size_t entry_count;
     struct buf fields;
-    struct buf pairs; /* The others: each name and each value behind its size. */
+    /* Groups, consumers and pending entries; names and values are size-prefixed. */
+    struct buf pairs;
     size_t pair_count;
 };
 
 void stream_encoder_begin(struct stream_encoder *encoder, const struct rdb_writer *like);
-/* False: the pair is malformed. */
+/* Returns false if the pair is malformed. */
 bool stream_encoder_add(struct stream_encoder *encoder, struct bytes name, struct bytes value);
-/* Q_OK; Q_EPROTO: a consumer or a pending entry lacks its group or owner; Q_EIO with errno. */
+/* Returns Q_OK; Q_EPROTO if a consumer or a pending entry lacks its group or owner; or Q_EIO with
+ * errno set. */
 int stream_encoder_write(struct stream_encoder *encoder, struct rdb_writer *writer);
 void stream_encoder_deinit(struct stream_encoder *encoder);
 

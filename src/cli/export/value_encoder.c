@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The times of a hash's fields are written relative to a time that is not later than any. */
+/* RDB stores the expiry times of a hash's fields relative to a base time, which must not be later
+ * than any of them. */
 #define EARLIEST_MS 1
 
 void value_encoder_deinit(struct value_encoder *encoder)
@@ -63,7 +64,8 @@ static void write_element(struct rdb_writer *writer, const struct record_part *p
 
 /* ---- leaderless keys ---- */
 
-/* Strings come oldest first, then fields, then members. */
+/* A leaderless key's parts arrive in this order: strings, oldest first, then fields, then
+ * members. */
 static void take_merged_part(struct value_encoder *encoder, const struct record_part *part)
 {
     if (is_over(encoder, part->expires_ms)) {

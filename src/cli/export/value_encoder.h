@@ -10,16 +10,17 @@
 #include "cli/export/server.h"
 #include "cli/export/stream_encoder.h"
 
-/* Where the values go. */
+/* The destination of the encoded values. */
 struct value_sink {
     struct rdb_writer *writer;
-    /* Before a value is written to `writer`. `key` is borrowed until `end_key` returns. */
+    /* Called before a value is written to `writer`. `key` is valid until `end_key` returns. */
     void (*begin_key)(void *context, enum rdb_type type, struct bytes key, uint64_t expires_ms);
-    /* After it. Q_OK, or an error that ends the export. */
+    /* Called after a value is written. Returns Q_OK, or an error that ends the export. */
     int (*end_key)(void *context);
     void *context;
-    /* May be NULL. Takes a large bitmap in pieces, in place of `writer`; bytes outside them are
-     * zero. The first piece is the last byte. Results as for `end_key`. */
+    /* May be NULL. If set, receives a large bitmap in pieces, instead of `writer`; bytes outside
+     * the pieces are zero. The first piece is the bitmap's last byte. Results are as for
+     * `end_key`. */
     int (*put_piece)(void *context, uint64_t offset, struct bytes bytes);
 };
 
@@ -27,20 +28,21 @@ struct value_sink {
 struct value_encoder {
     struct value_sink sink;
     const struct export_server *server;
-    uint64_t now_ms; /* Keys that expire up to then are left out. */
-    /* Out. */
+    uint64_t now_ms; /* Keys that expire by this time are left out. */
+    /* Output. */
     uint64_t keys;
     uint64_t expired;
     uint64_t with_siblings; /* Keys that had concurrent values, of which one was kept. */
-    struct buf key;         /* The current one. */
-    char problem[200];      /* With it; empty if the sink failed. */
+    struct buf key;         /* The current key. */
+    char problem[200];      /* Why that key cannot be exported; empty if the sink failed. */
     /* Private. */
     struct part_reader parts;
     bool is_expired;
     struct stream_encoder stream;
     uint64_t bitmap_size; /* 0 until the first part of a large bitmap. */
-    uint64_t bitmap_done; /* Bytes of it that are written. */
-    /* Of a leaderless key: the kind of its visible parts, or 0, and these. */
+    uint64_t bitmap_done; /* Bytes of the bitmap written so far. */
+    /* For a leaderless key: the kind of the parts that a client would read, or 0, followed by those
+     * parts. */
     enum record_kind visible;
     bool has_hidden_parts;
     struct buf string;
@@ -48,7 +50,8 @@ struct value_encoder {
     struct counted_items items;
 };
 
-/* Visits a record; `context` is the encoder. Q_OK, or an error with `problem`. */
+/* Encodes a record; `context` is the encoder. Returns Q_OK, or an error that `problem`
+ * describes. */
 int value_encoder_take(void *context, const struct record *record);
 void value_encoder_deinit(struct value_encoder *encoder);
 

@@ -1,4 +1,9 @@
-/* Attaching to the source: continuing its streams where the target stands, or starting anew. */
+/* Attaches `quorate import redis --follow` to its source as a replica. The importer resumes the
+ * masters' replication streams from the checkpoint in the target, or else loads new snapshots.
+ *
+ * The checkpoint's main key is called the head (checkpoint.h). While following, key expiry in the
+ * target's keyspaces is suspended by a "hold".
+ */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
@@ -6,7 +11,8 @@
 #include "cli/import/state.h"
 #include "cli/text/plural.h"
 
-/* A master with less than this share of its copied keys has probably lost its data. */
+/* A master with at most 1/NEARLY_EMPTY_DIVISOR of the keys copied from it has probably lost its
+ * data. */
 #define NEARLY_EMPTY_DIVISOR 10
 
 static int source_failed(struct follower *follower)
@@ -63,7 +69,8 @@ static int check_keyspace(struct follower *follower, unsigned database)
     if (result != Q_OK) {
         return result;
     }
-    result = ask_keyspace(follower, database, "Q.RESUMEEXPIRY", &count); /* It changes no key. */
+    /* A probe: it changes no key. */
+    result = ask_keyspace(follower, database, "Q.RESUMEEXPIRY", &count);
     return result != Q_EINVAL
                ? result
                : target_fail(target, result,
@@ -99,8 +106,8 @@ int attach_check_target(struct follower *follower)
     return result;
 }
 
-/* Removes a new hold on expiry if a cut-over has ended the import meanwhile. If the import goes on,
- * it returns `hold_result`, with the error that belongs to it. */
+/* Called after setting a hold on expiry. Removes the hold again if a cut-over has ended the import
+ * meanwhile. If the import goes on, returns `hold_result` with its original error message. */
 static int confirm_hold(struct follower *follower, struct space *space, int hold_result)
 {
     char reason[TARGET_ERROR_SIZE];
@@ -114,7 +121,8 @@ static int confirm_hold(struct follower *follower, struct space *space, int hold
     return result == Q_OK ? target_fail(&follower->target, hold_result, "%s", reason) : result;
 }
 
-/* Q_ESTALE: the keyspace may have lost its hold on expiry, and keys with it. */
+/* Returns Q_ESTALE if the keyspace may have lost its hold on expiry, so that keys may have
+ * expired. */
 static int renew_hold(struct follower *follower, struct space *space)
 {
     const int result = target_hold_expiry(&follower->target, &space->reader);
@@ -148,7 +156,7 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     return confirm_hold(follower, *out_space, result);
 }
 
-/* ---- links ---- */
+/* ---- replication connections ---- */
 
 void detach(struct follower *follower)
 {
@@ -178,7 +186,7 @@ static int report_refusal(struct follower *follower,
                    "the same command without --follow");
 }
 
-/* Reads the answer to PSYNC. Q_ESTALE: it is not of the wanted kind. */
+/* Reads the answer to PSYNC. Returns Q_ESTALE if it is not of the wanted kind. */
 static int await_answer(struct follower *follower,
                         struct replication_feed *stream,
                         enum replication_kind kind)
@@ -202,7 +210,8 @@ static int await_answer(struct follower *follower,
     return Q_OK;
 }
 
-/* `positions` is NULL for snapshots. */
+/* Sends PSYNC to each master: to continue from `positions`, or for a full snapshot if that is
+ * NULL. */
 static int open_streams(struct follower *follower, const struct position *positions)
 {
     const struct masters *masters = &follower->masters;
@@ -231,10 +240,10 @@ static int open_streams(struct follower *follower, const struct position *positi
     return result;
 }
 
-/* ---- continuing ---- */
+/* ---- resuming ---- */
 
-/* A master that has restarted without its data must not wipe what may be the only copy. Its clients
- * may have written a few keys since. */
+/* Refuses to reload from a master that has restarted without its data, which would wipe what may be
+ * the only copy. Its clients may have written a few keys since the restart. */
 static int check_not_empty(struct follower *follower, struct master *master)
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
@@ -269,7 +278,8 @@ static int check_not_empty(struct follower *follower, struct master *master)
         master->address, key_count > 0 ? "nearly " : "");
 }
 
-/* After a failover, the copy may have changes that the new master never got. */
+/* Checks that a master can continue the copy's stream. After a failover, the copy may have changes
+ * that the new master never got. */
 static int check_history(struct follower *follower, size_t index)
 {
     const struct position *position = &follower->checkpoint.positions[index];
@@ -324,14 +334,15 @@ static int resume(struct follower *follower)
                                masters->items[i].address);
         }
     }
-    /* Offsets in the lanes belong to the history that the head names. */
+    /* Save the new replication ids at once: the offsets stored in the lanes (lanes.h) refer to the
+     * ids in the head. */
     for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
         checkpoint->positions[i] = follower->streams[i].position;
     }
     return result == Q_OK ? follower_save(follower) : result;
 }
 
-/* ---- starting anew ---- */
+/* ---- loading new snapshots ---- */
 
 static int flush_keyspace(struct follower *follower, unsigned database)
 {
@@ -348,8 +359,8 @@ static int flush_keyspace(struct follower *follower, unsigned database)
     return ask_keyspace(follower, database, "FLUSHDB", &count);
 }
 
-/* Waits until a cut-over or comparison has noticed the phase and left, because the flush deletes
- * their lock. */
+/* Waits until any cut-over or comparison has noticed the new phase and released the import's lock,
+ * which the flush would delete. */
 static int await_lock(struct follower *follower)
 {
     struct import_lock lock = {.target = &follower->target};
@@ -369,7 +380,8 @@ static int await_lock(struct follower *follower)
     return result;
 }
 
-/* The first keyspace goes last, because its head lists the others. */
+/* Deletes the earlier copy. The first keyspace is flushed last, because the head in it lists the
+ * others. */
 static int flush_copy(struct follower *follower)
 {
     struct checkpoint *checkpoint = &follower->checkpoint;

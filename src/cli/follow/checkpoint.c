@@ -81,7 +81,7 @@ static bool decode(const json_t *json, struct checkpoint *checkpoint)
     return is_sound;
 }
 
-/* The last reply is the head's value. */
+/* Decodes the head from the last reply on the target's first session. */
 static int take_stored(struct checkpoint *checkpoint, struct target *target)
 {
     const struct resp_reply_item *value = &target->first.connection->items[0];

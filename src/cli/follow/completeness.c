@@ -9,11 +9,11 @@
 #include <poll.h>
 
 #define POLL_MS 5
-/* For the replicas that answer INFO to apply the last writes. */
+/* How long to wait for the replicas that answer INFO to apply the last writes. */
 #define SETTLE_MS 300
 
-/* The fields of a keyspace's line, such as "db0:name=default,...,keys=51,expires=12". Empty if it
- * has none. */
+/* Returns the fields of a keyspace's line in INFO, such as
+ * "db0:name=default,...,keys=51,expires=12", or empty bytes if it has no line. */
 static struct bytes fields_of(struct bytes info, const char *keyspace)
 {
     const struct bytes label = bytes_of_text(keyspace);
@@ -30,8 +30,9 @@ static struct bytes fields_of(struct bytes info, const char *keyspace)
     return bytes_of_text("");
 }
 
-/* Only INFO counts expiring keys. It omits keyspaces without a number and may be stale; then all
- * keys count as lasting. *is_settled is cleared if INFO is stale. */
+/* Counts the copy's keys, and those without expiry ("lasting"). Only INFO counts expiring keys. It
+ * omits keyspaces without a number and may be stale; then all keys count as lasting. *is_settled is
+ * cleared if INFO is stale. */
 static int count_copy(struct import_lanes *lanes,
                       struct import_lock *lock,
                       struct redis_counts counts[DATABASES_MAX],
@@ -149,7 +150,8 @@ static bool is_write(struct bytes name, bool may_expire)
                             bytes_equal_word(name, "HDEL"));
 }
 
-/* NULL, or why the stream up to `end` is not known to be free of writes. */
+/* Returns NULL if the stream up to `end` has no write, and otherwise a phrase for the error
+ * message. */
 static const char *find_write(struct psync_connection *link, uint64_t end, bool may_expire)
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)link->redis->options.timeout_ms;

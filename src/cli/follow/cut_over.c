@@ -1,10 +1,13 @@
-/* `quorate import redis --cut-over`: closes the source to writes, waits for its last change, and
- * turns the copy into ordinary keyspaces.
+/* `quorate import redis --cut-over`: closes the source to writes, waits until the running importer
+ * has copied its last change, and turns the copy into ordinary keyspaces.
  *
  * The source is first paused for a limited time, so it reopens by itself if this process dies. The
- * pause becomes permanent only when the target has everything. A source that refuses writes
- * instead (write_block.h) stays closed until the command is repeated, or `--reopen` undoes it.
+ * pause becomes permanent only when the target has everything. A source that refuses writes instead
+ * of pausing (write_block.h) stays closed until the command is repeated, or `--reopen` undoes it.
  * The import's lock (lock.h) keeps other commands from reopening the source meanwhile.
+ *
+ * This command and the importer communicate through the head, a key in the target that holds the
+ * import's phase and positions (checkpoint.h).
  */
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -21,7 +24,7 @@
 #include <poll.h>
 
 #define POLL_MS 5
-/* How long the importer has to leave. After a forced cut-over it may still be writing. */
+/* How long to wait for the importer to exit. After a forced cut-over it may still be writing. */
 #define LEAVE_MS        500
 #define LEAVE_FORCED_MS 6000
 
@@ -33,8 +36,8 @@ struct cut_over {
     struct import_lanes lanes;
     struct write_block write_block;
     json_t *left_out;      /* Owned: the databases that have keys and were not imported. */
-    uint64_t closed_at_ms; /* 0 = the source was not asked. */
-    uint32_t write_digest; /* Of the closed source. */
+    uint64_t closed_at_ms; /* When the source was asked to close; 0 = not yet. */
+    uint32_t write_digest; /* A digest of the closed source's write counts. */
 };
 
 /* ---- closing the source ---- */
@@ -47,7 +50,7 @@ static int result_of(struct cut_over *cut_over, bool is_done)
                                  cut_over->write_block.error);
 }
 
-/* Waits until the importer is so close behind that the rest fits well into the pause. */
+/* Waits until the importer's lag is so small that catching up takes at most half of the pause. */
 static int await_small_lag(struct cut_over *cut_over)
 {
     const struct follow_request *request = cut_over->request;
@@ -82,7 +85,8 @@ static int read_write_digest(struct cut_over *cut_over)
 
 /* ---- the target ---- */
 
-/* The importer saves the head all the time, so it may take several attempts. */
+/* Changes the head's phase. The importer saves the head constantly, so the compare-and-set may take
+ * several attempts. */
 static int change_phase(struct observer *observer, enum phase phase)
 {
     struct checkpoint *checkpoint = &observer->checkpoint;
@@ -114,8 +118,8 @@ static int open_keyspaces(struct cut_over *cut_over)
     return result;
 }
 
-/* Has the importer replace a copy that failed a check, and appends the outcome to target.error.
- * False if that could not be recorded, or another cut-over was faster. */
+/* Tells the importer to replace a copy that failed a check, and appends the outcome to
+ * target.error. Returns false if that could not be recorded, or another cut-over was faster. */
 static bool reject_copy(struct observer *observer)
 {
     struct target *target = &observer->target;
@@ -129,7 +133,8 @@ static bool reject_copy(struct observer *observer)
     return is_recorded;
 }
 
-/* Removes the hold that a failed check has set, so that the next check fails too. */
+/* Removes the hold on expiry that a failed check has set as a side effect, so that the next check
+ * fails too. */
 static int undo_hold(struct observer *observer, struct cluster_session *reader)
 {
     struct target *target = &observer->target;
@@ -146,7 +151,8 @@ static int undo_hold(struct observer *observer, struct cluster_session *reader)
                        reason, is_resumed ? "" : "send Q.RESUMEEXPIRY to that keyspace and ");
 }
 
-/* Has the importer replace a copy that may have lost keys together with its hold on expiry. */
+/* Checks that expiry is still suspended ("held") in every keyspace. If not, keys may have expired,
+ * and the importer is told to replace the copy. */
 static int check_holds(struct cut_over *cut_over)
 {
     struct target *target = &cut_over->observer->target;
@@ -169,7 +175,7 @@ static int check_counts(struct cut_over *cut_over)
                : result;
 }
 
-/* Has the importer replace a copy that lacks keys. */
+/* Checks the key counts, and tells the importer to replace a copy that lacks keys. */
 static int check_copy(struct cut_over *cut_over)
 {
     const int result = check_counts(cut_over);
@@ -179,7 +185,8 @@ static int check_copy(struct cut_over *cut_over)
     return result;
 }
 
-/* The phase is PHASE_CLOSED. Each step may be repeated. */
+/* Removes the import's state from the keyspaces, and resumes their expiry. The phase must be
+ * PHASE_CLOSED. Each step may be repeated. */
 static int finish_cut_over(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
@@ -201,7 +208,7 @@ static int finish_cut_over(struct cut_over *cut_over)
                                                      cut_over->write_digest)
                                 : result;
     }
-    /* The head goes last, because no command removes a lock without it. */
+    /* The head is deleted last, because without it no command would remove a leftover lock. */
     int64_t count = 0;
     struct target *target = &observer->target;
     result = result == Q_OK
@@ -238,7 +245,7 @@ static enum cli_exit fail_and_reopen(struct cut_over *cut_over)
     return CLI_ERROR;
 }
 
-/* On success no write can reach the source any more, and the target has all that did. */
+/* On success, no write can reach the source any more, and the target has all writes that did. */
 static int drain_and_check(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
@@ -276,13 +283,15 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     if (result == Q_OK) {
         return CLI_OK;
     }
-    if (cut_over->observer->checkpoint.phase == PHASE_CLOSED) { /* The write is in doubt. */
+    /* The phase change may have been saved. */
+    if (cut_over->observer->checkpoint.phase == PHASE_CLOSED) {
         return print_failure(cut_over, "The source stays closed to writes. Repeat the command");
     }
     return fail_and_reopen(cut_over);
 }
 
-/* The importer has left, so the source must not have taken a write since it was first closed. */
+/* Resumes an interrupted cut-over. The importer has exited, so this checks that the source has
+ * taken no write since it was first closed. */
 static int close_source_again(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
@@ -380,7 +389,8 @@ static void print_report(const struct cut_over *cut_over)
 static enum cli_exit run_cut_over(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
-    /* Forcing an interrupted cut-over leaves the source alone, and must work on a full disk. */
+    /* Forcing an interrupted cut-over takes no lock: it leaves the source alone, and must work on a
+     * full disk. */
     int result = checkpoint_load(&observer->checkpoint, &observer->target);
     const bool needs_lock =
         !cut_over->request->is_forced || observer->checkpoint.phase != PHASE_CLOSED;

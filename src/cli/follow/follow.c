@@ -10,26 +10,29 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-/* The head is saved so often while nothing happens, and at most so often under load. */
+/* The head (the checkpoint key in the target, see checkpoint.h) is saved every BEAT_MS while
+ * nothing happens, and at most every SAVE_MS under load. */
 #define BEAT_MS        100
 #define SAVE_MS        20
 #define ACKNOWLEDGE_MS 1000
 #define WATCH_MS       1000
 #define RETRY_MS       300
 #define COMPLAIN_MS    5000
-/* Progress on a terminal, and in a log. */
+/* Intervals between progress reports on a terminal, and in a log. */
 #define STATUS_MS 500
 #define REPORT_MS 10000
-/* A head that stays unchanged for so long is abandoned. The writes of a snapshot are not fenced, so
- * those of a dead importer must have time to land. */
+/* A head that stays unchanged for this long counts as abandoned. The wait is longer during a
+ * snapshot, whose writes are unconditional, so those of a dead importer must have time to land. */
 #define TAKE_OVER_MS         600
 #define TAKE_OVER_LOADING_MS 6000
-/* A link that is silent for so long is given up if its master does not answer INFO either. */
+/* A replication link that is silent for this long is given up if its master does not answer INFO
+ * either. */
 #define SUSPECT_MS 3000
-/* Of one round of commits, unless a transaction of the source is larger. */
+/* Limits of one round of commits, unless a transaction of the source is larger. */
 #define ROUND_COUNT 10000
 #define ROUND_SIZE  ((size_t)2 * 1024 * 1024)
-/* Each slot costs a transaction, so only a far larger round has several commands for one. */
+/* Rounds are this much larger in a sharded keyspace, where each hash slot costs a transaction: only
+ * a far larger round has several commands per slot. */
 #define ROUND_SCALE_SHARDED 20
 
 /* ---- messages ---- */
@@ -83,7 +86,7 @@ static void print_rate_limited(struct follower *follower, const char *what)
     }
 }
 
-/* ---- staying alive ---- */
+/* ---- keeping the links and the head alive ---- */
 
 static void acknowledge(struct follower *follower, size_t index)
 {
@@ -113,7 +116,7 @@ void follower_receive(struct follower *follower, int wait_ms)
     }
 }
 
-/* target.wait */
+/* The callback target.wait. */
 static void wait_for_target(void *context)
 {
     struct follower *follower = context;
@@ -166,8 +169,8 @@ int follower_await(struct follower *follower,
 
 /* ---- following ---- */
 
-/* Adds a stream's share of a round to the lanes, up to the end of a transaction. *out_taken grows
- * by the commands that were read. */
+/* Adds a stream's share of a round to the lanes (lanes.h), up to the end of a transaction.
+ * Increments *out_taken for each command read. */
 static int take_commands(struct follower *follower,
                          struct replication_feed *stream,
                          size_t *out_taken)
@@ -183,7 +186,7 @@ static int take_commands(struct follower *follower,
         if (stream->is_in_transaction) {
             result = follower_await(follower, stream, &event);
         } else if (is_full || psync_next(&stream->link, &event) != Q_OK) {
-            return Q_OK; /* check_links finds an error again, after the commit. */
+            return Q_OK; /* check_links reports any error after the commit. */
         }
         result = result == Q_OK ? replay_command(follower, stream, event.arg_count) : result;
         if (result != Q_OK) {
@@ -193,7 +196,8 @@ static int take_commands(struct follower *follower,
     }
 }
 
-/* A round in a sharded keyspace has many waves, and must not look like the importer's death. */
+/* Saves the head between waves of transactions: a round in a sharded keyspace has many waves, and
+ * the importer must not look dead meanwhile. */
 static int commit_round(struct follower *follower)
 {
     struct import_lanes *lanes = &follower->lanes;
@@ -206,7 +210,7 @@ static int commit_round(struct follower *follower)
     return result;
 }
 
-/* All that was parsed is committed. */
+/* Call it only when everything that was parsed is committed. */
 static int save_positions(struct follower *follower)
 {
     struct checkpoint *checkpoint = &follower->checkpoint;
@@ -225,7 +229,7 @@ static int save_positions(struct follower *follower)
     return result;
 }
 
-/* No link has a whole command. */
+/* Reports a failed link. Call it only when no link has a complete command left. */
 static int check_links(struct follower *follower)
 {
     for (size_t i = 0; i < follower->stream_count; i++) {
@@ -277,7 +281,7 @@ static bool has_parsed_all(const struct follower *follower)
 /* Returns only with an error. */
 static int follow_streams(struct follower *follower)
 {
-    uint64_t caught_up_at_ms = clock_monotonic_ms(); /* All that had arrived then is applied. */
+    uint64_t caught_up_at_ms = clock_monotonic_ms(); /* Everything received by then is applied. */
     uint64_t watched_at_ms = caught_up_at_ms;
     uint64_t unreported = 0;
     size_t taken = 0;
@@ -294,7 +298,8 @@ static int follow_streams(struct follower *follower)
         result = result == Q_OK ? commit_round(follower) : result;
         result = result == Q_OK ? save_positions(follower) : result;
         caught_up_at_ms = is_caught_up ? began_ms : caught_up_at_ms;
-        /* Attaching again drops what was received, so that is applied first. */
+        /* Reattaching drops what was received, so links are checked only after all of that is
+         * applied. */
         result = result == Q_OK && is_caught_up ? check_links(follower) : result;
         if (result == Q_OK && is_caught_up && began_ms >= watched_at_ms + WATCH_MS) {
             result = watch_masters(follower);
@@ -311,7 +316,7 @@ static int follow_streams(struct follower *follower)
 
 /* ---- starting and ending ---- */
 
-/* Q_EBUSY: another importer is alive. */
+/* Makes this process the owner of the import. Returns Q_EBUSY if another importer is alive. */
 static int take_over(struct follower *follower)
 {
     struct checkpoint *checkpoint = &follower->checkpoint;
@@ -338,7 +343,7 @@ static int take_over(struct follower *follower)
         (void)poll(NULL, 0,
                    checkpoint->phase == PHASE_LOADING ? TAKE_OVER_LOADING_MS : TAKE_OVER_MS);
     }
-    /* The last save of a dead importer may have landed after the first look. */
+    /* The last save of a dead importer may have landed after the first read. */
     const uint64_t beat = checkpoint->beat;
     result = follower_save(follower);
     if (result == Q_ELOCKED && checkpoint->beat == beat + 1 && checkpoint->phase != PHASE_CLOSED) {
@@ -369,7 +374,7 @@ static int wait_for_source(struct follower *follower)
     return result;
 }
 
-/* Q_OK if the importer can attach again after that error. */
+/* Handles the error `result`. Returns Q_OK if the importer can attach to the source again. */
 static int recover(struct follower *follower, int result)
 {
     const struct checkpoint *checkpoint = &follower->checkpoint;
@@ -417,14 +422,15 @@ static int follow_until_ended(struct follower *follower)
     return result;
 }
 
-/* Spares a cut-over or the next importer the wait for a sign of life. */
+/* Clears the head's owner, so that a cut-over or the next importer need not wait for a sign of
+ * life. */
 static void leave(struct follower *follower)
 {
     follower->owner = 0;
     (void)follower_save(follower);
 }
 
-/* The head belongs to somebody else, or is gone. */
+/* Ends the importer after another process has changed or removed the head. */
 static enum cli_exit step_down(struct follower *follower)
 {
     const enum phase phase = follower->checkpoint.phase;

@@ -6,7 +6,7 @@
 #include "cli/import/state.h"
 #include "core/cluster/slot.h"
 
-/* Keys of one MGET or DEL. */
+/* The most keys in one MGET or DEL. */
 #define PAGE_COUNT 2048
 
 /* ---- keys ---- */
@@ -39,7 +39,7 @@ struct bytes lane_key(struct import_lanes *lanes, const struct lane *lane, char 
     return bytes_of_text(out);
 }
 
-/* One command with the keys of the lanes from `from` on. */
+/* Sends the command `name` with the keys of up to PAGE_COUNT lanes, from index `from` on. */
 static int ask_page(struct import_lanes *lanes, struct space *space, const char *name, size_t from)
 {
     const size_t left = space->lane_count - from;
@@ -56,7 +56,7 @@ static int ask_page(struct import_lanes *lanes, struct space *space, const char 
     return result;
 }
 
-/* "stream offset" */
+/* Parses the value of a lane's key: "STREAM OFFSET". */
 static void take_value(struct import_lanes *lanes, struct lane *lane, struct bytes value)
 {
     int64_t stream = 0;
@@ -160,7 +160,7 @@ struct space *lanes_find(struct import_lanes *lanes, unsigned database)
     return NULL;
 }
 
-/* Whether a transaction may have keys of two slots. */
+/* Sets space->is_sharded by testing whether a transaction may have keys of two hash slots. */
 static int probe_shards(struct import_lanes *lanes, struct space *space)
 {
     const struct bytes commands = bytes_of_text("MULTI\r\nEXISTS a\r\nEXISTS b\r\nDISCARD\r\n");

@@ -1,10 +1,11 @@
-/* Applies a source's commands to the target exactly once.
+/* Applies the commands of a Redis replication stream to the target cluster exactly once.
  *
  * A lane is the part of one master's stream that one transaction can cover: a keyspace, or a hash
  * slot if the keyspace has several shards. Each lane has a key that holds the offset of its last
- * applied command. A batch is a transaction that watches this key and advances it, so a batch whose
- * outcome is unknown can be settled by reading the key, and a replayed command is recognized by its
- * offset. Different lanes are committed in parallel, each on its own connection.
+ * applied command. A batch is a transaction that watches this key and advances it, so the unknown
+ * outcome of a batch can be resolved by reading the key, and a replayed command is recognized by
+ * its offset. Different lanes are committed in parallel, each on its own connection. One such set
+ * of parallel transactions is a wave.
  */
 #ifndef Q_CLI_FOLLOW_LANES_H
 #define Q_CLI_FOLLOW_LANES_H
@@ -22,14 +23,15 @@ struct space {
     unsigned database;
     struct cluster_session reader;
     bool is_sharded;
-    struct lane *lanes; /* Owned: by slot if it is sharded, else by stream. */
+    /* Owned: indexed by hash slot if the keyspace is sharded, else by stream. */
+    struct lane *lanes;
     size_t lane_count;
 };
 
-/* Where a command stands in the source. */
+/* The position of a command in the source's streams. */
 struct origin {
     size_t stream;
-    uint64_t offset;      /* Of its last byte. */
+    uint64_t offset;      /* The offset of the command's last byte. */
     uint64_t transaction; /* Equal for commands that must take effect together. */
 };
 
@@ -40,39 +42,41 @@ struct import_lanes {
     struct space spaces[DATABASES_MAX];
     size_t space_count;
     uint64_t furthest[MASTERS_MAX]; /* By stream: the greatest offset that lanes_open has read. */
-    size_t waiting_count;           /* Commands that are not committed, ... */
-    size_t waiting_size;            /* ... and their bytes. */
+    size_t waiting_count;           /* Commands that are not committed yet. */
+    size_t waiting_size;            /* The bytes of those commands. */
     bool has_shards;                /* Some keyspace is sharded. */
     bool has_flush; /* A waiting FLUSHDB will rewrite the head, which must not change meanwhile. */
     /* Private. */
-    bool is_stalled; /* The last wave finished no lane. */
+    bool is_stalled; /* The last wave advanced no lane. */
     struct retry retry;
-    struct buf waiting; /* Pointers to the lanes that have any. */
+    struct buf waiting; /* Pointers to the lanes that have waiting commands. */
     struct cluster_session connections[LANE_CONNECTIONS];
-    uint32_t *tags; /* Owned: by slot, a number that hashes to it. */
+    uint32_t *tags; /* Owned: for each slot, a number that hashes to it, for use as a hash tag. */
 };
 
-/* Forgets the keyspaces and the waiting commands, and releases everything. It is usable again. */
+/* Forgets the keyspaces and the waiting commands, and releases everything. `lanes` can be used
+ * again. */
 void lanes_clear(struct import_lanes *lanes);
-/* Adds the keyspace of a database, and reads the keys of its lanes. Results as of target_ask. */
+/* Adds the keyspace of a database, and reads the keys of its lanes. Results are as for
+ * target_ask. */
 int lanes_open(struct import_lanes *lanes, unsigned database, struct space **out_space);
-/* NULL if it is not open. */
+/* Returns the keyspace of a database, or NULL if it is not open. */
 struct space *lanes_find(struct import_lanes *lanes, unsigned database);
-/* Deletes the keys of a keyspace's lanes. Results as of target_ask. */
+/* Deletes the keys of a keyspace's lanes. Results are as for target_ask. */
 int lanes_delete_keys(struct import_lanes *lanes, struct space *space);
-/* Counts a keyspace's keys, without those of the import's state. Results as of target_ask. *out_own
- * counts the import's keys. */
+/* Counts a keyspace's data keys in *out_count, and the keys that hold the import's state in
+ * *out_own. Results are as for target_ask. */
 int lanes_count_data(struct import_lanes *lanes,
                      struct space *space,
                      int64_t *out_count,
                      int64_t *out_own);
-/* Sets a keyspace's import record. Q_OK, or Q_EUNAVAILABLE with target->error. */
+/* Sets a keyspace's import record. Returns Q_OK, or Q_EUNAVAILABLE with target->error set. */
 int lanes_record_state(struct import_lanes *lanes,
                        struct space *space,
                        enum import_state state,
                        uint32_t write_digest);
 
-/* `key` matters only in a sharded keyspace. */
+/* Returns the lane for a command. `key` matters only in a sharded keyspace. */
 struct lane *lane_of(struct space *space, const struct origin *origin, struct bytes key);
 bool lane_has_applied(const struct lane *lane, const struct origin *origin);
 /* Adds a command, unless the lane has applied its offset. */
@@ -81,14 +85,17 @@ void lanes_add(struct import_lanes *lanes,
                const struct origin *origin,
                const struct bytes *words,
                size_t count);
-/* The same for FLUSHDB, which must spare the import's own state. The keyspace has one lane. */
+/* Like lanes_add, for FLUSHDB, which must preserve the import's own state. The keyspace must have
+ * only one lane. */
 void lanes_add_flush(struct import_lanes *lanes, struct space *space, const struct origin *origin);
 
-/* Applies all waiting commands, for as long as that takes. Q_OK. With target->error: Q_EAGAIN, a
- * lane's key has an unexpected value; Q_ESTALE, only a new snapshot can get past a command;
- * Q_ECORRUPT, the cluster refuses one. After these, call lanes_clear. */
+/* Applies all waiting commands, however long that takes. Returns Q_OK, or one of these with
+ * target->error set, after which the caller must call lanes_clear:
+ * - Q_EAGAIN: a lane's key has an unexpected value.
+ * - Q_ESTALE: only a new snapshot can get past a command.
+ * - Q_ECORRUPT: the cluster refuses a command. */
 int lanes_commit(struct import_lanes *lanes);
-/* The same for one wave: at most a transaction for each connection. */
+/* Like lanes_commit, but runs only one wave. */
 int lanes_commit_some(struct import_lanes *lanes);
 
 #endif

@@ -1,4 +1,10 @@
-/* Commits the waiting commands of lanes, in waves of one transaction for each connection. */
+/* Commits the waiting commands of an import's lanes (lanes.h) exactly once, in waves of one
+ * transaction per connection.
+ *
+ * Each lane has a key in the target that holds the offset of its last applied command. A
+ * transaction watches that key and advances it. A "unit" is a lane's part of one transaction of the
+ * source, and is never split. The head is the import's checkpoint key.
+ */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/lanes_private.h"
@@ -6,7 +12,7 @@
 
 /* A batch doubles while it is committed within this time, and halves when it fails. */
 #define BATCH_QUICK_MS 500
-/* A transaction of the source that runs out of time so often by itself will never pass. */
+/* If a single unit times out this many times, it counts as too large to ever succeed. */
 #define TIMEOUTS_MAX 5
 /* The longest wait for the reply to one unit. */
 #define PATIENCE_MS_MAX (24 * 3600 * 1000)
@@ -16,11 +22,12 @@ struct attempt {
     struct import_lanes *lanes;
     struct lane *lane;
     struct cluster_session *reader;
-    size_t reply_count; /* That are expected. */
-    bool is_active;     /* False once it has to wait for another wave, or is done. */
+    size_t reply_count; /* The number of replies expected. */
+    bool is_active;     /* False once the lane has to wait for another wave, or is done. */
     bool has_advanced;
     uint64_t sent_at_ms;
-    char lock[IMPORT_LOCK_VALUE_SIZE]; /* The value that a flush must restore; empty = none. */
+    /* The import lock's value, to restore after a flush; empty = none. */
+    char lock[IMPORT_LOCK_VALUE_SIZE];
 };
 
 static const struct lane_unit *unit_at(const struct lane *lane, size_t index)
@@ -33,7 +40,7 @@ static size_t unit_count(const struct lane *lane)
     return buf_size(&lane->units) / sizeof(struct lane_unit);
 }
 
-/* The number of commands in the units before `index`. */
+/* Returns the number of commands in the units before `index`. */
 static size_t commands_before(const struct lane *lane, size_t index)
 {
     return index > 0 ? unit_at(lane, index - 1)->end : 0;
@@ -52,7 +59,7 @@ static struct bytes value_at(const struct lane *lane, uint64_t offset, char out[
     return bytes_of(out, offset > 0 ? strlen(out) : 0);
 }
 
-/* The units before `end` are committed. */
+/* Records that the units before `end` are committed. */
 static void mark_committed(struct attempt *attempt, size_t end)
 {
     struct lane *lane = attempt->lane;
@@ -64,7 +71,8 @@ static void mark_committed(struct attempt *attempt, size_t end)
     attempt->has_advanced = true;
 }
 
-/* After a failed transaction. False: it had only one unit. */
+/* Halves the lane's batch size after a failed transaction. Returns false if that had only one
+ * unit. */
 static bool halve_batch(struct lane *lane)
 {
     const size_t half = (lane->sent - lane->done) / 2;
@@ -82,7 +90,7 @@ static void abort_attempt(struct attempt *attempt, const char *problem)
     attempt->is_active = false;
 }
 
-/* Takes over `commands`. */
+/* Takes ownership of `commands`. */
 static void send_commands(struct attempt *attempt, struct buf *commands, size_t count)
 {
     struct cluster_session *reader = attempt->reader;
@@ -93,7 +101,7 @@ static void send_commands(struct attempt *attempt, struct buf *commands, size_t 
     buf_deinit(commands);
 }
 
-/* NULL after abort_attempt. */
+/* Returns the connection with the next reply, or aborts the attempt and returns NULL. */
 static const struct resp_connection *next_reply(struct attempt *attempt)
 {
     struct cluster_session *reader = attempt->reader;
@@ -105,7 +113,7 @@ static const struct resp_connection *next_reply(struct attempt *attempt)
 
 /* ---- watching the lane's key ---- */
 
-/* The end of the units in the lane's next transaction. */
+/* Returns the end (exclusive) of the units in the lane's next transaction. */
 static size_t batch_end(const struct lane *lane)
 {
     const size_t end = lane->done + lane->batch_count;
@@ -145,7 +153,8 @@ static void send_watch(struct attempt *attempt)
     send_commands(attempt, &commands, reads_lock ? 6 : 4);
 }
 
-/* The key has the offset from before the transaction, or that of an earlier attempt. */
+/* Reads the lane's key. It must hold the offset from before the transaction, or one that an earlier
+ * attempt has committed. */
 static int read_watch(struct attempt *attempt)
 {
     struct lane *lane = attempt->lane;
@@ -216,7 +225,8 @@ static void send_transaction(struct attempt *attempt)
     send_commands(attempt, &commands, to - from + 3 + restores_head + restores_lock);
 }
 
-/* `index` counts the commands of the transaction; one beyond them blames no command. */
+/* Sets the error for a refused transaction. `index` is the command at fault; an index past the last
+ * command blames the whole transaction. */
 static int refuse_attempt(struct attempt *attempt, int result, size_t index, const char *problem)
 {
     const struct lane *lane = attempt->lane;
@@ -237,8 +247,7 @@ static int refuse_attempt(struct attempt *attempt, int result, size_t index, con
             : "");
 }
 
-/* The last reply is an error, because of which the transaction has not taken effect, or may not
- * have. */
+/* Handles an error reply, after which the transaction has not taken effect, or may not have. */
 static int check_error(struct attempt *attempt, size_t index)
 {
     struct lane *lane = attempt->lane;
@@ -264,7 +273,8 @@ static int check_error(struct attempt *attempt, size_t index)
                           has_one_command ? 0 : index, problem);
 }
 
-/* The master sends only commands that have succeeded, so an error means that the copy differs. */
+/* Checks the replies in EXEC. The master sends only commands that have succeeded, so an error means
+ * that the copy differs from the source. */
 static int check_replies(struct attempt *attempt, const struct resp_connection *reply)
 {
     size_t index = 0;
@@ -290,8 +300,9 @@ static int check_replies(struct attempt *attempt, const struct resp_connection *
     return Q_OK;
 }
 
-/* A large RENAME or COPY across shards may outlast --timeout-ms, and ends with its connection. So
- * each try of a single unit waits twice as long as the one that timed out before it. */
+/* A large RENAME or COPY across shards may take longer than --timeout-ms, and is aborted when its
+ * connection closes. So each attempt at a single unit waits twice as long as the previous one that
+ * timed out. */
 static const struct resp_connection *await_reply(struct attempt *attempt)
 {
     struct lane *lane = attempt->lane;
@@ -319,7 +330,8 @@ static int read_transaction(struct attempt *attempt)
             return check_error(attempt, i > 0 ? i - 1 : attempt->reply_count);
         }
     }
-    /* Nil: an earlier attempt has landed, or the lock has changed. The next wave reads both. */
+    /* EXEC returns nil if an earlier attempt has landed, or the lock has changed. The next wave
+     * reads both keys. */
     if (reply == NULL || reply->items[0].type != RESP_TYPE_ARRAY) {
         (void)halve_batch(attempt->lane);
         return Q_OK;
@@ -364,7 +376,7 @@ static size_t begin_wave(struct import_lanes *lanes, struct attempt attempts[LAN
     return count;
 }
 
-/* Unfinished lanes wait again. Returns whether any has advanced. */
+/* Puts unfinished lanes back in the queue. Returns whether any lane has advanced. */
 static bool end_wave(struct import_lanes *lanes, const struct attempt *attempts, size_t count)
 {
     bool has_advanced = false;

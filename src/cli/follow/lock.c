@@ -7,7 +7,7 @@
 
 #define RENEW_MS 1000
 #define LEASE_MS 10000
-/* The time beyond the lease lets the holder's last command reach the source. */
+/* Longer than the lease, so that the holder's last command has time to reach the source. */
 #define TAKE_OVER_MS 12000
 /* The longest wait to delete the key, because the target may be down. */
 #define RELEASE_MS 2000
@@ -42,7 +42,8 @@ static int take_stored(struct import_lock *lock)
     return Q_OK;
 }
 
-/* Starts a lease if the key still has the value `stored`. Q_EAGAIN: it has another. */
+/* Starts a lease if the key still has the value lock->stored. Returns Q_EAGAIN if it has
+ * another. */
 static int write_lease(struct import_lock *lock)
 {
     char value[IMPORT_LOCK_VALUE_SIZE];
@@ -94,8 +95,8 @@ int import_lock_renew(struct import_lock *lock)
         return target_fail(lock->target, Q_EUNAVAILABLE,
                            "the cluster is too slow to renew the import's lock");
     }
-    /* After a user's flush has deleted the key, the rest of the lease serves to reopen the source.
-     */
+    /* If a user's flush has merely deleted the key, the rest of the lease is kept, for reopening
+     * the source. */
     if (lock->stored[0] != '\0') {
         lock->expires_at_ms = 0;
     }

@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* For an answer, when there are other servers: a dead one must not hold up the search for long. */
+/* The reply timeout when other servers are known, so that a dead one does not delay the search for
+ * long. */
 #define ANSWER_MS 5000
 
 static bool equals_text(struct bytes bytes, const char *text)
@@ -20,7 +21,7 @@ static uint64_t number_of(struct bytes text)
     return bytes_to_int64(text, &number) && number > 0 ? (uint64_t)number : 0;
 }
 
-/* Returns its place among the known servers; KNOWN_MAX if there is no room. */
+/* Returns the server's index in `known`, or KNOWN_MAX if there is no room. */
 static size_t add_known_server(struct masters *masters, const char *address)
 {
     size_t place = 0;
@@ -141,7 +142,8 @@ static void remember_replicas(struct masters *masters, struct master *master, st
     }
 }
 
-/* Q_ESTALE: it is a replica, and *out_leader is the place of its master among the known servers. */
+/* Returns Q_ESTALE if the server is a replica; *out_leader is then its master's index in
+ * `known`. */
 static int read_info(struct masters *masters, struct master *master, size_t *out_leader)
 {
     struct bytes info;
@@ -172,7 +174,8 @@ static int read_info(struct masters *masters, struct master *master, size_t *out
 
 /* ---- a Redis Cluster ---- */
 
-/* Whether the master still has the slots that it was found with, and moves none. */
+/* Returns Q_ESTALE unless the master still has the slots that it was found with, and is migrating
+ * none. */
 static int check_slots(struct masters *masters, struct master *master)
 {
     struct bytes nodes;
@@ -252,8 +255,8 @@ int masters_refresh(struct masters *masters)
     return result;
 }
 
-/* Makes `masters` the known server at `place`, or the masters of its cluster. Results as of
- * read_info. */
+/* Sets the masters to the known server with index `place`, or to the masters of its cluster.
+ * Results are as for read_info. */
 static int try_server(struct masters *masters, size_t place, size_t *out_leader)
 {
     struct master server = {0};

@@ -1,5 +1,6 @@
-/* The masters behind a Redis address: the server itself, the master of a replica, the replica that
- * has replaced it, or all masters of a Redis Cluster. */
+/* Finds and queries the masters behind a Redis address: the server itself, the master of a replica,
+ * the replica that has replaced a failed master, or all masters of a Redis Cluster. A "history" is
+ * a Redis replication id. */
 #ifndef Q_CLI_FOLLOW_MASTERS_H
 #define Q_CLI_FOLLOW_MASTERS_H
 
@@ -10,26 +11,27 @@
 #define KNOWN_MAX      512
 #define MASTER_ID_SIZE (REPLICATION_ID_SIZE + 1)
 
-/* With what its INFO said last. */
+/* A master, with the values from its latest INFO. */
 struct master {
     char address[IMPORT_NAME_SIZE];
     struct redis *redis; /* Owned; NULL after a failure. */
     char id[MASTER_ID_SIZE];
     uint64_t offset;
-    char former_id[MASTER_ID_SIZE]; /* It shares that history ... */
-    uint64_t former_offset;         /* ... up to here. */
+    char former_id[MASTER_ID_SIZE]; /* The history that the master had before `id`. */
+    uint64_t former_offset;         /* The offset up to which the master shares `former_id`. */
     uint64_t backlog_offset;        /* A replica at this offset or later can continue. */
-    bool has_importer;              /* One of its replicas is an importer. */
+    bool has_importer;              /* One of the master's replicas is a Quorate importer. */
     uint16_t first_slot;
     uint64_t slots_digest;
 };
 
-/* The caller sets `options` and zeroes the rest. It is large: keep it on the heap. */
+/* The caller sets `options` and zeroes the rest. The struct is large, so keep it on the heap. */
 struct masters {
     const struct import_redis_options *options; /* Borrowed. */
     struct master items[MASTERS_MAX];           /* In the order of their slots. */
     size_t count;
-    uint64_t slots_digest; /* Of how slots are divided among the masters; 0 = it is no cluster. */
+    /* A hash of how slots are divided among the masters; 0 = not a cluster. */
+    uint64_t slots_digest;
     /* Servers that were named by the user or by other servers. */
     char known[KNOWN_MAX][IMPORT_NAME_SIZE];
     size_t known_count;
@@ -38,19 +40,20 @@ struct masters {
 
 /* Closes the connections, and remembers the known servers. */
 void masters_close(struct masters *masters);
-/* Finds the masters anew. Outside a cluster, one that continues the history `id` is preferred; `id`
- * may be empty. Q_OK, or Q_EUNAVAILABLE with `error`. */
+/* Discovers the masters again. Outside a cluster, one that continues the history `id` is preferred;
+ * `id` may be empty. Returns Q_OK, or Q_EUNAVAILABLE with `error` set. */
 int masters_find(struct masters *masters, const char *id);
-/* Reads INFO of each master again. Q_OK; Q_ESTALE: one is no master any more, or slots have moved;
- * Q_EUNAVAILABLE. Both with `error`. */
+/* Reads INFO of each master again. Returns Q_OK or, with `error` set, Q_ESTALE if one is no longer
+ * a master or slots have moved, or Q_EUNAVAILABLE. */
 int masters_refresh(struct masters *masters);
-/* Sends a command to one master. Q_OK: it is redis_reply(master->redis). Q_EINVAL: the reply is an
- * error; Q_EUNAVAILABLE. Both with `error`. */
+/* Sends a command to one master. After Q_OK, the reply is redis_reply(master->redis). Otherwise
+ * sets `error`, and returns Q_EINVAL for an error reply, or Q_EUNAVAILABLE. */
 int masters_ask(struct masters *masters,
                 struct master *master,
                 const struct bytes *words,
                 size_t count);
-/* Takes the next replica from the text of INFO. An importer's address is empty. False: no more. */
+/* Reads the next replica's address from the text of INFO; an importer's address is empty. Returns
+ * false if there are no more. */
 bool masters_next_replica(struct bytes *info, char out_address[IMPORT_NAME_SIZE]);
 /* Whether the master has executed the history `id` up to `offset`. */
 bool master_has_history(const struct master *master, const char *id, uint64_t offset);

@@ -60,7 +60,8 @@ static int load_following(struct observer *observer)
                        observer->target.first.label);
 }
 
-/* Bytes that the importer has yet to apply; -1 if it follows other histories than the masters'. */
+/* Returns the bytes that the importer has yet to apply, or -1 if its replication ids or slots
+ * differ from the masters'. */
 static int64_t lag_of(const struct observer *observer)
 {
     const struct checkpoint *checkpoint = &observer->checkpoint;
@@ -138,6 +139,7 @@ void observer_unpause(struct observer *observer)
     struct masters *masters = &observer->masters;
     const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("UNPAUSE")};
     for (size_t i = 0; i < masters->count && import_lock_check(&observer->lock) == Q_OK; i++) {
-        (void)masters_ask(masters, &masters->items[i], words, 2); /* The pause also runs out. */
+        /* On failure, the pause expires. */
+        (void)masters_ask(masters, &masters->items[i], words, 2);
     }
 }

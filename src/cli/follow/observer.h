@@ -1,4 +1,6 @@
-/* A following import as another process sees it: for the cut-over and for comparisons. */
+/* Observes a running `quorate import redis --follow` from another process, for the cut-over and for
+ * comparisons. It reads the import's head (checkpoint.h), and compares it with the offsets of the
+ * source's masters. */
 #ifndef Q_CLI_FOLLOW_OBSERVER_H
 #define Q_CLI_FOLLOW_OBSERVER_H
 
@@ -7,7 +9,7 @@
 /* Functions return Q_OK, or an error with target.error. */
 struct observer {
     struct target target;
-    struct checkpoint checkpoint; /* As it was read last. */
+    struct checkpoint checkpoint; /* As last read. */
     struct masters masters;
     struct import_lock lock;
 };
@@ -19,15 +21,16 @@ struct observer *observer_new(const struct cluster_client *client,
 /* Also releases the lock. */
 void observer_free(struct observer *observer);
 
-/* Takes the lock and reads the head. Without a usable copy there is nothing to protect, and it
- * returns Q_OK without the lock. Q_EBUSY: another process is using the lock. */
+/* Takes the import's lock and reads the head. If there is no usable copy to protect, returns Q_OK
+ * without the lock. Returns Q_EBUSY if another process holds the lock. */
 int observer_lock(struct observer *observer);
-/* Waits until the target has all that the source has executed by now. It fails at `until_ms` of the
- * monotonic clock, and earlier if no importer is alive. */
+/* Waits until the target has everything that the source has executed so far. Fails at `until_ms` of
+ * the monotonic clock, and earlier if no importer is alive. */
 int observer_catch_up(struct observer *observer, uint64_t until_ms);
-/* CLIENT PAUSE of writes at each master that observer_catch_up has found. Q_EINVAL: one refuses. */
+/* Sends CLIENT PAUSE WRITE to each master that observer_catch_up has found. Returns Q_EINVAL if one
+ * refuses. */
 int observer_pause(struct observer *observer, uint64_t pause_ms);
-/* Lifts the pause wherever it can, as long as the lock is held. */
+/* Lifts the pause at every reachable master, as long as the lock is held. */
 void observer_unpause(struct observer *observer);
 
 #endif

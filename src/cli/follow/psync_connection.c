@@ -10,9 +10,10 @@
 #include <stdio.h>
 
 #define READ_SIZE ((size_t)64 * 1024)
-/* Of one psync_receive, so that a fast master does not hold up the others. */
+/* Reads per psync_receive, so that a fast master does not delay the others. */
 #define READS_MAX 256
-/* A master sends PING every 10 s by default, and drops a replica that is silent for as long. */
+/* A link that is silent for this long has failed. By default a master sends PING every 10 s, and
+ * uses the same limit for its replicas. */
 #define SILENCE_MS 60000
 
 static int set_error(struct psync_connection *link, int result, const char *problem)
@@ -50,7 +51,8 @@ int psync_open(struct psync_connection *link,
     const struct bytes request[] = {
         bytes_of_text("PSYNC"), bytes_of_text(is_full ? "?" : id),
         bytes_of(text, bytes_from_int64(is_full ? -1 : (int64_t)offset + 1, text))};
-    /* Either may be refused. A master refuses PSYNC while other replies are unsent. */
+    /* Either REPLCONF may be refused. Their replies are read first, because a master refuses PSYNC
+     * while other replies are unsent. */
     resp_command(&link->redis->commands, abilities, 5);
     resp_command(&link->redis->commands, version, 3);
     int result = redis_send(link->redis);
@@ -84,7 +86,7 @@ int psync_fd(const struct psync_connection *link)
 void psync_receive(struct psync_connection *link)
 {
     struct resp_connection *connection = link->redis->connection;
-    struct buf *received = &connection->in; /* Sending appends to it, too. */
+    struct buf *received = &connection->in; /* Sending also appends to this buffer. */
     for (size_t i = 0; i < READS_MAX && link->failure == Q_OK; i++) {
         const ssize_t size =
             transport_read(&connection->transport, buf_reserve(received, READ_SIZE), READ_SIZE);
@@ -116,7 +118,8 @@ void psync_acknowledge(struct psync_connection *link, uint64_t offset)
         return;
     }
     resp_command(&redis->commands, words, 3);
-    /* If it fails, the master's last bytes are still to be read, and then reading fails, too. */
+    /* A failure is ignored: the master's last bytes are still to be read, and then reading fails
+     * too. */
     (void)socket_send(&redis->connection->transport, buf_bytes(&redis->commands),
                       &redis->connection->in,
                       link->acknowledged_at_ms + (uint64_t)redis->options.timeout_ms);
@@ -128,7 +131,7 @@ uint64_t psync_backlog(const struct psync_connection *link)
     return buf_size(&link->in) - link->consumed + spool_size(&link->spool) - link->spool_read;
 }
 
-/* Moves the next bytes from the spool to `in`. Q_OK, Q_EAGAIN or Q_EIO. */
+/* Moves the next bytes from the spool to `in`. Returns Q_OK, Q_EAGAIN or Q_EIO. */
 static int refill(struct psync_connection *link)
 {
     struct spool *spool = &link->spool;

@@ -1,4 +1,5 @@
-/* A connection to a master as its replica.
+/* A connection to a Redis master as its replica (PSYNC), which yields the snapshot and then the
+ * stream of commands.
  *
  * A master drops a replica that reads too slowly, and a snapshot takes longer to load than to send.
  * So everything is received as it comes, and waits in memory or in a temporary file.
@@ -10,7 +11,7 @@
 #include "cli/spool.h"
 
 struct psync_connection {
-    struct redis *redis; /* Owned; NULL = it is not open. */
+    struct redis *redis; /* Owned; NULL if the connection is not open. */
     struct replication_parser parser;
     struct bytes *args; /* Owned: the words of the last command, until the next call. */
     uint64_t heard_at_ms;
@@ -22,35 +23,36 @@ struct psync_connection {
     int failure; /* Q_OK, or why nothing more is received. */
     size_t args_room;
     struct buf in;
-    size_t consumed;    /* Of `in`, by the last event. */
-    struct spool spool; /* What follows `in`. */
+    size_t consumed;    /* Bytes of `in` that the last event used. */
+    struct spool spool; /* The received bytes that follow `in`. */
     uint64_t spool_read;
 };
 
-/* Asks for the history `id` after `offset`, or for a snapshot if `id` is empty; the answer is the
- * first event. `link` is all zero. Q_OK, or Q_EUNAVAILABLE with `error`. Either way call
- * psync_close.
- */
+/* Connects and asks for the stream with replication id `id` after `offset`, or for a snapshot if
+ * `id` is empty. The answer is the first event. `link` must be zeroed. Returns Q_OK, or
+ * Q_EUNAVAILABLE with `error` set. Call psync_close in either case. */
 int psync_open(struct psync_connection *link,
                const struct import_redis_options *options,
                const char *id,
                uint64_t offset);
-/* Leaves it all zero. */
+/* Closes the connection, and zeroes `link`. */
 void psync_close(struct psync_connection *link);
 
-/* Receives what has arrived, without waiting. It does not invalidate the last event. */
+/* Receives what has arrived, without waiting. The last event stays valid. */
 void psync_receive(struct psync_connection *link);
-/* For poll(2); -1 after a failure. */
+/* Returns the socket for poll(2), or -1 after a failure. */
 int psync_fd(const struct psync_connection *link);
-/* Tells the master which offset is safe here, less one byte: FAILOVER promotes the first replica
- * that has acknowledged everything. WAIT still counts the importer, because its GETACK follows. */
+/* Acknowledges `offset` minus one byte to the master, because FAILOVER promotes the first replica
+ * that has acknowledged everything. WAIT still counts the importer, because its GETACK advances the
+ * offset. */
 void psync_acknowledge(struct psync_connection *link, uint64_t offset);
-/* Bytes that were received and not parsed yet. */
+/* Returns the number of bytes received and not parsed yet. */
 uint64_t psync_backlog(const struct psync_connection *link);
 
-/* The next event among the received bytes; it is borrowed until the next call. Q_OK; Q_EAGAIN: none
- * is complete. With `error`: Q_EUNAVAILABLE, the connection has ended; Q_EIO, the temporary file
- * has failed; Q_EPROTO or Q_ETOOBIG from the parser. */
+/* Parses the next event from the received bytes; it is valid until the next call. Returns Q_OK, or
+ * Q_EAGAIN if no event is complete. Otherwise sets `error`, and returns Q_EUNAVAILABLE if the
+ * connection has ended, Q_EIO if the temporary file has failed, or Q_EPROTO or Q_ETOOBIG from the
+ * parser. */
 int psync_next(struct psync_connection *link, struct replication_event *out_event);
 
 #endif

@@ -1,7 +1,8 @@
-/* What each command of a master's stream becomes in the target.
+/* Translates each command of a Redis master's replication stream into commands for the target, and
+ * adds them to the lanes that apply them exactly once (lanes.h).
  *
  * A master sends the effects of scripts and of random commands, and a DEL for each key that
- * expires, so most commands are repeated as they are. The exceptions are here.
+ * expires, so most commands are repeated unchanged. This file handles the exceptions.
  */
 #include "base/err.h"
 #include "cli/connect/resp_batch.h"
@@ -14,7 +15,7 @@ struct replay {
     struct origin origin;
     struct bytes *words;
     size_t count;
-    struct space *space; /* Of the selected database; NULL = it is not imported. */
+    struct space *space; /* The selected database's keyspace; NULL if it is not imported. */
 };
 
 static bool word_is(const struct replay *replay, size_t index, const char *upper)
@@ -96,11 +97,12 @@ static int repeat(struct replay *replay)
     return Q_OK;
 }
 
-/* ---- options that a replay can do without ---- */
+/* ---- options that the replay drops or reorders ---- */
 
 enum newer_form { FORM_IDEMPOTENCE, FORM_DIGEST, FORM_ORDER };
 
-/* The copy is right, but the client that sent the command would fail after the cut-over. */
+/* Warns once per form of command. The copy is correct, but the client that sent the command would
+ * fail after the cut-over. */
 static void warn_once(const struct replay *replay, enum newer_form form)
 {
     static const char *const TEXTS[] = {[FORM_IDEMPOTENCE] = "XADD with IDMP or IDMPAUTO",
@@ -115,12 +117,12 @@ static void warn_once(const struct replay *replay, enum newer_form form)
     }
 }
 
-/* The number of words at `at` that have no effect on the copy. A master makes an approximate trim
- * exact but leaves its LIMIT, and does not send an XADD that was a duplicate. */
+/* Returns the number of words at `at` that have no effect on the copy. A master makes an
+ * approximate trim exact but leaves its LIMIT, and does not send an XADD that was a duplicate. */
 static size_t needless_stream_words(const struct replay *replay, size_t at)
 {
     if (word_is(replay, at, "KEEPREF")) {
-        return 1; /* It is the default, and a cluster before version 5 refuses it. */
+        return 1; /* The default, which a cluster before version 5 refuses. */
     }
     if (word_is(replay, at, "IDMP") || word_is(replay, at, "IDMPAUTO")) {
         warn_once(replay, FORM_IDEMPOTENCE);
@@ -219,7 +221,8 @@ static int swap_databases(struct replay *replay)
     return result == Q_OK && matters ? need_snapshot(replay, "the source ran SWAPDB") : result;
 }
 
-/* The masters' streams have no common order, so the DEL of the old owner could come last. */
+/* A migrated key needs a new snapshot: the masters' streams have no common order, so the old
+ * owner's DEL could be applied last. */
 static int migrate_key(struct replay *replay)
 {
     return need_snapshot(replay, "slots are moving in the source");
@@ -257,8 +260,9 @@ static int add_restore(const struct replay *replay, struct space *to, struct byt
     return Q_OK;
 }
 
-/* Copies the key words[1] to another database. That is committed before the selected database goes
- * on, so a replay finds either the copy done or the original unchanged. */
+/* Copies the key words[1] to another database. The copy is committed before any later command of
+ * the selected database, so a repeated replay finds either the copy done or the original
+ * unchanged. */
 static int transfer(struct replay *replay, unsigned database, struct bytes name)
 {
     struct import_lanes *lanes = &replay->follower->lanes;
@@ -307,7 +311,7 @@ static int copy_key(struct replay *replay)
 /* ---- commands about the server ---- */
 
 /* Scripts and functions belong to no keyspace, so no lane can cover them. They are sent at once, in
- * a form that a replay may repeat. */
+ * a form that is safe to repeat. */
 static int send_now(const struct replay *replay, const struct bytes *words, size_t count)
 {
     struct target *target = &replay->follower->target;

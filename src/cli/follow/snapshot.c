@@ -1,4 +1,5 @@
-/* Feeds the snapshot at the start of a master's stream to the loader of RDB files. */
+/* Loads the snapshot at the start of a Redis master's replication stream, by feeding it to the
+ * loader of RDB files. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
@@ -11,7 +12,7 @@ struct snapshot {
     struct follower *follower;
     struct replication_feed *stream;
     struct rdb_loader loader;
-    struct bytes piece; /* What is unread of the last event. */
+    struct bytes piece; /* The unread part of the last event. */
     bool has_ended;
     int result; /* An error of this file's callbacks, which the loader only passes on. */
 };
@@ -84,7 +85,8 @@ static const char *keyspace_of(void *context, uint64_t database)
     return snapshot->result == Q_OK && space != NULL ? space->reader.label : NULL;
 }
 
-/* Whether two libraries differ in their first line, which has the name, and nowhere else. */
+/* Returns whether two function libraries differ in their first line, which has the name, and
+ * nowhere else. */
 static bool is_renamed(struct bytes code, struct bytes other)
 {
     const struct bytes line = resp_info_take(&code, '\n');

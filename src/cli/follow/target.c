@@ -38,7 +38,8 @@ struct asking {
     int result;
 };
 
-/* A session_reply_fn. A full disk can be cured while the importer waits. */
+/* A session_reply_fn that records the first error reply. NOSPACE is retried, because a full disk
+ * can be fixed while the importer waits. */
 static bool note_error(void *context, size_t place, const struct resp_connection *connection)
 {
     struct asking *asking = context;
@@ -108,7 +109,8 @@ int target_compare_and_set(struct target *target,
 
 int target_hold_expiry(struct target *target, struct cluster_session *reader)
 {
-    /* A read of all shards waits out an outage, which would leave the write's outcome unknown. */
+    /* First a read of all shards waits out any outage, which would otherwise leave the outcome of
+     * Q.HOLDEXPIRY unknown. */
     int64_t keys = 0;
     int result = target_ask_number(target, reader, cluster_session_exact_dbsize(reader), &keys);
     if (result != Q_OK) {

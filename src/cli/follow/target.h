@@ -1,4 +1,5 @@
-/* The cluster that a following import fills: commands that are safe to repeat, sent to any node. */
+/* The client through which `quorate import redis --follow` sends commands to its target cluster.
+ * The commands must be safe to repeat, and may go to any node. */
 #ifndef Q_CLI_FOLLOW_TARGET_H
 #define Q_CLI_FOLLOW_TARGET_H
 
@@ -9,40 +10,42 @@
 
 struct target {
     const struct cluster_client *client; /* Borrowed. */
-    struct cluster_session first;        /* The keyspace of --keyspace. */
-    /* Called while the cluster does not serve; `error` says why. It may block for a moment. NULL:
-     * commands fail after client->timeout_ms. Otherwise they are repeated without end. */
+    struct cluster_session first;        /* The session for the keyspace named by --keyspace. */
+    /* Called between retries while the cluster is unavailable; `error` says why. May block briefly.
+     * If NULL, commands fail after client->timeout_ms; otherwise they are retried indefinitely. */
     void (*wait)(void *context);
     void *context;
-    int limit_ms; /* Of one target_ask without `wait`, with all its attempts; 0 = none. */
+    int limit_ms; /* Without `wait`: limits one target_ask with all its attempts; 0 = none. */
     char error[TARGET_ERROR_SIZE];
 };
 
 void target_init(struct target *target, const struct cluster_client *client, const char *keyspace);
 void target_deinit(struct target *target);
-/* A reader for that keyspace, not connected yet. The caller calls cluster_session_close. */
+/* Returns a session for `keyspace`, not connected yet. The caller calls cluster_session_close. */
 struct cluster_session target_reader(const struct target *target, const char *keyspace);
 
-/* Has `count` commands answered; the last reply stays in reader->connection. Q_OK; Q_EINVAL: the
- * keyspace does not exist, or a reply is an error, with which `error` ends; Q_EUNAVAILABLE. */
+/* Sends `count` commands and reads their replies; the last stays in reader->connection. Returns
+ * Q_OK; Q_EINVAL if the keyspace does not exist or a reply is an error, whose text then ends
+ * `error`; or Q_EUNAVAILABLE. */
 int target_ask(struct target *target,
                struct cluster_session *reader,
                struct bytes commands,
                size_t count);
-/* The same for one command without arguments whose reply is a number. */
+/* Like target_ask, for one inline command whose reply is an integer. */
 int target_ask_number(struct target *target,
                       struct cluster_session *reader,
                       const char *command,
                       int64_t *out_number);
 /* Sets a key of the first keyspace if its value is `old`, or if it is absent and `old` is empty.
- * The last reply is the key's value afterwards. Results as of target_ask. */
+ * The last reply is the key's value afterwards. Results are as for target_ask. */
 int target_compare_and_set(struct target *target,
                            const char *key,
                            struct bytes old,
                            struct bytes value);
-/* Stops expiry in a keyspace. Q_OK: every shard had the hold already. Q_ESTALE: one had none, so it
- * was flushed, or added before cluster version 5; or an attempt with an unknown outcome may have
- * hidden that. Other results as of target_ask. */
+/* Suspends key expiry in a keyspace (a "hold"). Returns Q_OK if every shard had the hold already.
+ * Returns Q_ESTALE if one did not, because it was flushed or was added before cluster version 5, or
+ * if an attempt with an unknown outcome may have hidden that. Other results are as for
+ * target_ask. */
 int target_hold_expiry(struct target *target, struct cluster_session *reader);
 /* Sets `error`, and returns `result`. */
 int target_fail(struct target *target, int result, const char *format, ...)

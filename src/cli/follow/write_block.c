@@ -10,13 +10,14 @@
 #include <stdarg.h>
 
 #define FOREVER_MS (UINT64_C(10) * 365 * 24 * 3600 * 1000)
-/* Added to min-replicas-to-write, so that any process can restore the former value. The second
- * offset also records that min-replicas-max-lag was 0. */
+/* One of these offsets is added to min-replicas-to-write to make a server refuse writes, so that
+ * any process can restore the former value. The second also records that min-replicas-max-lag was
+ * 0. */
 #define UNMET_REPLICAS    1000000
 #define UNMET_WITHOUT_LAG 2000000
 #define MIN_REPLICAS      "min-replicas-to-write"
 #define MAX_LAG           "min-replicas-max-lag"
-/* For replicas to apply their master's last writes before they are paused. */
+/* How long replicas get to apply their master's last writes before they are paused. */
 #define REPLICATE_MS 500
 #define POLL_MS      5
 #define SKIP_ADVICE  "--skip-replicas leaves the replicas as they are"
@@ -47,7 +48,7 @@ static bool fail_at(struct write_block *write_block, const struct write_block_se
                : set_error(write_block, "%s", write_block->masters->error);
 }
 
-/* ---- commands; results as of masters_ask ---- */
+/* ---- commands; results are as for masters_ask ---- */
 
 __attribute__((format(printf, 3, 4))) static int send_command(struct write_block *write_block,
                                                               struct write_block_server *server,
@@ -217,13 +218,14 @@ static void list_masters(struct write_block *write_block)
 {
     write_block->servers = heap_alloc(KNOWN_MAX * sizeof *write_block->servers);
     for (size_t i = 0; i < write_block->masters->count; i++) {
-        (void)add_server(write_block, write_block->masters->items[i].address, i); /* They fit. */
+        /* Cannot fail: MASTERS_MAX < KNOWN_MAX. */
+        (void)add_server(write_block, write_block->masters->items[i].address, i);
     }
 }
 
 /* ---- choosing methods ---- */
 
-/* Sends the method's commands in a form that changes nothing. */
+/* Tests whether a method is permitted, by sending its commands in a form that changes nothing. */
 static int try_method(struct write_block *write_block,
                       struct write_block_server *server,
                       enum write_block_method method)
@@ -284,7 +286,8 @@ static bool plan_master(struct write_block *write_block, struct write_block_serv
         write_block->masters->error);
 }
 
-/* min-replicas-to-write takes effect only when a replica is promoted. */
+/* min-replicas-to-write takes effect only when a replica is promoted, so a writable replica must be
+ * paused. */
 static bool plan_replica(struct write_block *write_block, struct write_block_server *server)
 {
     const bool prefers_refusing = server->is_read_only && !server->lets_scripts_write;
@@ -309,7 +312,7 @@ static bool close_server(struct write_block *write_block,
     return result == Q_OK || fail_at(write_block, server);
 }
 
-/* 0 if the server does not tell. */
+/* Returns the server's replication offset, or 0 if it does not report one. */
 static int64_t offset_of(struct write_block *write_block, struct write_block_server *server)
 {
     return send_command(write_block, server, "INFO replication") == Q_OK
@@ -352,7 +355,8 @@ static bool undo_pause(struct write_block *write_block, struct write_block_serve
            set_error(write_block, "%s. Allow +client|unpause", write_block->masters->error);
 }
 
-/* The cut-over may have had another login, so a denied command proves nothing. */
+/* Undoes both methods. The cut-over may have used another login, so a denied command does not prove
+ * that its method was not used. */
 static bool undo_both(struct write_block *write_block,
                       struct write_block_server *server,
                       bool unpauses)

@@ -9,38 +9,38 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Beyond, what waits is asked. */
+/* The waiting questions are sent once they reach either limit. */
 #define ANSWERS_SIZE   ((size_t)512 * 1024)
 #define QUESTIONS_MAX  4000
 #define PART_SIZE      ((size_t)256 * 1024)
 #define PART_COUNT_MAX 1000
-/* A leaderless keyspace has no larger sets: each is a value there. */
+/* A leaderless keyspace has no larger sets, because it stores each set as one value. */
 #define WHOLE_SET_MAX (2 * (size_t)VALUE_SIZE_MAX)
 
 struct import_question {
-    size_t key;          /* Place of its key. */
-    size_t answer_at;    /* In `answers`. */
-    size_t answer_size;  /* 0: the answer is a time, ... */
-    uint64_t expires_ms; /* ... this one; 0 = never. */
+    size_t key;          /* The index of the question's key in `keys`. */
+    size_t answer_at;    /* The offset of the expected answer in `answers`. */
+    size_t answer_size;  /* 0 if the answer is an expiry time. */
+    uint64_t expires_ms; /* The expected expiry time; 0 = never. */
     bool has_scores;     /* The answer is that of ZMSCORE, with normalized scores. */
-    bool is_of_stream;   /* Instead: the answer is a whole stream, ... */
-    uint64_t digest;     /* ... whose pairs have this sum of digests. */
+    bool is_of_stream;   /* The answer is a whole stream, compared by `digest`. */
+    uint64_t digest;     /* The sum of the digests of the stream's pairs. */
 };
 
 enum verdict { SAME, DIFFERENT, MISSING, GONE };
 
 struct import_asked {
-    size_t name_at; /* In `names`. */
+    size_t name_at; /* The offset of the key's name in `names`. */
     size_t name_size;
-    enum verdict before; /* Of what was asked before these questions. */
+    enum verdict before; /* The verdict from earlier batches of questions. */
     enum verdict verdict;
-    bool is_whole; /* All of it was asked for. */
+    bool is_whole; /* All questions about the key have been added. */
 };
 
 /* ---- questions ---- */
 
-/* About the last key; the command and its answer have just been appended, the latter from `at` on.
- */
+/* Adds a question about the last key. The caller has just appended the command, and the expected
+ * answer from offset `at` on. */
 static void add_question(struct import_check *check, size_t at, uint64_t expires_ms)
 {
     if (check->question_count == check->question_room) {
@@ -93,7 +93,7 @@ static enum verdict check_time(const struct import_check *check,
     const int64_t wanted_ms = question->expires_ms != 0 ? (int64_t)question->expires_ms : -1;
     const int64_t slack_ms = question->expires_ms != 0 ? (int64_t)check->expiry_slack_ms : 0;
     if (item->type != RESP_TYPE_INTEGER) {
-        return MISSING; /* An error: the keyspace knows no such keys. */
+        return MISSING; /* An error: the keyspace does not support such keys. */
     }
     if (item->number == -2) {
         const bool is_over = wanted_ms > 0 && wanted_ms <= (int64_t)clock_wall_ms() + slack_ms;
@@ -106,7 +106,7 @@ static enum verdict check_time(const struct import_check *check,
 /* The context of a stream_reader that compares the target's stream. */
 struct stream_sum {
     struct import_check *check;
-    uint64_t digest; /* Of the source's pairs, less the target's. */
+    uint64_t digest; /* The sum over the source's pairs, minus that over the target's. */
 };
 
 static int subtract_pair(void *context, struct bytes name, struct bytes value)
@@ -169,12 +169,12 @@ static bool take_answer(void *context, size_t place, const struct resp_connectio
     const struct import_question *question = &check->questions[place];
     struct import_asked *key = &check->keys[question->key];
     for (size_t i = 0; place == 0 && i < check->key_count; i++) {
-        check->keys[i].verdict = check->keys[i].before; /* Perhaps all are asked again. */
+        check->keys[i].verdict = check->keys[i].before; /* The whole batch may be a retry. */
     }
     if (key->verdict == SAME) {
         key->verdict = compare_key(check, question, connection);
     }
-    return true; /* An error is the answer of a key that is not as it should be. */
+    return true; /* An error reply counts as a difference, and is not retried. */
 }
 
 void import_found_add(struct import_found *found, struct bytes name)
@@ -190,7 +190,7 @@ void import_found_deinit(struct import_found *found)
     found->count = 0;
 }
 
-/* Keys that are complete are counted; one that is not stays, as the first. */
+/* Counts and removes the keys that are complete. An incomplete last key stays, as the first. */
 static void count_keys(struct import_check *check)
 {
     for (size_t i = 0; i < check->key_count; i++) {
@@ -219,7 +219,8 @@ static void count_keys(struct import_check *check)
     }
 }
 
-/* Asks all that waits. Q_OK, or another result with the reader's error. */
+/* Sends all waiting questions, and checks the answers. On failure, the reader has the error
+ * message. */
 static int ask_all(struct import_check *check)
 {
     const int result = cluster_session_ask(check->reader, buf_bytes(&check->commands),
@@ -244,7 +245,8 @@ static int ask_if_full(struct import_check *check)
 
 /* ---- records ---- */
 
-/* The commands that ask a collection for its size, and for elements by name. */
+/* count_command and lookup_command return the commands that query a collection's size, and its
+ * elements by name. */
 static const char *count_command(enum record_kind kind)
 {
     if (kind == RECORD_LIST || kind == RECORD_ZSET) {
@@ -280,7 +282,8 @@ static int take_string(struct import_check *check, const struct record *record)
     const struct bytes head[] = {bytes_of_text("GETRANGE"), record->key, bytes_of_text("0"),
                                  bytes_of_text("7")};
     const struct bytes registers[] = {head[0], head[1], bytes_of_text("16"), bytes_of_text("-1")};
-    /* PFCOUNT caches its result in bytes 8 to 15 of a HyperLogLog in Redis, and not here. */
+    /* Redis caches the result of PFCOUNT in bytes 8 to 15 of a HyperLogLog, and Quorate does not,
+     * so those bytes are skipped. */
     if (!check->has_whole_sets && value.size > 16 && memcmp(value.data, "HYLL", 4) == 0) {
         ask_bulk(check, head, 4, bytes_of(value.data, 8));
         ask_bulk(check, registers, 4, bytes_of(value.data + 16, value.size - 16));
@@ -291,8 +294,7 @@ static int take_string(struct import_check *check, const struct record *record)
     return ask_if_full(check);
 }
 
-/* The elements that wait become a question: LRANGE for a list's places, else what is asked for by
- * name. */
+/* Turns the waiting elements into a question: LRANGE for a list, and otherwise a lookup by name. */
 static void ask_part(struct import_check *check)
 {
     const struct bytes key = name_of(check, check->key_count - 1);
@@ -329,7 +331,8 @@ static int compare_members(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
-/* All members of a set have come, some perhaps twice: SMEMBERS has them in their order. */
+/* Called when all members of a set have arrived, some perhaps twice. Sorts them and removes
+ * duplicates, to match the reply of SMEMBERS. */
 static void ask_whole_set(struct import_check *check)
 {
     const struct bytes key = name_of(check, check->key_count - 1);
@@ -348,7 +351,7 @@ static void ask_whole_set(struct import_check *check)
         }
     }
     resp_command(&check->commands, words, 2);
-    resp_command(&check->answers, members, count); /* An array of bulks, as a command is. */
+    resp_command(&check->answers, members, count); /* Encoded like a command: an array of bulks. */
     add_question(check, at, 0);
     heap_free(members);
     buf_clear(&check->part);
@@ -358,7 +361,7 @@ static void ask_whole_set(struct import_check *check)
 static int take_whole_set(struct import_check *check, const struct record *record)
 {
     if (buf_size(&check->part) <
-        WHOLE_SET_MAX) { /* Else it cannot be there: the rest is in vain. */
+        WHOLE_SET_MAX) { /* A larger set cannot be in the target, so the rest is dropped. */
         buf_append_uint(&check->part, record->value.size, 4);
         buf_append(&check->part, record->value);
         check->part_count++;
@@ -371,7 +374,7 @@ static int take_whole_set(struct import_check *check, const struct record *recor
     return ask_if_full(check);
 }
 
-/* A member, or a field whose value is the next element. */
+/* Takes a member, or a field whose value is the next element. */
 static void take_name(struct import_check *check, struct bytes name)
 {
     check->is_alone = !check->reader->has_option_prefix && resp_is_like_option(name);
@@ -436,7 +439,7 @@ static int take_element(struct import_check *check, const struct record *record)
     }
     if (record->is_last) {
         const bool is_list = check->kind == RECORD_LIST;
-        /* SSCAN and HSCAN may have named something twice, and HLEN counts expired fields. */
+        /* SSCAN and HSCAN may have returned an element twice, and HLEN counts expired fields. */
         const bool has_expired = check->has_times && check->asked < check->count;
         ask_number(check, count_command(check->kind),
                    is_list || has_expired ? check->asked : check->count);
@@ -474,7 +477,8 @@ static int ask_small_stream(struct import_check *check)
     return ask_if_full(check);
 }
 
-/* Answers about a stream contain ages, so they are not known to the byte. */
+/* Answers about a stream contain ages, so they cannot be compared byte by byte. Digests are
+ * compared instead. */
 static int take_stream_element(struct import_check *check, const struct record *record)
 {
     check->has_field = !check->has_field;
@@ -493,7 +497,7 @@ static int take_stream_element(struct import_check *check, const struct record *
     if (check->stream_size <= PART_SIZE) {
         return ask_small_stream(check);
     }
-    int result = check->question_count > 0 ? ask_all(check) : Q_OK; /* It is the only key then. */
+    int result = check->question_count > 0 ? ask_all(check) : Q_OK; /* Leaves only this key. */
     if (result == Q_OK && check->keys[0].verdict == SAME) {
         struct stream_sum sum = {.check = check, .digest = check->digest};
         const struct stream_reader reader = {
@@ -506,7 +510,8 @@ static int take_stream_element(struct import_check *check, const struct record *
     return result;
 }
 
-/* The bytes [from, end) of a bitmap must be `wanted`, or zeros if that is empty. */
+/* Adds a question: the bytes [from, end) of a bitmap must be `wanted`, or zeros if that is
+ * empty. */
 static void ask_range(struct import_check *check, uint64_t from, uint64_t end, struct bytes wanted)
 {
     uint8_t rooms[2][20];
@@ -577,7 +582,7 @@ int import_check_choose(void *context, struct import_key *keys, size_t count)
     (void)context;
     (void)keys;
     (void)count;
-    return Q_OK; /* All of them. */
+    return Q_OK; /* All keys are wanted. */
 }
 
 int import_check_end_page(void *context)

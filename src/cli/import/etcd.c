@@ -17,13 +17,13 @@
 #define SNAPSHOT_MAGIC_AT 16
 
 struct page_key {
-    size_t at; /* In `bytes`: the key, and behind it the value. */
+    size_t at; /* The offset in `bytes` of the key, which the value follows. */
     size_t key_size;
     size_t value_size;
 };
 
 struct etcd {
-    struct import_source source; /* First: the two are one object. */
+    struct import_source source; /* Must be first, so that the two can be cast to each other. */
     FILE *in;                    /* Owned; can be rewound. */
     off_t size;
     const struct import_sink *sink;
@@ -34,7 +34,7 @@ struct etcd {
     size_t count;
 };
 
-/* What was read goes to the sink. */
+/* Passes the buffered keys to the sink. */
 static int flush_page(struct etcd *etcd)
 {
     const struct import_sink *sink = etcd->sink;
@@ -100,7 +100,8 @@ static void close_source(struct import_source *source)
 
 /* ---- opening ---- */
 
-/* A copy in UTF-8 that can be read again; NULL with `error`. */
+/* Copies the input to a temporary file in UTF-8, which can be read again. Returns NULL on failure,
+ * with `error` set. */
 static FILE *keep(FILE *in, char error[IMPORT_ERROR_SIZE])
 {
     struct text_reader reader = {.file = in};
@@ -133,7 +134,7 @@ static int count_only(void *context, struct bytes key, struct bytes value)
     return Q_OK;
 }
 
-/* Is it whole, and what is there to know? */
+/* Checks that the dump is complete, and sets the source's note about leases. */
 static bool validate_dump(struct etcd *etcd,
                           bool allows_empty_values,
                           char error[IMPORT_ERROR_SIZE])
@@ -168,7 +169,8 @@ static bool validate_dump(struct etcd *etcd,
     return true;
 }
 
-/* The dump is read several times, so a pipe is copied, and so is UTF-16. NULL with `error`. */
+/* The dump is read several times, so a pipe is copied, and so is UTF-16. Returns NULL on failure,
+ * with `error` set. */
 static FILE *open_dump(const char *path, char error[IMPORT_ERROR_SIZE])
 {
     if (strcmp(path, "-") == 0) {

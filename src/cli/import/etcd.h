@@ -1,12 +1,14 @@
-/* What `etcdctl get "" --prefix -w json` printed as a source for `quorate import`: a file, or
- * standard input, which is kept in a temporary file until the import is done. */
+/* A source for `quorate import` that reads the output of `etcdctl get "" --prefix -w json`, from a
+ * file or from standard input. Standard input is kept in a temporary file until the import is
+ * done. */
 #ifndef Q_CLI_IMPORT_ETCD_H
 #define Q_CLI_IMPORT_ETCD_H
 
 #include "cli/import/source.h"
 
-/* "-" is standard input. All of it is read once, so that a file that broke off is found before
- * anything is written. NULL: `error` says why. The caller owns the result: source->close. */
+/* `path` "-" means standard input. The whole input is read once here, so that a truncated file is
+ * detected before anything is written. Returns NULL on failure, with a message in `error`. The
+ * caller frees the result with source->close. */
 struct import_source *import_etcd_open(const char *path,
                                        bool allows_empty_values,
                                        char error[IMPORT_ERROR_SIZE]);

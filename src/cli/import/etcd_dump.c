@@ -6,7 +6,8 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-/* One value, and what follows it stays in the stream. Revisions may be beyond 63 bits. */
+/* jansson flags to read one value and leave what follows in the stream. Revisions may need more
+ * than 63 bits. */
 #define ONE_VALUE   (JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL)
 #define NO_KEY_LIST "this JSON is not a list of etcd keys"
 
@@ -15,9 +16,10 @@ struct reader {
     FILE *in;
     struct buf key;
     struct buf value;
-    int result;        /* Of the visitor, when that ended it. */
-    const char *fault; /* Why the input is no dump, if more is known than that it is malformed. */
-    /* Of the previous document: its revision, and how many keys it left for later ones. */
+    int result; /* The visitor's result, if that ended the reading. */
+    /* Why the input is not a dump, if more is known than that it is malformed. */
+    const char *fault;
+    /* The previous document's revision, and how many keys it left for later documents. */
     double revision;
     double keys_left;
     bool has_gap;
@@ -28,7 +30,8 @@ struct document {
     bool has_header;
     bool has_keys;
     bool has_more;
-    const char *foreign; /* What its other members suggest that it is; NULL = it has none. */
+    /* An error text if unexpected members suggest another kind of output, or NULL. */
+    const char *foreign;
     double revision;
     double count; /* Keys in the requested range, also beyond the limit; 0 = not stated. */
 };
@@ -41,7 +44,7 @@ bool etcd_base64(struct bytes text, struct buf *out)
     return is_good;
 }
 
-/* The next character that is no blank; EOF. */
+/* Returns the next character that is not white space, or EOF. */
 static int next_char(FILE *in)
 {
     int c = getc(in);
@@ -51,14 +54,14 @@ static int next_char(FILE *in)
     return c;
 }
 
-/* The next one is `wanted`. */
+/* Consumes the next character, and returns whether it is `wanted`. */
 static bool take_char(FILE *in, int wanted)
 {
     return next_char(in) == wanted;
 }
 
-/* The next value; NULL when it is malformed. The caller owns it. jansson would consume the
- * character behind a number or a word, so these are cut out first. */
+/* Returns the next JSON value, which the caller owns, or NULL if it is malformed. jansson would
+ * consume the character after a number or a word, so these are extracted first. */
 static json_t *take_value(FILE *in)
 {
     char text[64];
@@ -90,7 +93,7 @@ static struct bytes text_of(const json_t *object, const char *name)
     return bytes_of(json_string_value(text), json_string_length(text));
 }
 
-/* One of "kvs". */
+/* Handles one element of "kvs". */
 static bool take_key(struct reader *reader, const json_t *kv)
 {
     struct etcd_dump *dump = reader->dump;
@@ -129,7 +132,7 @@ static bool take_keys(struct reader *reader)
     return c == ']';
 }
 
-/* Behind the colon. */
+/* Reads a member's value; the colon is already consumed. */
 static bool take_member(struct reader *reader, const char *name, struct document *document)
 {
     if (strcmp(name, "kvs") == 0) {
@@ -156,14 +159,15 @@ static bool take_member(struct reader *reader, const char *name, struct document
     return is_sound;
 }
 
-/* False when it answers something else than a range request. */
+/* Returns false if the document is not the answer to a range request. */
 static bool end_document(struct reader *reader, const struct document *document, uint64_t keys)
 {
     if (!document->has_keys && (document->foreign != NULL || !document->has_header)) {
         reader->fault = document->foreign != NULL ? document->foreign : NO_KEY_LIST;
         return false;
     }
-    /* Between two revisions keys may have been deleted. */
+    /* Gaps are detected only within one revision, because keys may have been deleted between
+     * two. */
     const bool is_same_revision = document->revision > 0 && document->revision == reader->revision;
     reader->has_gap = reader->has_gap || (is_same_revision && document->count < reader->keys_left);
     reader->revision = document->revision;
@@ -172,7 +176,7 @@ static bool end_document(struct reader *reader, const struct document *document,
     return true;
 }
 
-/* Behind its opening brace. */
+/* Reads a document whose opening brace is already consumed. */
 static bool take_document(struct reader *reader)
 {
     struct document document = {0};
@@ -194,7 +198,7 @@ static bool take_document(struct reader *reader)
     return c == '}' && end_document(reader, &document, reader->dump->keys - keys_before);
 }
 
-/* The first character behind a UTF-8 byte order mark and blanks. */
+/* Returns the first character after a UTF-8 byte order mark and white space. */
 static int first_char(struct reader *reader)
 {
     const int c = next_char(reader->in);

@@ -1,9 +1,9 @@
-/* What `etcdctl get -w json` prints, read a key at a time:
+/* Parses the output of `etcdctl get -w json`, one key at a time:
  *
  *   {"header":{...},"kvs":[{"key":"Zm9v","value":"YmFy","lease":7,...},...],"count":2}
  *
  * Keys and values are base64; an empty value is left out. Several such documents may follow each
- * other, as a client prints them that fetches a part at a time.
+ * other, as printed by a client that fetches one page at a time.
  */
 #ifndef Q_CLI_IMPORT_ETCD_DUMP_H
 #define Q_CLI_IMPORT_ETCD_DUMP_H
@@ -13,22 +13,24 @@
 #include <stdio.h>
 
 struct etcd_dump {
-    /* Each key; borrowed until it returns. Not Q_OK: the reading ends with that. */
+    /* Called for each key; the arguments are valid until it returns. Any result but Q_OK ends the
+     * reading with that result. */
     int (*visit)(void *context, struct bytes key, struct bytes value);
     void *context;
-    /* Out. */
+    /* Output. */
     uint64_t keys;
-    uint64_t values; /* That are not empty. */
-    uint64_t leased; /* Keys with a lease, which says when they go. */
-    /* etcd had keys in the range that the dump lacks: by `more` of the last document, or by the
-     * `count` of any. */
+    uint64_t values; /* Values that are not empty. */
+    uint64_t leased; /* Keys with a lease, which would expire in etcd. */
+    /* etcd had keys in the range that the dump lacks, according to `more` of the last document or
+     * to `count` of any. */
     bool has_more;
 };
 
-/* From where `in` stands to its end. Q_OK; Q_EPROTO: `error` says what is wrong, and where. */
+/* Reads `in` from its current position to its end. Returns Q_OK, the visitor's error, or Q_EPROTO
+ * with what is wrong and where in `error`. */
 int etcd_dump_read(struct etcd_dump *dump, FILE *in, char *error, size_t error_size);
 
-/* Standard base64 with its padding. False when it is none. */
+/* Decodes standard base64 with padding, appending to `out`. Returns false if it is malformed. */
 bool etcd_base64(struct bytes text, struct buf *out);
 
 #endif

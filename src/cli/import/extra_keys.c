@@ -1,4 +1,5 @@
-/* The comparison's other direction: scans the keyspace for keys that its sources lack. */
+/* The reverse direction of an import's comparison: scans the target keyspace for keys that its
+ * sources lack, and counts, lists or deletes them. */
 #include "base/cursor.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -12,10 +13,10 @@ struct scan_page {
     struct import_found names;
     struct bytes *keys;              /* Owned; they borrow from `names`. */
     enum import_presence *presences; /* Owned. */
-    uint64_t absent;                 /* In all pages so far. */
+    uint64_t absent;                 /* Keys that the sources lack, over all pages so far. */
 };
 
-/* A session_reply_fn: SCAN. */
+/* A session_reply_fn for SCAN. */
 static bool take_page(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
@@ -60,8 +61,7 @@ static bool is_number(void *context, size_t place, const struct resp_connection 
     return connection->items[0].type == RESP_TYPE_INTEGER;
 }
 
-/* Counts, lists or deletes the keys of the page that are this source's to have, and that it lacks.
- */
+/* Counts, lists or deletes the keys of the page that this source is responsible for, but lacks. */
 static int handle_extra_keys(struct import *import,
                              struct scan_page *page,
                              enum extra_action action)
@@ -74,7 +74,7 @@ static int handle_extra_keys(struct import *import,
         if (page->presences[i] != IMPORT_ABSENT) {
             continue;
         }
-        page->presences[i] = IMPORT_PRESENT; /* The next source is not to count it again. */
+        page->presences[i] = IMPORT_PRESENT; /* So that the next source does not count it again. */
         const struct bytes words[] = {bytes_of_text("DEL"), page->keys[i]};
         page->absent++;
         if (action == EXTRA_DELETE) {

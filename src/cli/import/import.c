@@ -17,7 +17,8 @@ void import_print_error(const struct import *import, const char *error)
     }
 }
 
-/* Sends all of the source to a sink, whose own error is `error`. */
+/* Sends the whole source to a sink. `error` is the buffer in which the sink reports its own
+ * failure. */
 static bool pass(struct import *import,
                  const char *what,
                  const struct import_sink *sink,
@@ -48,7 +49,7 @@ static bool ask_size(struct import *import, uint64_t *out_count)
     return result == Q_OK;
 }
 
-/* A session_reply_fn: leaderless keyspaces do not know SMISMEMBER. */
+/* A session_reply_fn that detects a leaderless keyspace, which does not support SMISMEMBER. */
 static bool take_ability(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
@@ -57,8 +58,8 @@ static bool take_ability(void *context, size_t place, const struct resp_connecti
     return true;
 }
 
-/* An import deletes a collection before it writes it, and reads a large one in parts: a keyspace
- * that is its own source would lose data. */
+/* Refuses a keyspace that is its own source. It would lose data, because an import deletes a
+ * collection before it writes it, and reads a large one in parts. */
 static bool is_source_distinct(struct import *import)
 {
     const struct import_request *request = import->request;
@@ -82,7 +83,7 @@ static bool is_source_distinct(struct import *import)
     return false;
 }
 
-/* CLI_OK, or nothing was done, and why was said. */
+/* Returns CLI_OK if the import may begin, and otherwise prints the reason. */
 static enum cli_exit may_begin(struct import *import)
 {
     const struct import_request *request = import->request;
@@ -148,7 +149,7 @@ static bool compare_all(struct import *import)
                                      .end_page = import_check_end_page,
                                      .progress = &import->progress};
     (void)cluster_session_ask(&import->reader, bytes_of_text("SMISMEMBER a a\r\n"), 1, take_ability,
-                              &check->has_whole_sets); /* In trouble the next question tells. */
+                              &check->has_whole_sets); /* The next query reports any failure. */
     return pass(import, "verify", &sink, import->reader.error) && ask_size(import, &import->others);
 }
 
@@ -157,7 +158,7 @@ static bool looks_both_ways(const struct import *import)
     return import->source->find_keys != NULL && !import->request->skips;
 }
 
-/* Once for each keyspace. */
+/* Calls import_find_extra once for each keyspace. */
 static bool find_all_extra(struct import *imports, size_t count, enum extra_action action)
 {
     for (size_t i = 0; i < count && looks_both_ways(imports); i++) {
@@ -172,7 +173,8 @@ static bool find_all_extra(struct import *imports, size_t count, enum extra_acti
     return true;
 }
 
-/* Each import's `others` is the size of its keyspace so far. */
+/* Reduces each import's `others`, which is the size of its keyspace on entry, to the keys that no
+ * source has. */
 static void count_others(struct import *imports, size_t count)
 {
     for (struct import *import = imports; import < imports + count; import++) {
@@ -186,7 +188,8 @@ static void count_others(struct import *imports, size_t count)
     }
 }
 
-/* A keyspace that was empty before the import has no other keys to look for. */
+/* Extra keys are searched only with --replace or --verify-only, because a keyspace that was empty
+ * before the import has none. */
 static bool compare_both_ways(struct import *imports, size_t count, struct observer *follower)
 {
     const struct import_request *request = imports->request;
@@ -204,8 +207,8 @@ static bool compare_both_ways(struct import *imports, size_t count, struct obser
             (follower == NULL || import_recheck(imports, count, follower)));
 }
 
-/* Sets *out_observer, which the caller owns, if `--follow` is filling the first keyspace. False
- * after a message. */
+/* Sets *out_observer, which the caller owns, if `--follow` is filling the first keyspace. Prints an
+ * error and returns false on failure. */
 static bool find_follower(const struct import *first, struct observer **out_observer)
 {
     const struct import_request *request = first->request;
@@ -216,7 +219,8 @@ static bool find_follower(const struct import *first, struct observer **out_obse
         *out_observer = observer;
         return true;
     }
-    /* A value that is no head belongs to no import, and a user may be limited to other keys. */
+    /* Go on if the checkpoint key holds something else, which belongs to no import, or if the user
+     * may not read that key. */
     const bool may_go_on = result == Q_OK || buf_size(&observer->checkpoint.stored) > 0 ||
                            strstr(observer->target.error, "NOPERM") != NULL;
     if (!may_go_on) {
@@ -240,7 +244,7 @@ static enum cli_exit check_pruning(struct import *imports, size_t count)
     return code;
 }
 
-/* False after a message. */
+/* Sets the import record of each keyspace. Prints an error and returns false on failure. */
 static bool record_state(struct import *imports, size_t count, enum import_state state)
 {
     const struct import_request *request = imports->request;
@@ -320,7 +324,8 @@ static enum cli_exit report_all(const struct import_request *request,
     return code;
 }
 
-/* Opens a session whose last reply lists the keyspaces. False after a message. */
+/* Opens a session whose last reply lists the keyspaces. Prints an error and returns false on
+ * failure. */
 static bool ask_keyspaces(const struct cluster_client *client, struct cluster_session *out_session)
 {
     *out_session = cluster_session_for(client->locator, "0");
@@ -379,8 +384,8 @@ json_t *import_filled_keyspaces(const struct cluster_client *client)
         int64_t size = 0;
         (void)bytes_to_int64(listed, &number);
         (void)snprintf(reader.label, sizeof reader.label, "%lld", (long long)number);
-        /* A keyspace that the user lacks is left out. After other errors the comparison says why.
-         */
+        /* A keyspace that the user may not access is left out. After other errors it is kept, and
+         * the comparison reports them. */
         if (cluster_session_ask_number(&reader, "DBSIZE", &size) == Q_OK ? size > 0
                                                                          : !reader.is_refused) {
             (void)json_array_append_new(numbers, json_integer(number));

@@ -1,9 +1,10 @@
-/* Comparing while the source takes writes and `--follow` applies them.
+/* Compares source and target while the source takes writes and `quorate import redis --follow`
+ * applies them.
  *
- * A key that differs may only have been changed a moment ago. Such suspects are compared again in
- * rounds, each after the importer has caught up. One that is equal in any round is cleared. One
- * that differs in all rounds while the source shows the same contents each time does differ. The
- * rest never stood still, and can only be compared while the source is paused.
+ * A key that differs may just have been changed a moment ago. Such suspects are compared again in
+ * rounds, each after the importer has caught up. A suspect that is equal in any round is cleared.
+ * One that differs in all rounds while the source shows the same contents each time really differs.
+ * The rest keep changing, and can only be compared while the source is paused.
  */
 #include "base/cursor.h"
 #include "base/err.h"
@@ -17,17 +18,18 @@
 
 #include <stdlib.h>
 
-/* A key that comes and goes can look the same in a few rounds by chance. */
+/* Several rounds are needed: a key that is repeatedly created and deleted can look unchanged in a
+ * few by chance. */
 #define ROUNDS     8
 #define PAGE_COUNT 500
 
 enum finding { FINDING_SAME, FINDING_DIFFERENT, FINDING_MISSING, FINDING_EXTRA };
 
 struct suspect {
-    struct bytes key; /* First, so that a key finds its suspect. */
+    struct bytes key; /* Must be first, so that bsearch can compare a key with a suspect. */
     enum finding finding;
-    uint64_t digest;      /* Of the source's contents in this round; 0 = it has no such key. */
-    uint64_t last_digest; /* In the round before. */
+    uint64_t digest;      /* The digest of the source's contents in this round; 0 = no such key. */
+    uint64_t last_digest; /* The digest in the previous round. */
     bool has_changed;
 };
 
@@ -121,8 +123,8 @@ static int end_page(void *context)
     return import_check_end_page(&((struct recheck *)context)->check);
 }
 
-/* A session_reply_fn: PEXPIRETIME of each suspect of a page. The source shows an overdue key as
- * absent before it sends the DEL. */
+/* A session_reply_fn for the PEXPIRETIME of each suspect of a page. An expired key in the target is
+ * not extra: the source shows such a key as absent before it sends the DEL. */
 static bool take_expiry(void *context, size_t place, const struct resp_connection *connection)
 {
     struct suspect *suspect = (struct suspect *)context + place;
@@ -167,7 +169,8 @@ static int compare_page(struct recheck *recheck, struct suspect *page, size_t co
     return result;
 }
 
-/* Drops the suspects that are equal now. False after a message. */
+/* Compares all suspects, and drops those that are equal now. Prints an error and returns false on
+ * failure. */
 static bool run_round(struct recheck *recheck, bool is_first)
 {
     struct import *import = recheck->import;
@@ -197,7 +200,8 @@ static bool run_round(struct recheck *recheck, bool is_first)
     return result == Q_OK;
 }
 
-/* Gives the import those suspects back that are settled: all, or those that have not changed. */
+/* Moves decided suspects back to the import's findings: those that never changed, or all after a
+ * paused round. With `is_last`, the rest are reported as changing. */
 static void report_stable_suspects(struct recheck *recheck, bool is_last, bool was_paused)
 {
     struct import *import = recheck->import;
@@ -248,7 +252,8 @@ static bool catch_up(const struct import_request *request, struct observer *obse
     return result == Q_OK;
 }
 
-/* *out_was_paused: the whole round lay within the pause. */
+/* Runs one round while the source is paused. *out_was_paused is set if the pause lasted for the
+ * whole round. */
 static bool run_paused_round(struct recheck *rechecks,
                              size_t count,
                              struct observer *observer,

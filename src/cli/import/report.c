@@ -1,3 +1,5 @@
+/* Prints the result of the comparison that ends `quorate import`, as a sentence, plain lines or
+ * JSON. */
 #include "base/cursor.h"
 #include "cli/import/import.h"
 #include "cli/text/plural.h"
@@ -5,7 +7,7 @@
 
 typedef unsigned long long wide;
 
-/* " (a, b, ...)" */
+/* Appends the first few keys, as in " (a, b, ...)". */
 static void append_examples(struct buf *out, const struct import_found *found)
 {
     struct reader names = reader_of(buf_bytes(&found->names));
@@ -39,7 +41,7 @@ static void append_not_imported(struct buf *out, const json_t *others)
     }
 }
 
-/* One sentence. */
+/* Writes the result as one sentence. */
 static void write_verdict(const struct import *import, struct buf *out)
 {
     const struct import_check *check = &import->check;
@@ -91,7 +93,7 @@ static void write_verdict(const struct import *import, struct buf *out)
     append_not_imported(out, source->not_imported);
 }
 
-/* ---- forms ---- */
+/* ---- output formats ---- */
 
 static void set_number(json_t *json, const char *name, uint64_t number)
 {
@@ -153,7 +155,7 @@ static json_t *make_json(const struct import *import, const char *verdict)
     return json;
 }
 
-/* A line for each key, with its whole name. */
+/* Prints a line for each key, with its full name. */
 static void print_keys(FILE *out, const char *kind, const struct import_found *found)
 {
     struct reader names = reader_of(buf_bytes(&found->names));
@@ -182,7 +184,7 @@ static void print_plain(const struct import *import, const char *verdict)
     print_keys(out, "changing", &import->changing);
 }
 
-/* What is no part of the comparison. */
+/* Prints notes and advice that are not part of the comparison's result. */
 static void print_notes(const struct import *import)
 {
     const struct cluster_client *client = &import->request->client;

@@ -2,7 +2,8 @@
 
 #include "base/err.h"
 
-/* A session_reply_fn; the context is set if the user or the cluster lacks the command. */
+/* A session_reply_fn. Sets the bool at `context` if the user may not run the command, or the
+ * cluster lacks it. */
 static bool take_denial(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;

@@ -1,4 +1,5 @@
-/* A keyspace's import record (docs/formats/import.md), as the tools set and read it. */
+/* Sets and reads a keyspace's import record, which says whether and from where it was imported
+ * (docs/formats/import.md). */
 #ifndef Q_CLI_IMPORT_STATE_H
 #define Q_CLI_IMPORT_STATE_H
 
@@ -11,15 +12,17 @@
 #define IMPORT_MARKER "__quorate_import__:unfinished"
 /* The lock of a cut-over or a comparison (cli/follow/lock.h). */
 #define IMPORT_LOCK_KEY "__quorate_import__:lock"
-/* Counts the tools' keys that can exist without a checkpoint. They are not data. */
+/* A command that counts the import tools' own keys that can exist without a checkpoint. They are
+ * not data. */
 #define IMPORT_COUNT_OWN_KEYS "EXISTS " IMPORT_MARKER " " IMPORT_LOCK_KEY
 
-/* Sets the record of the reader's keyspace, or else IMPORT_MARKER; any state but IMPORT_UNFINISHED
- * deletes the marker. Warns if neither can be set. Results as of cluster_session_ask. */
+/* Sets the record of the reader's keyspace, or IMPORT_MARKER if that is not possible. Any state but
+ * IMPORT_UNFINISHED deletes the marker. Warns if neither can be set. Results are as for
+ * cluster_session_ask. */
 int import_state_set(const struct cluster_client *client,
                      struct cluster_session *reader,
                      struct import_record record);
-/* DBSIZE without the marker and the lock. Results as of cluster_session_ask. */
+/* Counts the keys, except the marker and the lock. Results are as for cluster_session_ask. */
 int import_state_count_keys(struct cluster_session *reader, int64_t *out_count);
 /* Whether the keyspace's last import is known to have been cut over. */
 bool import_state_is_cut_over(struct cluster_session *reader);

@@ -14,7 +14,7 @@
 
 /* ---- reading ---- */
 
-/* Empty at the end of the line. */
+/* Returns the next word, or empty bytes at the end of the line. */
 static struct bytes take_word(struct bytes *line)
 {
     size_t start = 0;
@@ -30,7 +30,7 @@ static struct bytes take_word(struct bytes *line)
     return word;
 }
 
-/* False: it is not UTF-8. */
+/* Returns false if the rule is not UTF-8. */
 static bool add_rule(json_t *rules, const char *prefix, struct bytes rule)
 {
     return json_array_append_new(
@@ -47,7 +47,7 @@ static bool is_rule_at(const json_t *rules, size_t index, const char *rule)
     return strcmp(json_string_value(json_array_get(rules, index)), rule) == 0;
 }
 
-/* Whether the user may run SELECT after this rule. `before`: whether it could until now. */
+/* Returns whether the user may run SELECT after this rule. `before` is whether it could before. */
 static bool may_select_after(struct bytes rule, bool before)
 {
     static const char *const NAMES[] = {"SELECT", "@ALL", "@CONNECTION", "@FAST"};
@@ -67,7 +67,7 @@ struct rule_set {
     bool may_select;
 };
 
-/* False: the rule is not UTF-8. */
+/* Returns false if the rule is not UTF-8. */
 static bool take_rule(struct rule_set *set, json_t *rules, struct bytes rule)
 {
     const bool lists_databases = rule.size > 3 && bytes_equal_word(bytes_of(rule.data, 3), "DB=");
@@ -92,7 +92,7 @@ static bool take_rule(struct rule_set *set, json_t *rules, struct bytes rule)
     return is_text;
 }
 
-/* Valkey denies these commands to whoever lacks a database. */
+/* Valkey denies these commands to a user who is limited to some databases. */
 static void end_set(const struct rule_set *set, json_t *rules)
 {
     if (json_array_size(set->databases) > 0) {
@@ -101,7 +101,7 @@ static void end_set(const struct rule_set *set, json_t *rules)
     }
 }
 
-/* Takes the selector that begins with `word` from the line. False: it is not UTF-8. */
+/* Consumes the selector that begins with `word` from the line. Returns false if it is not UTF-8. */
 static bool take_selector(struct rule_set *set,
                           json_t *rules,
                           struct bytes word,
@@ -122,8 +122,9 @@ static bool take_selector(struct rule_set *set,
     return is_text;
 }
 
-/* Fills user.rules. Keyspace rules also apply to selectors: user.gains or user.loses is set if that
- * changes a selector's databases. False: the line is not UTF-8. */
+/* Fills user.rules. In Quorate, a user's keyspace rules also apply to its selectors; user.gains or
+ * user.loses is set if that changes a selector's databases. Returns false if the line is not
+ * UTF-8. */
 static bool translate_rules(struct bytes line, json_t *user)
 {
     json_t *rules = json_object_get(user, "rules");
@@ -150,7 +151,8 @@ static bool translate_rules(struct bytes line, json_t *user)
     }
     end_set(&own, rules);
     if (!may_select && !own.may_select) {
-        /* In Redis it reaches at most database 0. HTTP names a keyspace without SELECT. */
+        /* Without SELECT, a Redis user reaches at most database 0. Quorate's HTTP API needs no
+         * SELECT, so that limit is made explicit. */
         bool has_zero = json_array_size(own.databases) == 0;
         for (size_t i = 0; i < json_array_size(own.databases); i++) {
             has_zero = has_zero || is_rule_at(own.databases, i, "keyspace=0");
@@ -166,7 +168,8 @@ static bool translate_rules(struct bytes line, json_t *user)
     return is_text;
 }
 
-/* Adds {"rules": [...]} to `users` under the user's name. NULL, or what is wrong with the line. */
+/* Adds {"rules": [...]} to `users` under the user's name. Returns NULL, or what is wrong with the
+ * line. */
 static const char *read_line(struct bytes line, json_t *users)
 {
     const struct bytes first = take_word(&line);
@@ -188,7 +191,8 @@ static const char *read_line(struct bytes line, json_t *users)
     return is_text ? NULL : "it is not UTF-8";
 }
 
-/* NULL after a message, which never quotes the text: it holds passwords. */
+/* On failure returns NULL, after printing an error that never quotes the text, which holds
+ * passwords. */
 static json_t *read_users(const struct cluster_client *client,
                           const char *source,
                           struct bytes text)
@@ -215,7 +219,7 @@ static json_t *read_users(const struct cluster_client *client,
 
 struct importing {
     const struct cluster_client *client;
-    const json_t *existing; /* As the cluster lists them. */
+    const json_t *existing; /* The users as the cluster lists them. */
     bool replaces;
     json_t *result; /* Arrays of names: "imported", "kept" and "refused". */
 };
@@ -226,7 +230,7 @@ static bool has_text(const json_t *user, const char *field, const char *text)
     return strcmp(cluster_field(user, field, scratch), text) == 0;
 }
 
-/* `default` counts only if somebody has restricted it. */
+/* The user `default` counts as existing only if it has been restricted. */
 static bool exists(const json_t *existing, const char *name)
 {
     for (size_t i = 0; i < json_array_size(existing); i++) {
@@ -252,7 +256,8 @@ static bool names_channels(const json_t *rules)
     return false;
 }
 
-/* As cluster_ask. A cluster before version 4 gets the user without CLUSTER_COMMANDS. */
+/* Sends the user's rules, with the results of cluster_ask. A cluster before version 4 gets the user
+ * without CLUSTER_COMMANDS. */
 static int send_rules(const struct cluster_client *client,
                       const char *path,
                       const char *name,
@@ -334,7 +339,8 @@ static void import_one(const struct importing *importing, const char *name, json
     (void)json_array_append_new(json_object_get(importing->result, outcome), json_string(name));
 }
 
-/* Changing `default`, or the user that this command logs in as, may end its access. */
+/* Returns the round, from 0 to 2, in which to import a user. `default` and the user that this
+ * command logs in as come last, because changing them may end the command's access. */
 static int turn_of(const char *name)
 {
     struct bytes login[3];
@@ -412,7 +418,7 @@ enum cli_exit import_users_of_file(const struct cluster_client *client,
     return code;
 }
 
-/* False with source.error. */
+/* Appends the lines of ACL LIST. Returns false on failure, with redis->source.error set. */
 static bool list_users(struct redis *redis, struct buf *out)
 {
     const struct bytes words[] = {bytes_of_text("ACL"), bytes_of_text("LIST")};

@@ -1,7 +1,8 @@
-/* `quorate import users`: the users of a Redis ACL file or of a running server.
+/* `quorate import users`: imports the users of a Redis ACL file or of a running server.
  *
- * Each line becomes one change that resets the user and applies its rules, which the node judges as
- * it does for ACL SETUSER. A user that is refused is named, and the others are imported.
+ * Each line becomes one change that resets the user and applies its rules, which the node validates
+ * as it does for ACL SETUSER. A user that is refused is reported, and the others are still
+ * imported.
  */
 #ifndef Q_CLI_IMPORT_USERS_H
 #define Q_CLI_IMPORT_USERS_H
@@ -9,7 +10,7 @@
 #include "cli/connect/cluster_client.h"
 #include "cli/import/redis/source.h"
 
-/* Users that the cluster has are kept, unless `replaces`. */
+/* Users that exist in the cluster are kept, unless `replaces` is set. */
 enum cli_exit import_users_of_file(const struct cluster_client *client,
                                    const char *path,
                                    bool replaces);

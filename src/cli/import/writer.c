@@ -37,7 +37,7 @@ static bool take_refusal(void *context, struct bytes command, const char *reply)
 void import_writer_init(struct import_writer *writer, struct cluster_session *reader)
 {
     *writer = (struct import_writer){.reader = reader};
-    /* SCAN names a key twice at times: a collection begins anew each time. */
+    /* SCAN sometimes returns a key twice, so a collection is deleted before each write. */
     writer->writer = (struct restore_writer){.session = reader,
                                              .refused = take_refusal,
                                              .refused_context = writer,
@@ -52,12 +52,12 @@ void import_writer_deinit(struct import_writer *writer)
     buf_deinit(&writer->last_refused);
 }
 
-/* A session_reply_fn: EXISTS. */
+/* A session_reply_fn for EXISTS. */
 static bool take_existence(void *context, size_t place, const struct resp_connection *connection)
 {
     struct import_writer *writer = context;
     const struct resp_reply_item *answer = &connection->items[0];
-    /* A key that is too long is not there; that it cannot be is said when it is written. */
+    /* A key that is too long counts as absent. Its refusal is reported when it is written. */
     const bool is_too_long = resp_connection_failed(connection, "TOOBIG");
     writer->choices[place].is_wanted =
         is_too_long || (answer->type == RESP_TYPE_INTEGER && answer->number == 0);
@@ -68,7 +68,7 @@ int import_writer_choose(void *context, struct import_key *keys, size_t count)
 {
     struct import_writer *writer = context;
     struct buf commands = {0};
-    writer->writer.now_ms = clock_wall_ms(); /* What is over by now need not come. */
+    writer->writer.now_ms = clock_wall_ms(); /* Data that has expired by now is skipped. */
     if (!writer->skips) {
         return Q_OK;
     }
@@ -96,7 +96,7 @@ int import_writer_take(void *context, const struct record *record)
     }
     if (record->kind != RECORD_ELEMENT) {
         note_refusal(writer, record->key, limits);
-        restore->is_given_up = true; /* Its elements are dropped. */
+        restore->is_given_up = true; /* Drops the key's elements. */
     } else if (!restore->is_given_up) {
         note_refusal(writer, buf_bytes(&restore->key), limits);
         restore_writer_give_up(restore, buf_bytes(&restore->key));

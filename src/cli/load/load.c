@@ -18,13 +18,13 @@
 
 #define EVENTS_MAX 256
 #define READ_SIZE  ((size_t)128 * 1024)
-#define TICK_US    100000 /* How often silence is looked for, unless the plan has intervals. */
+#define TICK_US    100000 /* How often timeouts are checked, unless the plan has intervals. */
 #define NEVER      (UINT64_MAX / 2)
 
 struct load_connection {
     struct load_link link;
     size_t client;
-    bool awaits_room; /* In its socket. */
+    bool awaits_room; /* The socket's send buffer is full. */
     bool is_dirty;
     struct load_connection *next_dirty;
 };
@@ -37,23 +37,24 @@ struct run {
     struct schedule schedule;
     struct targets targets;
 
-    struct load_connection *connections; /* Owned. Those of a client lie together. */
-    size_t connection_count;             /* That are open. */
+    struct load_connection *connections; /* Owned. The connections of one client are adjacent. */
+    size_t connection_count;             /* The number of open connections. */
     size_t connections_per_client;
-    struct load_connection *dirty; /* A list of those that may have something to send. */
-    struct buf places;             /* A queue of the free ones: the size_t of their client. */
-    uint64_t place_since_us;       /* Since when there has been a free one. */
+    struct load_connection *dirty; /* A list of the connections that may have something to send. */
+    /* A queue of free places for requests, each the size_t index of its client. */
+    struct buf places;
+    uint64_t place_since_us; /* Since when there has been a free place. */
     size_t in_flight;
 
     int poll;
     int timer;
     int signals;
-    uint64_t timer_us; /* What it is set to. */
+    uint64_t timer_us; /* The time to which `timer` is set. */
     uint64_t from_us;  /* The end of the warm-up. */
     uint64_t end_us;
     uint64_t silent_since_us;
     uint64_t ticked_us;
-    struct latencies interval; /* Since then. */
+    struct latencies interval; /* Latencies since `ticked_us`. */
 };
 
 static void fail_run(struct run *run, const char *what, const char *why)
@@ -99,7 +100,8 @@ static void flush(struct run *run, struct load_connection *connection)
     }
 }
 
-/* NEVER when no more is to be sent. An open loop that is behind may catch up for one timeout. */
+/* Returns when the next request is due, or NEVER if no more are to be sent. An open loop that is
+ * behind may catch up for one timeout after the end. */
 static uint64_t next_due_us(const struct run *run, uint64_t now_us)
 {
     const uint64_t due_us = run->plan->rate > 0 ? schedule_due_us(&run->schedule) : now_us;
@@ -173,7 +175,7 @@ static void count_reply(struct run *run, const struct load_reply *reply, uint64_
     if (run->plan->interval_us > 0) {
         latencies_add(&run->interval, now_us - reply->due_us, 1);
     }
-    /* Also after the end: or a stall that reaches past it would be omitted. */
+    /* Latencies also count after the end, or a stall that lasts past it would be omitted. */
     if (now_us >= run->from_us) {
         latencies_add(&result->latencies, now_us - reply->due_us, 1);
         result->operations += now_us < run->end_us;
@@ -237,7 +239,8 @@ static void set_timer(struct run *run, uint64_t at_us)
     run->timer_us = at_us;
 }
 
-/* The first SIGINT moves the end here; one after the end does not wait for what is left. */
+/* The first SIGINT ends the run now. A SIGINT after the end stops waiting for the requests in
+ * flight. */
 static void interrupt(struct run *run)
 {
     struct signalfd_siginfo taken;
@@ -290,7 +293,8 @@ static void run_loop(struct run *run)
     }
 }
 
-/* Plain clients go to the nodes in turn; a cluster-aware one has a connection to each. */
+/* Plain clients are spread over the nodes round-robin. A cluster-aware client has a connection to
+ * each node. */
 static bool connect_clients(struct run *run)
 {
     const struct load_plan *plan = run->plan;
@@ -344,7 +348,7 @@ bool load_run(const struct load_plan *plan, struct load_result *result)
     run->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     run->signals = signalfd(-1, &interrupts, SFD_CLOEXEC | SFD_NONBLOCK);
     update_epoll(run, EPOLL_CTL_ADD, run->timer, EPOLLIN,
-                 &run->timer); /* Setting it anew clears it. */
+                 &run->timer); /* Never read: setting the timer clears it. */
     update_epoll(run, EPOLL_CTL_ADD, run->signals, EPOLLIN, &run->signals);
     bool is_good = targets_find(&run->targets, plan, result->error) && connect_clients(run);
     if (is_good) {

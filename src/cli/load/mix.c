@@ -1,6 +1,7 @@
 #include "cli/load/mix.h"
 
-/* Far more than a block that is compressed, and less than the processor's cache. */
+/* Possible start offsets of a value: far more than a compression block, and less than the
+ * processor's cache. */
 #define VALUE_STARTS ((size_t)256 * 1024)
 
 static uint64_t next_key(struct mix *mix)

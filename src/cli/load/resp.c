@@ -1,4 +1,5 @@
-/* GET and SET for the load generator. All of a request but key and value is printed only once. */
+/* Encodes GET and SET in RESP for the load generator. Everything in a request but the key and the
+ * value is formatted only once. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/connect/credentials.h"
@@ -13,7 +14,7 @@ struct state {
     struct buf before_set_key;
     struct buf before_value;
     struct buf end;
-    struct buf due; /* A queue of times: replies come in the order of requests. */
+    struct buf due; /* A queue of the requests' due times; replies arrive in the same order. */
 };
 
 static struct state *new_state(const struct load_plan *plan, bool has_option_prefix)

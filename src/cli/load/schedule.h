@@ -1,7 +1,9 @@
-/* When the requests of an open loop are due: at a constant rate, whatever the server does.
+/* Computes when the requests of an open-loop load are due: at a constant rate, whatever the server
+ * does.
  *
- * A time follows from the request's number and not from the time before it, so that neither
- * rounding nor a late request shifts the rest. */
+ * Each time is derived from the request's number and not from the previous time, so that neither
+ * rounding nor a late request shifts the rest.
+ */
 #ifndef Q_CLI_LOAD_SCHEDULE_H
 #define Q_CLI_LOAD_SCHEDULE_H
 
@@ -9,14 +11,14 @@
 
 struct schedule {
     uint64_t start_us;
-    uint64_t rate; /* Requests a second; > 0. */
-    uint64_t next; /* Number of the first one that was not sent. */
+    uint64_t rate; /* Requests per second; > 0. */
+    uint64_t next; /* The number of the first request that has not been sent. */
 };
 
-/* Of the next request. */
+/* Returns when the next request is due. */
 uint64_t schedule_due_us(const struct schedule *schedule);
-/* Gives up the requests that were due before `end_us`, and returns their count. `latencies` is told
- * how long they had waited at `now_us` >= `end_us`, to within a millisecond. */
+/* Gives up the unsent requests that were due before `end_us`, and returns their count. Adds to
+ * `latencies` how long each had waited at `now_us` >= `end_us`, to within a millisecond. */
 uint64_t schedule_give_up(struct schedule *schedule,
                           uint64_t end_us,
                           uint64_t now_us,

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "cli/connect/resp_connection.h"
 
-/* Its index; TARGETS_MAX when there is no room. */
+/* Returns the address's index, or TARGETS_MAX if there is no room. */
 static size_t find_or_add(struct targets *targets, const char *address)
 {
     size_t i = 0;
@@ -30,7 +30,8 @@ static bool add_named(struct targets *targets, const char *list)
     return targets->count > 0;
 }
 
-/* In the flat reply to CLUSTER SLOTS, a run is: first slot, last slot, [host, port ...]. */
+/* In the flat reply to CLUSTER SLOTS, a run of slots is: first slot, last slot, [host, port
+ * ...]. */
 static bool is_run(const struct resp_reply_item items[5])
 {
     return items[0].type == RESP_TYPE_INTEGER && items[1].type == RESP_TYPE_INTEGER &&

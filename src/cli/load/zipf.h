@@ -1,7 +1,9 @@
-/* Zipf's distribution: the k-th most popular of n things is drawn in proportion to 1 / k^0.99.
+/* Draws random numbers with Zipf's distribution: the k-th most popular of n things is drawn in
+ * proportion to 1 / k^0.99.
  *
  * The exponent is that of YCSB. The method is rejection-inversion (Hoermann and Derflinger 1996):
- * exact, and without a table or a sum over all n. */
+ * exact, and without a table or a sum over all n.
+ */
 #ifndef Q_CLI_LOAD_ZIPF_H
 #define Q_CLI_LOAD_ZIPF_H
 
@@ -11,14 +13,15 @@
 
 struct zipf {
     uint64_t count;
-    double area_from; /* The part of the integral of the weights that is drawn from. */
+    /* `area_from` and `area_to` bound the part of the weights' integral that is drawn from. */
+    double area_from;
     double area_to;
-    double squeeze; /* A draw so near to its rank is accepted without a test. */
+    double squeeze; /* A draw this close to its rank is accepted without a test. */
 };
 
-/* count > 0. */
+/* `count` must be positive. */
 void zipf_init(struct zipf *zipf, uint64_t count);
-/* In [0, count); 0 is the most popular. */
+/* Returns a number in [0, count); 0 is the most popular. */
 uint64_t zipf_next(const struct zipf *zipf, struct prng *prng);
 
 #endif

@@ -18,14 +18,14 @@
 struct importing {
     const struct rdb_import_request *request;
     FILE *file;
-    uint64_t file_size; /* 0: it is a pipe. */
+    uint64_t file_size; /* 0 if the input is a pipe. */
     uint64_t offset;
     bool is_aof_base;
-    uint16_t first_number; /* Of request->keyspace. */
+    uint16_t first_number; /* The number of request->keyspace. */
     char keyspace[24];
-    json_t *filled;   /* Owned: the databases that were seen and are imported, ... */
-    json_t *left_out; /* ... and the others. */
-    /* Not CLI_OK: a callback has printed why the import ends. */
+    json_t *filled;   /* Owned: the databases seen so far that are imported. */
+    json_t *left_out; /* Owned: the databases seen so far that are not. */
+    /* If not CLI_OK, a callback has printed why the import ends. */
     enum cli_exit refusal;
     struct progress progress;
     struct rdb_loader loader;
@@ -84,7 +84,7 @@ static enum cli_exit check_keyspace(const struct importing *importing,
     }
     struct cluster_session session = cluster_session_for(client->locator, keyspace);
     int64_t count = 0;
-    int err = cluster_session_open(&session); /* It does not wait for a missing keyspace. */
+    int err = cluster_session_open(&session); /* Fails at once for a missing keyspace. */
     if (err == Q_OK && !request->replaces) {
         err = import_state_count_keys(&session, &count);
     }
@@ -167,7 +167,7 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
     const int err = rdb_loader_run(loader);
     progress_end(&importing->progress);
     const int next = err == Q_OK ? fgetc(importing->file) : EOF;
-    if (next == '*' || next == '#') { /* A command, or its timestamp. */
+    if (next == '*' || next == '#') { /* An append-only file's command, or its timestamp. */
         (void)snprintf(loader->error, sizeof loader->error,
                        "it is an append-only file, whose commands after offset %" PRIu64
                        " cannot be read. Let a Redis server load it, and SAVE",

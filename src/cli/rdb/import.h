@@ -9,16 +9,16 @@
 #include "cli/connect/cluster_client.h"
 
 struct rdb_import_request {
-    struct cluster_client client; /* Without `http`. */
+    struct cluster_client client; /* Its `http` is not set. */
     const char *resp;             /* host:port of any node. */
     const char *path;             /* "-" is the standard input. */
-    uint64_t database;            /* Of the file, ... */
-    const char *keyspace;         /* ... and the name or number of the keyspace that it fills. */
+    uint64_t database;            /* The database of the file to import. */
+    const char *keyspace;         /* The name or number of the keyspace that `database` fills. */
     bool is_all;                  /* The other databases fill the keyspaces of their numbers. */
     bool replaces;
-    bool prunes;    /* With `replaces`: keys that the file lacks are deleted, ... */
-    bool is_forced; /* ... even if they are most of a keyspace. */
-    /* With `prunes`: for each slot, whether the file's server had it. NULL: it is not known. */
+    bool prunes;    /* With `replaces`: keys that the file lacks are deleted. */
+    bool is_forced; /* With `prunes`: even if those are most of a keyspace. */
+    /* With `prunes`: for each hash slot, whether the file's server owned it. NULL if unknown. */
     const bool *slots;
     bool skips_modules;
     bool skips_functions;

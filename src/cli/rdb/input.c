@@ -7,7 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A string of the file, or a container with a largest field and value. */
+/* The largest buffer needed: for a string of the file, or a container with a field and a value of
+ * the largest size. */
 #define ROOM_MAX (2 * VALUE_SIZE_MAX + 1024)
 
 static int read_input(void *context, uint8_t *out, size_t size)

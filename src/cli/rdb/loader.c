@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* The clock is read once for so many keys. */
+/* The clock is read once per this many keys. */
 #define CLOCK_KEYS 256
 
 struct loading {
@@ -19,10 +19,10 @@ struct loading {
     struct rdb_parts parts;
     struct cluster_session session;
     struct restore_writer writer;
-    uint64_t key_count; /* Read so far. */
+    uint64_t key_count; /* Keys read so far. */
     uint64_t database;
-    char keyspace[64]; /* That the database fills; empty = it is left out. */
-    /* Of the current key. */
+    char keyspace[64]; /* The keyspace that `database` fills; empty if it is left out. */
+    /* State of the current key. */
     uint64_t expires_ms;
     bool has_live_part;
 };
@@ -65,7 +65,7 @@ static bool note_refusal(void *context, struct bytes command, const char *reply)
     return false;
 }
 
-/* Passes on a result of the writer. */
+/* Returns `err`, a result of the writer, and sets the loader's error if it has none yet. */
 static int after_writing(struct loading *loading, int err)
 {
     struct rdb_loader *loader = loading->loader;
@@ -213,7 +213,7 @@ static int take_record(struct loading *loading, const struct rdb_record *record)
     case RDB_RECORD_FUNCTION: return load_function(loading, record->value);
     case RDB_RECORD_AUX:
         loader->is_of_cluster |=
-            bytes_equal(record->name, bytes_of_text("slot-info")); /* Valkey. */
+            bytes_equal(record->name, bytes_of_text("slot-info")); /* Written by Valkey. */
         if (loader->take_aux != NULL) {
             loader->take_aux(loader->context, record->name, record->value);
         }

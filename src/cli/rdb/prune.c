@@ -9,19 +9,20 @@
 
 /* A file does not name its empty databases. Redis has this many by default. */
 #define DEFAULT_DATABASES 16
-/* A gap is a run of slots without keys. By chance it is shorter than a quarter of all slots, and
- * than a run that would hold 20 keys on average. */
+/* A gap is a run of slots without keys. It counts as chance if it is shorter than a quarter of all
+ * slots, and than a run that would hold 20 keys on average. */
 #define GAP_SLOTS_MAX (SLOT_COUNT / 4)
 #define GAP_KEYS_MAX  20
 
 /* One database of the file, as a source that can only look keys up. */
 struct file_source {
-    struct import_source source; /* First: the two are one object. */
+    struct import_source source; /* Must be first, so that the two can be cast to each other. */
     const struct rdb_pruning *pruning;
     uint64_t database;
 };
 
-/* With consecutive seeds, XXH3 gives equal hashes for short keys that are nearly equal. */
+/* The database's number is hashed to make the seed: with consecutive seeds, XXH3 gives equal hashes
+ * for short keys that are nearly equal. */
 static uint64_t hash_of(uint64_t database, struct bytes key)
 {
     return hash_bytes_seeded(key, hash_bytes(bytes_of(&database, sizeof database)));
@@ -63,7 +64,8 @@ static void sort_keys(struct rdb_keys *keys)
 static void infer_slots(struct rdb_pruning *pruning)
 {
     const struct rdb_keys *keys = &pruning->keys;
-    bool is_stand_alone = false; /* Clusters whose files do not say so have only database 0. */
+    /* A cluster whose files are not marked as such has only database 0. */
+    bool is_stand_alone = false;
     for (size_t i = 0; i < json_array_size(pruning->databases); i++) {
         is_stand_alone |= json_integer_value(json_array_get(pruning->databases, i)) != 0;
     }
@@ -79,7 +81,7 @@ static void infer_slots(struct rdb_pruning *pruning)
     }
 }
 
-/* False after a message: the request's slots are not those of the file. */
+/* Prints an error and returns false if the file has keys outside the request's slots. */
 static bool choose_slots(struct rdb_pruning *pruning)
 {
     const struct rdb_import_request *request = pruning->request;
@@ -120,7 +122,7 @@ static int find_keys(struct import_source *source,
     return Q_OK;
 }
 
-/* False after a message. */
+/* Prints an error and returns false on failure. */
 static bool scan_keyspace(const struct rdb_pruning *pruning, struct import *import, bool is_dry)
 {
     if (!is_dry && !pruning->has_announced &&

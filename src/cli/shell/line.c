@@ -1,5 +1,5 @@
-/* Lines at a terminal: libedit, by the interface it shares with readline, which has one state for
- * the whole process. */
+/* Line editing, history and completion for `quorate shell` at a terminal. Uses libedit through its
+ * readline interface, whose state is process-wide. */
 #include "base/os/heap.h"
 #include "cli/shell/shell.h"
 
@@ -16,10 +16,10 @@
 
 static shell_choices_fn find_choices;
 static void *choices_context;
-static struct buf choices_left; /* Owned. */
+static struct buf choices_left; /* Owned: the completions not returned yet. */
 static char history_path[4096];
 
-/* The word before the one at the cursor, of which `typed_size` bytes are there. */
+/* Returns the word before the one at the cursor, of which `typed_size` bytes have been typed. */
 static struct bytes word_before(size_t typed_size)
 {
     size_t end = (size_t)rl_point > typed_size ? (size_t)rl_point - typed_size : 0;
@@ -33,8 +33,8 @@ static struct bytes word_before(size_t typed_size)
     return bytes_of(rl_line_buffer + begin, end - begin);
 }
 
-/* The next name that begins so; libedit asks until there is none, and frees each: its heap is ours.
- */
+/* Returns the next completion that begins with `text`. libedit calls this until it returns NULL,
+ * and frees each result, which works because it shares this program's allocator. */
 static char *next_name(const char *text, int state)
 {
     if (state == 0) {
@@ -70,14 +70,14 @@ void shell_line_begin(shell_choices_fn choices, void *context)
     const char *home = getenv("HOME");
     find_choices = choices;
     choices_context = context;
-    (void)setlocale(LC_CTYPE, ""); /* Else libedit drops all that is not ASCII. */
+    (void)setlocale(LC_CTYPE, ""); /* Otherwise libedit drops non-ASCII input. */
     (void)rl_initialize();
     rl_completion_entry_function = next_name;
     rl_pre_input_hook = prepare_input;
     stifle_history(HISTORY_LINES);
     if (home != NULL) {
         (void)snprintf(history_path, sizeof history_path, "%s/.quorate_history", home);
-        (void)read_history(history_path); /* There may be none yet. */
+        (void)read_history(history_path); /* The file may not exist yet. */
     }
 }
 
@@ -105,7 +105,7 @@ void shell_line_end(void)
 {
     buf_deinit(&choices_left);
     if (history_path[0] != '\0') {
-        const mode_t before = umask(077); /* Values are nobody else's business. */
+        const mode_t before = umask(077); /* The history may contain private data. */
         (void)write_history(history_path);
         (void)umask(before);
     }

@@ -1,18 +1,18 @@
-/* The messages that follow SUBSCRIBE and its like. */
+/* Prints the messages that `quorate shell` receives after SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. */
 #include "base/err.h"
 #include "cli/connect/resp_connection.h"
 #include "cli/shell/shell.h"
 
 #include <signal.h>
 
-#define LOOK_MS 100 /* How soon Ctrl-C is noticed. */
+#define LOOK_MS 100 /* The interval of checks for Ctrl-C. */
 
 bool shell_listen(const struct shell *shell, struct resp_connection *connection)
 {
     sigset_t interrupts;
     sigset_t before;
     (void)sigemptyset(&interrupts);
-    if (shell->is_terminal) { /* A script is ended by Ctrl-C, as always. */
+    if (shell->is_terminal) { /* In a script, Ctrl-C ends the process as usual. */
         (void)sigaddset(&interrupts, SIGINT);
     }
     (void)sigprocmask(SIG_BLOCK, &interrupts, &before);

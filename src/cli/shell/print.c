@@ -1,3 +1,5 @@
+/* Prints a RESP reply for `quorate shell`, either formatted for people as redis-cli does, or raw
+ * for scripts. */
 #include "cli/connect/resp_connection.h"
 #include "cli/shell/shell.h"
 #include "cli/text/terminal.h"
@@ -7,19 +9,19 @@ struct printer {
     bool for_people;
     bool is_page;
     FILE *out;
-    size_t at; /* The next item. */
+    size_t at; /* The index of the next item. */
 };
 
 static void print_text(const struct printer *printer, struct bytes text, enum terminal_form form)
 {
     if (printer->for_people) {
         terminal_print(printer->out, text, form);
-    } else { /* The input may be a script, and the output a terminal all the same. */
+    } else { /* Even a script's output may go to a terminal. */
         terminal_write(printer->out, text, form == TERMINAL_QUOTED ? TERMINAL_ITEM : form);
     }
 }
 
-/* One item and its newline. `depth`: how far the lines of an array are moved to the right. */
+/* Prints one item and its newline. `depth` is the indentation of an array's lines. */
 static void print_item(struct printer *printer, int depth);
 
 static void print_array(struct printer *printer, int64_t count, int depth)

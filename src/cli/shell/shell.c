@@ -15,18 +15,18 @@
 #include <strings.h>
 
 #define PROMPT_SIZE 400
-/* The largest value, with every byte escaped. */
+/* Enough for the largest value with every byte escaped. */
 #define LINE_SIZE_MAX (5 * (size_t)VALUE_SIZE_MAX)
 
 struct talk {
     const struct shell *shell;
     struct cluster_session session;
-    char number[8]; /* Of a keyspace that was named; a word may borrow it. */
+    char number[8]; /* The number of a keyspace that was given by name; `words` may borrow it. */
     bool tells_time;
-    bool is_in_multi;          /* Also when the connection that knew of it is gone. */
-    struct text_reader script; /* When it is no terminal. */
+    bool is_in_multi;          /* Stays set even if the connection that began the MULTI is gone. */
+    struct text_reader script; /* The input, when it is not a terminal. */
     size_t line_number;        /* Where the current command begins in the script. */
-    const char *mistake;       /* Why the current command cannot be cut into words, or NULL. */
+    const char *mistake;       /* Why the current command cannot be split into words, or NULL. */
     struct shell_words words;
 };
 
@@ -54,7 +54,8 @@ static void print_error(const struct talk *talk, const char *reason)
     name_line(talk, bytes_of_text(reason));
 }
 
-/* Prints the last reply. False: it is an error, or has one in it, as that of EXEC may. */
+/* Prints the last reply. Returns false if it is an error or contains one, as the reply of EXEC
+ * may. */
 static bool show_reply(const struct talk *talk, bool is_page)
 {
     const struct resp_connection *connection = talk->session.connection;
@@ -68,9 +69,9 @@ static bool show_reply(const struct talk *talk, bool is_page)
     return true;
 }
 
-/* ---- asking ---- */
+/* ---- sending commands ---- */
 
-/* False after saying why not. Inside MULTI, the connection stays as it is. */
+/* Prints an error and returns false on failure. Inside MULTI, the connection is never replaced. */
 static bool open_session(struct talk *talk)
 {
     if (talk->is_in_multi || cluster_session_open(&talk->session) == Q_OK) {
@@ -80,7 +81,8 @@ static bool open_session(struct talk *talk)
     return false;
 }
 
-/* What the prompt and the next connection go by. */
+/* Tracks the keyspace, level, login and MULTI state after a command, for the prompt and for the
+ * next connection. */
 static void note_choice(struct talk *talk)
 {
     const struct shell_words *words = &talk->words;
@@ -134,7 +136,7 @@ static bool subscribes(const struct talk *talk)
                                   is_word(name, "SSUBSCRIBE"));
 }
 
-/* As resp_connection_ask, but a subscription has more replies than one. */
+/* Like resp_connection_ask, but allows for a subscription, which has more than one reply. */
 static int send_words(struct talk *talk)
 {
     const int timeout_ms = talk->shell->timeout_ms;
@@ -165,7 +167,8 @@ static enum cli_exit run_command(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
     if (talk->session.connection == NULL && talk->is_in_multi) {
-        /* What was queued went with the connection; the rest must not be done alone. */
+        /* The queued commands were lost with the connection, so the rest must not run without
+         * them. */
         talk->is_in_multi =
             !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
         print_error(talk, "nothing was done: the connection broke after MULTI; end the transaction "
@@ -200,8 +203,8 @@ static enum cli_exit run_command(struct talk *talk)
 
 /* ---- names ---- */
 
-/* For shell_next_keyspace; borrowed until the next question. Empty when the node cannot be asked.
- */
+/* Returns the text for shell_next_keyspace, valid until the next command, or empty bytes if the
+ * node cannot be queried. */
 static struct bytes ask_keyspaces(struct talk *talk)
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
@@ -218,7 +221,8 @@ static struct bytes ask_keyspaces(struct talk *talk)
     return answer->type == RESP_TYPE_BULK ? answer->bytes : bytes_of(NULL, 0);
 }
 
-/* Puts the number of a keyspace in the place of its name. False after saying that there is none. */
+/* Replaces a keyspace's name in *word by its number. Prints an error and returns false if there is
+ * no such keyspace. */
 static bool resolve_keyspace(struct talk *talk, struct bytes *word)
 {
     int64_t given = 0;
@@ -236,7 +240,7 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
             return true;
         }
     }
-    /* One without a number is not listed. */
+    /* A keyspace without a number is not listed, so try to select it by name. */
     const struct bytes words[] = {bytes_of_text("SELECT"), *word};
     if (talk->session.connection != NULL && !talk->is_in_multi) {
         if (resp_connection_ask(talk->session.connection, words, 2, talk->shell->timeout_ms) !=
@@ -272,7 +276,7 @@ static void list_choices(void *context, struct bytes before, struct buf *out)
     }
 }
 
-/* ---- words of its own ---- */
+/* ---- the shell's own commands ---- */
 
 static void print_help(const struct shell *shell)
 {
@@ -285,7 +289,8 @@ static void print_help(const struct shell *shell)
                 shell->out);
 }
 
-/* True when the line was for the shell itself; or it is now what a node understands. */
+/* Returns true if the shell has handled the command itself. Otherwise translates `keyspace` and
+ * `level` to the commands that a node understands. */
 static bool serve_here(struct talk *talk, enum cli_exit *out_code)
 {
     const struct shell *shell = talk->shell;
@@ -339,7 +344,7 @@ static void print_prompt(const struct talk *talk, char out[PROMPT_SIZE])
                    talk->session.level[0] != '\0' ? " " : "", talk->session.level);
 }
 
-/* One more line behind those in `out`. False at the end of the input. */
+/* Appends one more line to `out`. Returns false at the end of the input. */
 static bool read_line(struct talk *talk, const char *prompt, struct buf *out)
 {
     if (talk->shell->is_terminal) {
@@ -353,13 +358,13 @@ static bool read_line(struct talk *talk, const char *prompt, struct buf *out)
     const bool is_read = text_reader_line(&talk->script, LINE_SIZE_MAX, &line);
     if (is_read) {
         buf_append(out, buf_bytes(&line));
-        buf_append_text(out, talk->script.line_end); /* In quotes it is data. */
+        buf_append_text(out, talk->script.line_end); /* Inside quotes, the line end is data. */
     }
     buf_deinit(&line);
     return is_read;
 }
 
-/* By the text and not by its words: a command that is malformed has its password all the same. */
+/* Checks the raw text and not its words, because a malformed command contains its password too. */
 static bool may_have_password(struct bytes text)
 {
     static const char *const patterns[] = {"auth*", "hello*auth*", "acl*[<>]*", "acl*setuser*"};
@@ -373,7 +378,8 @@ static bool may_have_password(struct bytes text)
     return has_any;
 }
 
-/* A whole command into talk->words, maybe none. False at the end of the input. */
+/* Reads a whole command, which may be empty, into talk->words. Returns false at the end of the
+ * input. */
 static bool read_command(struct talk *talk)
 {
     char prompt[PROMPT_SIZE];
@@ -384,7 +390,7 @@ static bool read_command(struct talk *talk)
     enum shell_cut cut = is_there ? shell_cut(buf_bytes(&text), &talk->words) : SHELL_WHOLE;
     while (cut == SHELL_OPEN && is_there) {
         if (talk->shell->is_terminal) {
-            buf_append_text(&text, "\n"); /* Which the editor has taken away. */
+            buf_append_text(&text, "\n"); /* The line editor has removed it. */
         }
         is_there = read_line(talk, "... ", &text);
         cut = shell_cut(buf_bytes(&text), &talk->words);
@@ -405,8 +411,9 @@ static bool read_command(struct talk *talk)
 
 _Static_assert(SHELL_WORDS_MAX == 1024, "read_command names the limit");
 
-/* If such a command fails, those after it would run in another keyspace, at another level or as
- * another user than was meant. Ask after serve_here, which translates the shell's own words. */
+/* Returns whether the command selects a keyspace, level or user. If such a command fails, later
+ * ones would run in the wrong context. Call this after serve_here, which translates the shell's own
+ * commands. */
 static bool chooses_context(const struct shell_words *words)
 {
     const struct bytes name = words->words[0];
@@ -414,7 +421,7 @@ static bool chooses_context(const struct shell_words *words)
            (is_word(name, "CLIENT") && words->count > 1 && is_word(words->words[1], "LEVEL"));
 }
 
-/* Reads and runs one command. False: the shell ends. */
+/* Reads and runs one command. Returns false if the shell must end. */
 static bool read_and_run(struct talk *talk, enum cli_exit *code)
 {
     const struct shell *shell = talk->shell;

@@ -1,3 +1,5 @@
+/* Splits the command lines of `quorate shell` into words, with the quoting of redis-cli, and parses
+ * keyspace names from INFO. */
 #include "base/text/text.h"
 #include "cli/shell/shell.h"
 
@@ -11,7 +13,8 @@ static int digit_of(uint8_t c)
     return found != NULL ? (int)(found - digits) : -1;
 }
 
-/* What stands behind a backslash in double quotes, at `at`; moves past it. */
+/* Decodes the escape sequence that follows a backslash in double quotes, at *at, and advances *at
+ * past it. */
 static uint8_t escaped(struct bytes line, size_t *at)
 {
     static const char NAMES[] = "nrtba";
@@ -27,11 +30,11 @@ static uint8_t escaped(struct bytes line, size_t *at)
     return name != NULL ? (uint8_t)MEANINGS[name - NAMES] : c;
 }
 
-/* A word from `at` on, into out->memory. */
+/* Appends the word that begins at *at to `out`, without its quotes. */
 static enum shell_cut cut_word(struct bytes line, size_t *at, struct buf *out)
 {
     uint8_t quote = '\0';
-    /* A quote inside a word is more often an apostrophe or an inch mark: it ends with its line. */
+    /* A quote inside a word is usually an apostrophe or an inch mark, so it may not span lines. */
     const bool may_span_lines = line.data[*at] == '"' || line.data[*at] == '\'';
     while (*at < line.size) {
         uint8_t c = line.data[(*at)++];
@@ -84,7 +87,7 @@ enum shell_cut shell_cut(struct bytes line, struct shell_words *out)
             return cut;
         }
     }
-    /* The memory does not move any more. */
+    /* Pointers are taken only now, when the buffer no longer moves. */
     starts[out->count] = buf_size(&out->memory);
     for (size_t i = 0; i < out->count; i++) {
         out->words[i] =
@@ -93,7 +96,8 @@ enum shell_cut shell_cut(struct bytes line, struct shell_words *out)
     return SHELL_WHOLE;
 }
 
-/* Takes what stands before the first `end`, and that; all when there is none. */
+/* Consumes the text up to and including the first `end`, and returns the part before it. Takes all
+ * if there is no `end`. */
 static struct bytes take_until(struct bytes *text, uint8_t end)
 {
     const uint8_t *found = text->size > 0 ? memchr(text->data, end, text->size) : NULL;

@@ -1,4 +1,4 @@
-/* What all commands that ask a node have in common: forms of output, and exit codes. */
+/* The output formats and exit codes that all CLI commands share. */
 #ifndef Q_CLI_TEXT_OUTPUT_H
 #define Q_CLI_TEXT_OUTPUT_H
 
@@ -6,11 +6,11 @@
 
 enum cli_output {
     CLI_TABLE, /* For people. */
-    CLI_JSON,  /* As the node said it, or one object. */
-    CLI_PLAIN  /* One thing a line, tabs between: for awk and cut. */
+    CLI_JSON,  /* The node's own answer, or one object. */
+    CLI_PLAIN  /* One tab-separated record per line, for awk and cut. */
 };
 
-/* docs/reference/cli.md */
+/* The exit codes are documented in docs/reference/cli.md. */
 enum cli_exit {
     CLI_OK = 0,
     CLI_ERROR = 1,
@@ -18,7 +18,7 @@ enum cli_exit {
     CLI_LOCKED = 3,
     CLI_KEY_NOT_FOUND = 4,
     CLI_OUTCOME_UNKNOWN = 5,
-    CLI_CONDITION_FAILED = 6 /* Does not hold, and nothing was done. */
+    CLI_CONDITION_FAILED = 6 /* A condition does not hold, and nothing was done. */
 };
 
 #endif

@@ -1,4 +1,4 @@
-/* Words that agree with a number, in messages for people. */
+/* Chooses between the singular and the plural in messages. */
 #ifndef Q_CLI_TEXT_PLURAL_H
 #define Q_CLI_TEXT_PLURAL_H
 

@@ -9,7 +9,7 @@
 
 void progress_begin_logged(struct progress *progress, FILE *out, const char *what)
 {
-    const int fd = fileno(out); /* -1: a stream in memory. */
+    const int fd = fileno(out); /* -1 for a stream in memory. */
     *progress = (struct progress){.out = out,
                                   .what = what,
                                   .is_terminal = fd >= 0 && isatty(fd),

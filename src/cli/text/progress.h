@@ -13,7 +13,7 @@
 #define PROGRESS_LOG_MS 10000
 
 struct progress {
-    FILE *out; /* NULL: nobody looks. */
+    FILE *out; /* NULL if the output is not a terminal. */
     const char *what;
     bool is_terminal;
     uint64_t began_ms;
@@ -26,7 +26,7 @@ void progress_begin_logged(struct progress *progress, FILE *out, const char *wha
 void progress_update(struct progress *progress, double part, uint64_t bytes);
 /* Erases the line of a terminal. */
 void progress_end(struct progress *progress);
-/* Since progress_begin, at least 1. */
+/* Returns the milliseconds since progress_begin, at least 1. */
 uint64_t progress_ms(const struct progress *progress);
 
 #endif

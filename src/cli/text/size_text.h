@@ -1,4 +1,4 @@
-/* A number of bytes for people, as in "3.8 MiB". */
+/* Formats a number of bytes for people, as in "3.8 MiB". */
 #ifndef Q_CLI_TEXT_SIZE_TEXT_H
 #define Q_CLI_TEXT_SIZE_TEXT_H
 

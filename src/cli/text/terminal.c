@@ -4,7 +4,8 @@
 
 #include <unistd.h>
 
-/* The size of what can be shown as it is at the start of `rest`; 0: its first byte cannot. */
+/* Returns the size of the character at the start of `rest` if it can be shown unescaped, and
+ * otherwise 0. */
 static size_t plain_size(struct bytes rest, bool allows_lines)
 {
     const uint8_t c = rest.data[0];
@@ -41,7 +42,7 @@ static void append_escaped(struct buf *out, struct bytes text, bool is_quoted)
 
 void terminal_append(struct buf *out, struct bytes text, enum terminal_form form)
 {
-    /* An item that begins with a quote would pass for the quoted form of another one. */
+    /* An item that begins with a quote could be mistaken for the quoted form of another item. */
     const bool looks_quoted = form == TERMINAL_ITEM && text.size > 0 && text.data[0] == '"';
     const bool is_quoted = form == TERMINAL_QUOTED || looks_quoted ||
                            (form != TERMINAL_MESSAGE && !is_plain(text, form == TERMINAL_VALUE));
@@ -67,7 +68,8 @@ void terminal_print(FILE *out, struct bytes text, enum terminal_form form)
 
 void terminal_write(FILE *out, struct bytes text, enum terminal_form form)
 {
-    /* Plain text is the same either way, which saves a system call for each key of a list. */
+    /* Plain text is the same either way, so isatty is skipped, which saves a system call for each
+     * key of a list. */
     const bool is_same = form != TERMINAL_QUOTED && is_plain(text, form != TERMINAL_ITEM) &&
                          (text.size == 0 || text.data[0] != '"');
     const int fd = is_same ? -1 : fileno(out);

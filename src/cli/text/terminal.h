@@ -1,5 +1,7 @@
-/* Stored bytes on a terminal: they must not move the cursor, change its state or fake more lines.
- * Text in any script is shown as it is. Pipes and files get the exact bytes.
+/* Escapes stored bytes for a terminal, so that they cannot move the cursor, change the terminal's
+ * state or fake extra lines.
+ *
+ * Printable UTF-8 text is shown as it is. With terminal_write, pipes and files get the exact bytes.
  */
 #ifndef Q_CLI_TEXT_TERMINAL_H
 #define Q_CLI_TEXT_TERMINAL_H
@@ -9,16 +11,16 @@
 #include <stdio.h>
 
 enum terminal_form {
-    TERMINAL_ITEM,   /* One of a list, on one line: quoted unless it is plain. */
-    TERMINAL_VALUE,  /* By itself: likewise, but line ends and tabs count as plain. */
-    TERMINAL_QUOTED, /* Always quoted, with the escapes that the shell reads. */
-    TERMINAL_MESSAGE /* Prose or a page with stored bytes in it: escapes, but no quotes. */
+    TERMINAL_ITEM,   /* An item of a list, on one line: quoted unless it is all printable. */
+    TERMINAL_VALUE,  /* A value on its own: like an item, but line ends and tabs are allowed. */
+    TERMINAL_QUOTED, /* Always quoted, with the escapes that `quorate shell` reads. */
+    TERMINAL_MESSAGE /* A message or page that contains stored bytes: escaped, but not quoted. */
 };
 
 void terminal_append(struct buf *out, struct bytes text, enum terminal_form form);
-/* Writes it in that form, whatever `out` is. */
+/* Writes `text` in the given form, even if `out` is not a terminal. */
 void terminal_print(FILE *out, struct bytes text, enum terminal_form form);
-/* In that form when `out` is a terminal; else the bytes as they are. */
+/* Writes `text` in the given form if `out` is a terminal, and otherwise unchanged. */
 void terminal_write(FILE *out, struct bytes text, enum terminal_form form);
 
 #endif

@@ -41,7 +41,7 @@ static bool open_reader(struct text_reader *reader, const char *path)
     return reader->file != NULL;
 }
 
-/* False, with the error, if there was a problem. */
+/* Closes the file. Returns false, with `error` set, if there was a problem. */
 static bool close_reader(struct text_reader *reader, const char *path, char *error, size_t size)
 {
     if (reader->file != NULL) {

@@ -1,5 +1,5 @@
-/* Pages of several nodes at the same time: a thread asks each, so that one that is slow or gone
- * costs the others nothing. */
+/* Fetches HTTP pages from several nodes in parallel, for `quorate top`. Each page has its own
+ * thread, so a slow or dead node does not delay the others. */
 #ifndef Q_CLI_TOP_FETCH_H
 #define Q_CLI_TOP_FETCH_H
 
@@ -12,12 +12,12 @@
 #define TOP_ERROR_SIZE 400
 
 struct top_page {
-    const char *address; /* In: borrowed until the fetch has ended. */
+    const char *address; /* Input: borrowed until the fetch has ended. */
     const char *path;
-    struct buf body;            /* Out, with a terminator; owned by whoever began. */
-    char error[TOP_ERROR_SIZE]; /* Out: not empty when there is no page. */
-    double taken_s;          /* Half way between question and answer, by a clock without jumps. */
-    struct top_fetch *fetch; /* Private from here. */
+    struct buf body;            /* Output: NUL-terminated, and owned by the caller. */
+    char error[TOP_ERROR_SIZE]; /* Output: not empty if the fetch failed. */
+    double taken_s;             /* Output: the monotonic time halfway between request and answer. */
+    struct top_fetch *fetch;    /* The remaining fields are private. */
     pthread_t thread;
     bool has_thread;
 };
@@ -26,18 +26,18 @@ struct top_fetch {
     struct top_page *pages; /* Borrowed. */
     size_t count;
     const struct cluster_client *client; /* Borrowed: has the timeout and the cluster id. */
-    int done_fd;                         /* Can be read as soon as another one has ended. */
+    int done_fd;                         /* Becomes readable whenever another page has finished. */
     size_t done;
 };
 
-/* False: no descriptor is left. */
+/* Starts the threads. Returns false if no file descriptor is available. */
 bool top_fetch_begin(struct top_fetch *fetch,
                      struct top_page *pages,
                      size_t count,
                      const struct cluster_client *client);
-/* True when all have ended. Call it when done_fd can be read. */
+/* Returns true when all pages have finished. Call it when done_fd is readable. */
 bool top_fetch_is_done(struct top_fetch *fetch);
-/* Waits for those that have not, and releases what began. */
+/* Waits for the remaining pages, and releases the fetch's resources. */
 void top_fetch_end(struct top_fetch *fetch);
 
 #endif

@@ -11,7 +11,7 @@
 
 /* ---- nodes ---- */
 
-/* What others say of it, the worst of that. */
+/* Sets the node's lag and backlog to the worst values that the other nodes report for it. */
 static void take_peers(struct top_node *node, const struct top_source *sources, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -33,7 +33,7 @@ static double count_led(const struct top_sample *sample, uint32_t node)
     return count;
 }
 
-/* `all` gets the times of its requests, too. */
+/* Fills in the node's row from its samples, and adds its request latencies to `all`. */
 static void take_sample(struct top_node *node,
                         const struct top_source *source,
                         struct top_times *all)
@@ -65,7 +65,8 @@ static const char *state_of(const json_t *status, uint32_t number)
 {
     const json_t *node = status != NULL ? cluster_node(status, number) : NULL;
     const char *state = json_string_value(json_object_get(node, "state"));
-    /* It answers whoever looks, and not the node that was asked for the status. */
+    /* "cut off": the node answers `quorate top`, but the node that supplied the status cannot reach
+     * it. */
     return state == NULL ? "-" : strcmp(state, "unreachable") == 0 ? "cut off" : state;
 }
 
@@ -86,7 +87,7 @@ static double key_of(const struct top_node *node, enum top_order order)
     return -(double)node->number;
 }
 
-/* By insertion: they are few, and nearly in order. */
+/* Insertion sort, because there are few nodes and they are nearly in order. */
 static void sort_nodes(struct top_picture *picture, enum top_order order)
 {
     for (size_t i = 1; i < picture->node_count; i++) {
@@ -146,7 +147,7 @@ static void take_shards(struct top_picture *picture,
     qsort(picture->shards, picture->shard_count, sizeof *picture->shards, compare_shards);
 }
 
-/* ---- all of it ---- */
+/* ---- the whole picture ---- */
 
 void top_picture_make(struct top_picture *picture,
                       const json_t *status,

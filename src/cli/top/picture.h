@@ -1,5 +1,6 @@
-/* A cluster at a glance, as `quorate top` shows it: made of its status and of two samples of each
- * node, and printed in the form that is wanted. Nothing here asks anybody. */
+/* The overview of a cluster that `quorate top` shows. It is computed from the cluster's status and
+ * two samples of each node's metrics, and printed in the chosen format. This module sends no
+ * requests. */
 #ifndef Q_CLI_TOP_PICTURE_H
 #define Q_CLI_TOP_PICTURE_H
 
@@ -10,29 +11,29 @@
 
 #define TOP_TEXT_SIZE 400
 
-/* What is known of a node; belongs to whoever asks it. */
+/* What is known of a node. Owned by the code that queries the node. */
 struct top_source {
     uint32_t number;
-    char address[300]; /* Its HTTP; empty = not known. */
+    char address[300]; /* The node's HTTP address; empty = unknown. */
     bool answers;
-    char error[TOP_TEXT_SIZE]; /* When it does not. */
-    bool has_metrics;          /* Its last page was /metrics. */
-    bool has_before;           /* There are two samples in a row. */
+    char error[TOP_TEXT_SIZE]; /* Why the node does not answer. */
+    bool has_metrics;          /* The last page fetched was /metrics. */
+    bool has_before;           /* `before` and `now` are consecutive samples. */
     struct top_sample before;
     struct top_sample now;
 };
 
-/* A number that is not known is -1. */
+/* One row of the node table. An unknown number is -1. */
 struct top_node {
     uint32_t number;
     char state[24];
-    char error[TOP_TEXT_SIZE]; /* Not empty: it does not answer. */
-    double requests;           /* A second. */
-    double half_s;             /* Half of them took no longer, ... */
-    double most_s;             /* ... and 99 of 100. */
-    double leads;              /* Shards. */
-    double lag;                /* Entries that it lacks, at most. */
-    double log_s;              /* 99 of 100 writes to its log. */
+    char error[TOP_TEXT_SIZE]; /* Non-empty if the node does not answer. */
+    double requests;           /* Per second. */
+    double half_s;             /* Median request latency. */
+    double most_s;             /* 99th percentile of request latency. */
+    double leads;              /* Number of shards that the node leads. */
+    double lag;                /* Largest replication lag, in log entries. */
+    double log_s;              /* 99th percentile of log write latency. */
     double memory_bytes;
     double cpu; /* 1 = one core is busy. */
     double clients;
@@ -43,8 +44,8 @@ struct top_shard {
     uint32_t id;
     uint32_t leader; /* 0 = none. */
     char keyspace[80];
-    double requests; /* A second, sent by clients of any node. */
-    double entries;  /* A second, of its log. */
+    double requests; /* Per second, summed over all nodes. */
+    double entries;  /* Log entries committed per second. */
 };
 
 enum top_order {
@@ -67,7 +68,8 @@ struct top_picture {
     size_t shard_count;
 };
 
-/* `status` is the answer to GET /status; NULL = nobody gives one. */
+/* Computes the picture from the nodes' samples. `status` is the reply to GET /status, or NULL if no
+ * node gave one. */
 void top_picture_make(struct top_picture *picture,
                       const json_t *status,
                       const struct top_source *sources,
@@ -75,7 +77,7 @@ void top_picture_make(struct top_picture *picture,
                       enum top_order order);
 void top_picture_deinit(struct top_picture *picture);
 
-/* As many lines of as many columns as there are; with `has_colours`, what matters stands out. */
+/* The screen size in columns and lines; 0 = unlimited. `has_colours` enables highlighting. */
 struct top_frame {
     size_t width;
     size_t height;
@@ -87,7 +89,7 @@ void top_picture_draw(const struct top_picture *picture,
                       struct buf *out);
 /* The caller owns the result. */
 json_t *top_picture_json(const struct top_picture *picture);
-/* A line for each thing, with tabs between. */
+/* Appends one tab-separated line each for the verdict, every node and every shard. */
 void top_picture_plain(const struct top_picture *picture, struct buf *out);
 
 #endif

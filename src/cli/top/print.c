@@ -1,4 +1,4 @@
-/* A picture of a cluster as text, JSON and tab-separated lines. */
+/* Prints the picture that `quorate top` has computed as text, JSON or tab-separated lines. */
 #include "base/os/buf.h"
 #include "cli/top/picture.h"
 
@@ -6,7 +6,7 @@
 
 #define CELL_SIZE    32
 #define LINE_SIZE    1024
-#define SHARDS_SHOWN 10 /* Where the height is not limited. */
+#define SHARDS_SHOWN 10 /* Limit when the height is unlimited. */
 
 #define BOLD    "\x1b[1m"
 #define RED     "\x1b[31m"
@@ -15,7 +15,7 @@
 
 /* ---- numbers ---- */
 
-/* Three digits are enough for a glance; "-" for what is not known. */
+/* Formats a number with 0 to 2 decimals, depending on its size; "-" if it is unknown. */
 static const char *short_number(double number, char out[CELL_SIZE])
 {
     const int digits = number < 0.9995 ? 2 : number < 9.995 ? 1 : 0;
@@ -53,7 +53,7 @@ static bool has_room(const struct screen *screen, size_t lines)
     return screen->frame->height == 0 || screen->lines + lines <= screen->frame->height;
 }
 
-/* One line, cut at the width; `style` may be empty. */
+/* Adds one line, truncated to the screen width. `style` may be empty. */
 static void add_line(struct screen *screen, const char *style, const char *text)
 {
     const size_t size = strlen(text);
@@ -68,7 +68,7 @@ static void add_line(struct screen *screen, const char *style, const char *text)
     screen->lines++;
 }
 
-/* As many lines as the text needs, broken at blanks. */
+/* Adds text, wrapped at spaces to the screen width. */
 static void add_wrapped(struct screen *screen, const char *style, const char *text)
 {
     const size_t width = screen->frame->width;
@@ -159,7 +159,7 @@ void top_picture_draw(const struct top_picture *picture,
                 {TOP_BY_LAG, "lag"},
                 {TOP_BY_MEMORY, "memory"}};
     struct screen screen = {.out = out, .frame = frame};
-    const size_t kept = frame->height > 0 ? 1 : 0; /* For the keys. */
+    const size_t kept = frame->height > 0 ? 1 : 0; /* Reserved for the key help line. */
     add_wrapped(&screen, BOLD, picture->verdict);
     draw_total(&screen, picture);
     add_line(&screen, "", "");
@@ -187,7 +187,8 @@ void top_picture_draw(const struct top_picture *picture,
 
 /* ---- for scripts ---- */
 
-/* Whole numbers, in units that make them so; null when it is not known. */
+/* Sets a field to the number rounded to an integer, or to null if it is unknown. Callers choose
+ * units small enough for that. */
 static void set(json_t *json, const char *name, double number)
 {
     (void)json_object_set_new(json, name,

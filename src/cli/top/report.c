@@ -7,7 +7,7 @@
 #include <time.h>
 
 #define COLUMNS_MAX 12
-#define ROWS_SHOWN  10 /* Where the height is not limited. */
+#define ROWS_SHOWN  10 /* Limit when the height is unlimited. */
 
 /* How rows of different nodes about the same key are combined. */
 enum merge { MERGE_NONE, MERGE_SUM, MERGE_MAX };
@@ -18,7 +18,8 @@ struct column {
     int width; /* Negative: aligned to the left. */
 };
 
-/* A list of the page. It is sorted by its first column, and then by the second. */
+/* One list in a node's page, shown as a table. Rows are sorted by the first column, then by the
+ * second. */
 static const struct section {
     const char *name;
     const char *title;
@@ -241,7 +242,7 @@ static void append_column(struct buf *out, const json_t *row, const char *field,
 
 /* ---- printing ---- */
 
-/* The titles if `row` is NULL. */
+/* Appends one table row, or the column titles if `row` is NULL. */
 static void append_row(struct buf *out, const struct section *section, const json_t *row)
 {
     struct buf cell = {0};
@@ -299,7 +300,7 @@ static bool append_clipped(struct bytes text, const struct top_frame *frame, str
         const size_t whole = (size_t)((const uint8_t *)memchr(line, '\n', text.size - at) - line);
         size_t size = whole < frame->width ? whole : frame->width;
         while (size > 0 && (line[size] & 0xc0) == 0x80) {
-            size--; /* Not inside a UTF-8 sequence. */
+            size--; /* Do not cut inside a UTF-8 sequence. */
         }
         buf_append(out, bytes_of(line, size));
         buf_append_text(out, "\n");

@@ -6,10 +6,10 @@
 
 enum top_view { TOP_VIEW_NODES, TOP_VIEW_KEYS, TOP_VIEW_SLOW };
 
-/* The page that each node is asked for. */
+/* Returns the HTTP path that each node is asked for in this view. */
 const char *top_view_path(enum top_view view);
 
-/* An empty report: the lists of the view's page, and `errors`. The caller owns it. */
+/* Returns an empty report with the lists of the view's page and `errors`. The caller owns it. */
 json_t *top_report_new(enum top_view view);
 /* Merges a node's page, which is JSON text, or records `error` if that is not empty. */
 void top_report_add(json_t *report, uint32_t node, struct bytes page, const char *error);

@@ -5,9 +5,9 @@
 
 #include <math.h>
 
-/* ---- times ---- */
+/* ---- latency histograms ---- */
 
-/* A line `..._bucket{...,le="0.001"}`: added to the others of that bound. */
+/* Adds the value of a line `..._bucket{...,le="0.001"}` to the bucket with that bound. */
 static void add_bucket(struct top_times *times, const struct metrics_line *line)
 {
     const struct bytes bound = metrics_label(line, "le");
@@ -76,7 +76,7 @@ double top_times_part(const struct top_times *times, double part)
 
 /* ---- shards ---- */
 
-/* Where it stands, or would. */
+/* Returns the index of the shard in the sorted array, or the index at which to insert it. */
 static size_t place_of(const struct top_sample *sample, uint32_t id)
 {
     size_t low = 0;
@@ -134,7 +134,7 @@ static void take_shard(struct top_sample *sample, const struct metrics_line *lin
     }
 }
 
-/* ---- a page ---- */
+/* ---- parsing a page ---- */
 
 const struct top_peer *top_sample_peer(const struct top_sample *sample, uint32_t node)
 {
@@ -183,7 +183,7 @@ static void take_line(struct top_sample *sample, const struct metrics_line *line
         }
     }
     if (bytes_equal(line->name, bytes_of_text("quorate_request_seconds_bucket"))) {
-        /* Probes of /readyz are nobody's requests. */
+        /* Probes of /readyz are not client requests. */
         if (!bytes_equal(metrics_label(line, "op"), bytes_of_text("nothing"))) {
             add_bucket(&sample->requests, line);
         }

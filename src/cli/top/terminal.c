@@ -15,7 +15,7 @@
 #define HEIGHT_DEFAULT 24
 #define CTRL_C         3
 
-/* Another screen, and no cursor; then back. */
+/* Switch to the alternate screen and hide the cursor; SCREEN_END undoes both. */
 #define SCREEN_BEGIN "\x1b[?1049h\x1b[?25l\x1b[2J"
 #define SCREEN_END   "\x1b[?25h\x1b[?1049l"
 #define HOME         "\x1b[H"
@@ -28,7 +28,7 @@ static void put(const char *text, size_t size)
     while (done < size) {
         const ssize_t count = write(STDOUT_FILENO, text + done, size - done);
         if (count < 0 && errno != EINTR) {
-            return; /* The terminal has gone; the next wait says so. */
+            return; /* The terminal is gone; the next wait reports that. */
         }
         done += count > 0 ? (size_t)count : 0;
     }
@@ -84,14 +84,14 @@ void top_terminal_show(struct bytes text)
         const size_t size = end != NULL ? (size_t)(end - line) : text.size - at;
         buf_append(&out, bytes_of(line, size));
         at += size + 1;
-        /* Behind the last line it would scroll. */
+        /* A newline after the last line would scroll the screen. */
         buf_append_text(&out, at < text.size ? LINE_REST "\r\n" : LINE_REST SCREEN_REST);
     }
     put((const char *)buf_bytes(&out).data, buf_size(&out));
     buf_deinit(&out);
 }
 
-/* A signal, if one came. */
+/* Reads a pending signal, if any, and returns its event. */
 static enum top_event take_signal(const struct top_terminal *terminal)
 {
     struct signalfd_siginfo signal;

@@ -1,7 +1,8 @@
-/* A terminal that is drawn on as a whole: by the few control sequences that all of them know.
+/* Full-screen terminal output for `quorate top`, using only control sequences that all terminals
+ * support.
  *
- * Signals come as events, so that whatever ends the program, short of SIGKILL, leaves the terminal
- * as it was found.
+ * Signals are delivered as events, so that the terminal is restored however the program ends,
+ * except by SIGKILL.
  */
 #ifndef Q_CLI_TOP_TERMINAL_H
 #define Q_CLI_TOP_TERMINAL_H
@@ -12,23 +13,23 @@
 
 struct top_terminal {
     struct termios before;
-    int signals; /* A descriptor that can be read when one has come. */
+    int signals; /* signalfd; readable when a signal has arrived. */
 };
 
 enum top_event {
-    TOP_NOTHING, /* The time is up, or the descriptor can be read. */
+    TOP_NOTHING, /* Timeout, or the caller's `fd` is readable. */
     TOP_KEY,
     TOP_RESIZED,
-    TOP_ENDS /* Ctrl-C, a signal, or the terminal has gone. */
+    TOP_ENDS /* Ctrl-C, a signal, or the terminal was closed. */
 };
 
-/* False when stdin or stdout is none. */
+/* Enters full-screen mode. Returns false if stdin or stdout is not a terminal. */
 bool top_terminal_open(struct top_terminal *terminal);
 void top_terminal_close(struct top_terminal *terminal);
 void top_terminal_size(size_t *out_width, size_t *out_height);
-/* Lines in the place of what was there. */
+/* Replaces the screen's contents with the lines of `text`. */
 void top_terminal_show(struct bytes text);
-/* Waits for the first thing to happen; `fd` may be -1. */
+/* Waits for a key, a signal, input on `fd` (-1 = none) or the time `until_ms`. */
 enum top_event top_terminal_wait(const struct top_terminal *terminal,
                                  int fd,
                                  uint64_t until_ms,

@@ -12,25 +12,25 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* How long a single view of the keys waits for the search for the largest. */
+/* How long a one-off keys view waits for the nodes to finish searching for their largest keys. */
 #define SEARCH_WAIT_MS 10000
 #define SEARCH_POLL_MS 200
 
 struct top {
     const struct top_request *request;
-    struct top_terminal *terminal; /* NULL: it is drawn once. */
-    json_t *status;                /* Owned; NULL = none came. */
+    struct top_terminal *terminal; /* NULL if the view is printed once. */
+    json_t *status;                /* Owned; NULL if no node answered. */
     struct top_source *sources;    /* Owned: one for each node. */
     size_t source_count;
     struct top_picture *picture;
     enum top_order order;
     enum top_view view;
-    enum top_view asked_view; /* Of the last pages. */
-    json_t *report;           /* Owned: those pages, unless they were metrics. */
+    enum top_view asked_view; /* The view for which pages were last fetched. */
+    json_t *report;           /* Owned: the merged pages; NULL in the nodes view. */
     bool is_over;
 };
 
-/* ---- who is there ---- */
+/* ---- membership ---- */
 
 static struct top_source *source_of(struct top *top, uint32_t number)
 {
@@ -42,7 +42,8 @@ static struct top_source *source_of(struct top *top, uint32_t number)
     return NULL;
 }
 
-/* The sources become the nodes of the status; what is known of each stays. */
+/* Rebuilds the sources from the nodes in the status, keeping the samples of nodes that are already
+ * known. */
 static void follow_members(struct top *top)
 {
     const json_t *nodes = json_object_get(top->status, "nodes");
@@ -56,10 +57,10 @@ static void follow_members(struct top *top)
         struct top_source *known = source_of(top, number);
         if (known != NULL) {
             sources[i] = *known;
-            *known = (struct top_source){0}; /* It has moved. */
+            *known = (struct top_source){0}; /* Ownership has moved. */
         }
         sources[i].number = number;
-        if (address != NULL) { /* Else the asked node has forgotten it: the old one may do. */
+        if (address != NULL) { /* Otherwise keep the old address, which may still work. */
             (void)snprintf(sources[i].address, sizeof sources[i].address, "%s", address);
         }
     }
@@ -72,9 +73,10 @@ static void follow_members(struct top *top)
     top->source_count = count;
 }
 
-/* ---- asking ---- */
+/* ---- fetching ---- */
 
-/* Keys are not read meanwhile, so the nodes are not tried in turn if none has just answered. */
+/* Fetches the status. The keyboard is not read meanwhile, so other nodes are tried in turn only if
+ * some node has just answered. */
 static void ask_status(struct top *top, bool is_any_up)
 {
     const struct cluster_client *client = &top->request->client;
@@ -105,12 +107,12 @@ static void take_page(const struct top *top, struct top_source *source, const st
     } else if (source->answers) {
         const struct top_sample before = source->before;
         source->before = source->now;
-        source->now = before; /* Its memory is used again. */
+        source->now = before; /* Reuse its memory. */
         top_sample_read(&source->now, bytes_of(body.data, body.size - 1), page->taken_s);
     }
 }
 
-/* Keys and signals; what is there is drawn anew when that is wanted. */
+/* Declared early because listen(), which handles keys and signals, redraws the screen. */
 static void draw(struct top *top);
 static void listen(struct top *top, int fd, uint64_t until_ms)
 {
@@ -139,7 +141,8 @@ static void listen(struct top *top, int fd, uint64_t until_ms)
     draw(top);
 }
 
-/* Asks everybody who is known, and takes what came. */
+/* Fetches the current view's page from every known node and processes the results. Returns false if
+ * the fetch could not be started. */
 static bool ask_all(struct top *top)
 {
     const size_t count = top->source_count;
@@ -169,12 +172,12 @@ static bool ask_all(struct top *top)
     }
     heap_free(pages);
     if (!top->is_over) {
-        ask_status(top, is_any_up); /* Last: the sources may be others then. */
+        ask_status(top, is_any_up); /* Last, because it may replace the sources. */
     }
     return true;
 }
 
-/* ---- showing ---- */
+/* ---- output ---- */
 
 static void make_picture(struct top *top)
 {
@@ -227,7 +230,7 @@ static void wait_until(struct top *top, uint64_t until_ms)
     }
 }
 
-/* False if no node has answered. */
+/* Prints the keys or slow view once. Returns false if no node has answered. */
 static bool report_once(struct top *top)
 {
     const struct cluster_client *client = &top->request->client;

@@ -1,6 +1,7 @@
-/* `quorate top`: a cluster as it lives, drawn anew each second; or once, for scripts.
+/* `quorate top`: a live view of a cluster, redrawn every second, or printed once for scripts.
  *
- * The status comes from one node, the numbers from each. When the one is gone another one is asked.
+ * The status comes from one node and the metrics from every node. If the status node goes away,
+ * another one is asked.
  */
 #ifndef Q_CLI_TOP_TOP_H
 #define Q_CLI_TOP_TOP_H

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-/* As in packaging/alerts.yml. */
+/* The same threshold as in packaging/alerts.yml. */
 #define ARCHIVE_LAG_MAX_S 60
 
 #define PROBLEM(what)                                                                              \

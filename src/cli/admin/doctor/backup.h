@@ -1,25 +1,28 @@
-/* The doctor's checks that no older tool took the last backup, and that no archive lags. */
+/* Checks of `quorate doctor`: the last backup must not be incomplete because an older tool took it,
+ * and no archive may lag. */
 #ifndef Q_CLI_ADMIN_DOCTOR_BACKUP_H
 #define Q_CLI_ADMIN_DOCTOR_BACKUP_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The latest times of all nodes, in seconds since 1970; begins zeroed. */
+/* The times of the latest complete and incomplete backups that any node reports, in seconds since
+ * 1970. Must be zeroed at first. */
 struct doctor_backups {
     double complete_s;
     double without_functions_s;
     double without_users_s;
-    /* The archive that lags most, at the node where that lag is least: others may be cut off. */
+    /* The archive that lags most, and its lag. Taken from the node that reports the smallest such
+     * lag, because other nodes may be cut off. */
     char archive[64];
     double archive_lag_s;
 };
 
 /* Adds one node's /metrics. */
 void doctor_backup_collect(const char *metrics, struct doctor_backups *backups);
-/* What is wrong, or NULL. */
+/* Returns a description of what the last backup lacks, or NULL. */
 const char *doctor_backup_problem(const struct doctor_backups *backups);
-/* False if no archive lags. */
+/* Returns whether an archive lags too much. If so, `text` describes the problem. */
 bool doctor_archive_problem(const struct doctor_backups *backups, char *text, size_t size);
 
 #endif

@@ -1,5 +1,5 @@
-/* Doctor's checks of how a node came by its cluster: other clusters that have the same nodes, and a
- * --cluster list that is ignored. Everything that they find is wrong. */
+/* Checks of `quorate doctor` for bootstrap errors: other clusters that have the same nodes, and a
+ * --cluster list that is ignored. Every finding is an error, never a mere note. */
 #ifndef Q_CLI_ADMIN_DOCTOR_BOOTSTRAP_H
 #define Q_CLI_ADMIN_DOCTOR_BOOTSTRAP_H
 

@@ -13,15 +13,15 @@
 /* Leaderless time follows cluster time within half a second. */
 #define LEADERLESS_OFF_S 2.0
 
-/* The lines of a metric that has the label `shard`. */
+/* A summary of the lines of one metric that has the label `shard`. */
 struct shards {
     size_t count;
     double least;
     double most;
-    char names[120]; /* "1, 2 and 9 more". */
+    char names[120]; /* The shards' numbers, as in "1, 2 and 9 more". */
 };
 
-/* NAN when the page does not have it. */
+/* Returns the value of a metric, or NAN if the page lacks it. */
 static double number_of(const char *page, const char *name)
 {
     char line[80];

@@ -1,4 +1,4 @@
-/* What `quorate doctor` says of a node's cluster time and of the time of its shards. */
+/* Checks of `quorate doctor` on a node's cluster time and on the clocks of its shards. */
 #ifndef Q_CLI_ADMIN_DOCTOR_CLUSTER_TIME_H
 #define Q_CLI_ADMIN_DOCTOR_CLUSTER_TIME_H
 
@@ -8,7 +8,7 @@
 #define DOCTOR_TIME_FINDINGS_MAX 6
 
 struct doctor_time_finding {
-    bool is_wrong; /* Else it is worth knowing. */
+    bool is_wrong; /* True for an error, false for a note. */
     char text[400];
 };
 
@@ -17,7 +17,8 @@ struct doctor_time {
     struct doctor_time_finding findings[DOCTOR_TIME_FINDINGS_MAX];
 };
 
-/* From the text of /metrics. False: the node is of a release that does not report its time. */
+/* Derives findings from `page`, the text of /metrics. Returns false if the node's release does not
+ * report its time. */
 bool doctor_time_check(const char *page, struct doctor_time *out_time);
 
 #endif

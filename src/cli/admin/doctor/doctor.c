@@ -21,30 +21,30 @@
 #include <string.h>
 
 #define FINDING_SIZE 400
-/* A node's verdict can end with up to 1 KiB on what it waits for. */
+/* A node's verdict can end with up to 1 KiB of text about what the node is waiting for. */
 #define VERDICT_SIZE 2048
-/* Slower than any disk or flash that is well: a write waits for it, on two nodes. */
+/* No healthy disk takes this long to write the log. A client waits for that on two nodes. */
 #define SLOW_DISK_S 0.05
-/* Beyond, leaderless keyspaces refuse a node's times (core/leaderless/clock/origin_clock). */
+/* Leaderless keyspaces refuse the timestamps of a node whose clock offset is larger. */
 #define CLOCK_OFF_S 0.5
-/* Two attempts at a state transfer (node/leaderless/repair/transfer.c). */
+/* The time for two attempts at a state transfer (node/leaderless/repair/transfer.c). */
 #define STALLED_S   10
 #define LAG_MAX     10000
 #define FILES_SHARE 0.8
 #define BUSY_SHARE  0.6
 #define ROUND_S     0.1
-/* The wait for a node that the cluster does not hear either: its host may be off. */
+/* The shorter timeout for a node that the cluster reports as unreachable, whose host may be off. */
 #define UNHEARD_MS 2000
-/* As in packaging/alerts.yml. */
+/* The same threshold as in packaging/alerts.yml. */
 #define EXPIRY_DAYS 14
 
 /* AT_RISK is a note that the verdict mentions: it may be intended, so the exit code stays 0. */
 enum severity { FINE, WORTH_KNOWING, AT_RISK, WRONG };
 
 struct doctor {
-    const struct cluster_client *client; /* NULL inside a node, which asks nobody. */
+    const struct cluster_client *client; /* NULL inside a node, which sends no requests. */
     json_t *findings;                    /* Owned: objects {node, check, severity, text}. */
-    json_t *held;                        /* Owned: see doctor_expiry_collect. */
+    json_t *held; /* Owned: keyspaces whose expiry an import has suspended. */
     struct doctor_backups backups;
     size_t wrong;
     size_t at_risk;
@@ -80,16 +80,16 @@ static const char *text_on(const struct doctor_page *page)
     return (const char *)buf_bytes(&page->text).data;
 }
 
-/* The number behind `name`, labels included, at the beginning of a line; -1 when there is none. */
+/* Returns the value of the metric `name`, which includes any labels, or -1 if the page lacks it. */
 static double metric(const struct doctor_page *page, const char *name)
 {
-    char line[128]; /* No page begins with one. */
+    char line[128]; /* The first line of a page is never a metric. */
     (void)snprintf(line, sizeof line, "\n%s ", name);
     const char *at = strstr(text_on(page), line);
     return at != NULL ? strtod(at + strlen(line), NULL) : -1;
 }
 
-/* ---- what may be wrong with a node ---- */
+/* ---- checks of one node ---- */
 
 static void check_disk(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
@@ -113,7 +113,7 @@ static void check_space(struct doctor *doctor, int64_t node, const struct doctor
     const double free = metric(page, "quorate_disk_free_bytes") / mib;
     const double reserve = metric(page, "quorate_disk_reserve_bytes") / mib;
     if (free < 0) {
-        return; /* An earlier release. */
+        return; /* An earlier release lacks this metric. */
     }
     const double needed = metric(page, "quorate_disk_needed_bytes") / mib;
     if (needed > 0 || metric(page, "quorate_disk_low") > 0) {
@@ -221,7 +221,7 @@ static void check_files(struct doctor *doctor, int64_t node, const struct doctor
     const double open = metric(page, "process_open_fds");
     const double most = metric(page, "process_max_fds");
     if (most < 0) {
-        return; /* A further cell: the first one tells of the process. */
+        return; /* Only the first cell of a process reports this. */
     }
     const bool is_close = open > most * FILES_SHARE;
     find(doctor, node, "files", is_close ? WRONG : FINE, "%.0f of %.0f possible are open%s", open,
@@ -314,7 +314,7 @@ static void check_losses(struct doctor *doctor, int64_t node, const struct docto
     }
 }
 
-/* Of what this node leads, whoever lacks it. */
+/* Reports each node that lags far behind in a shard that node `leader` leads. */
 static void check_lag(struct doctor *doctor,
                       const json_t *nodes,
                       int64_t leader,
@@ -335,15 +335,15 @@ static void check_lag(struct doctor *doctor,
     }
 }
 
-/* /status of whichever node answers there, also of another cluster. The caller owns it. */
+/* Fetches /status from the node at `address`, even of another cluster. The caller owns it. */
 static json_t *status_at(const struct doctor *doctor, const char *address)
 {
     char error[ENDPOINT_ERROR_SIZE];
     return endpoints_status(address, doctor->client->timeout_ms, error);
 }
 
-/* The number of the node that answers at that address; -1 when it has no cluster, 0 when it does
- * not say. */
+/* Returns the number of the node that answers at `address`: -1 if that node has no cluster, 0 if no
+ * status could be fetched. */
 static int64_t number_at(const struct doctor *doctor, const char *address)
 {
     json_t *status = status_at(doctor, address);
@@ -354,8 +354,8 @@ static int64_t number_at(const struct doctor *doctor, const char *address)
     return number;
 }
 
-/* A node on a new directory has the address of the one that it replaces. False: it is such a one.
- */
+/* Reports a finding and returns false if a different node answers at the address of node `number`.
+ * This happens when a node was restarted on a new data directory. */
 static bool check_identity(struct doctor *doctor, int64_t number, const char *address)
 {
     const int64_t there = number_at(doctor, address);
@@ -450,7 +450,7 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     buf_deinit(&page.text);
 }
 
-/* ---- what may be wrong with all of them ---- */
+/* ---- checks of the whole cluster ---- */
 
 static bool is_raft(const json_t *status, const json_t *shard)
 {
@@ -489,8 +489,8 @@ static json_t *leader_in(const json_t *cluster, int64_t id)
     return json_null();
 }
 
-/* The asked node need not know who leads a shard that it does not hold (and has no term of): fills
- * in what `node` knows of those that it holds. */
+/* The queried node may not know the leader of a shard of which it has no replica (its term is null
+ * in `status`). Fills in such leaders by asking `node`, for the shards that `node` holds. */
 static void learn_leaders(const struct doctor *doctor, json_t *status, const json_t *node)
 {
     const struct cluster_client client = cluster_client_at(doctor->client, member_address(node));
@@ -505,15 +505,15 @@ static void learn_leaders(const struct doctor *doctor, json_t *status, const jso
         }
         cluster = cluster != NULL ? cluster : cluster_fetch(&client, NULL);
         if (cluster == NULL) {
-            return; /* check_node says so. */
+            return; /* check_node reports the failure. */
         }
         (void)json_object_set(shard, "leader", leader_in(cluster, cluster_number(shard, "id")));
     }
     json_decref(cluster);
 }
 
-/* One finding for each node that cannot reach this one. False: no broken link ends or begins at it.
- */
+/* Adds one finding for each node that cannot reach `node`. Returns whether any broken link begins
+ * or ends at `node`. */
 static bool check_links(struct doctor *doctor, const json_t *status, const json_t *node)
 {
     const json_t *links = json_object_get(status, "broken_links");
@@ -540,7 +540,7 @@ static void found_refill(void *context, int64_t node, bool is_wrong, const char 
     find(context, node, "refill", is_wrong ? WRONG : WORTH_KNOWING, "%s", text);
 }
 
-/* As the asked node sees them. */
+/* Checks peer links, leaders and lagging replicas, as the queried node sees them. */
 static void check_cluster(struct doctor *doctor, json_t *status)
 {
     const json_t *nodes = json_object_get(status, "nodes");
@@ -701,7 +701,7 @@ static void found_hold(void *context, bool is_wrong, const char *text)
     find(context, 0, "expiry", is_wrong ? WRONG : WORTH_KNOWING, "%s", text);
 }
 
-/* ---- all of it ---- */
+/* ---- running and printing ---- */
 
 static const char *text_of(const json_t *finding, const char *name)
 {

@@ -21,7 +21,8 @@ void doctor_expiry_collect(const char *page, json_t *held)
     }
 }
 
-/* False: the keyspace cannot be read. *out_head is NULL if it has none; the caller owns it. */
+/* Reads the head record of the import's checkpoint from the keyspace. Returns false if the keyspace
+ * cannot be read. *out_head is NULL if there is no such record; the caller owns it. */
 static bool read_head(const struct cluster_client *client, const char *keyspace, json_t **out_head)
 {
     char path[KEYSPACE_NAME_SIZE + 40];
@@ -36,7 +37,8 @@ static bool read_head(const struct cluster_client *client, const char *keyspace,
     return is_read;
 }
 
-/* Of the import whose head is in the keyspace. The caller owns *out_head, which may be NULL. */
+/* Finds out whether an importer is running, by watching its checkpoint head in the keyspace for
+ * changes. The caller owns *out_head, which may be NULL. */
 static enum importer watch_head(const struct cluster_client *client,
                                 const char *keyspace,
                                 json_t **out_head)
@@ -58,7 +60,8 @@ static enum importer watch_head(const struct cluster_client *client,
     return importer;
 }
 
-/* With --all, the import also fills the keyspaces that have the numbers of its databases. */
+/* An import with --all also fills the keyspaces whose numbers are those of its source databases.
+ * Adds these keyspaces to `followed`. */
 static void claim_keyspaces(const json_t *status, const json_t *head, json_t *followed)
 {
     const json_t *keyspaces = json_object_get(status, "keyspaces");

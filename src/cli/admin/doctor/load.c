@@ -5,13 +5,13 @@
 #include <math.h>
 #include <stdio.h>
 
-/* The work of a start would dominate a shorter time. */
+/* With less uptime, the work of starting would dominate the busy share. */
 #define UPTIME_S_MIN 60
 #define MIB          (1024.0 * 1024)
 /* An advised size is rounded up to a multiple of so many MiB. */
 #define ADVICE_STEP_MIB 16
 
-/* -1 if the page lacks it. */
+/* Returns the value of a metric, or -1 if the page lacks it. */
 static double value_of(struct bytes page, const char *name)
 {
     struct metrics_line line;

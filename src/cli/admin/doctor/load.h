@@ -8,10 +8,11 @@
 struct doctor_load {
     const char *period;     /* A static phrase for the time that the figures cover. */
     double log_write_p99_s; /* 0 = there was no write. */
-    double busy_share;      /* Of the event loop; 0 in the node's first minute. */
+    /* Share of time that the event loop was busy; 0 in the node's first minute. */
+    double busy_share;
 };
 
-/* From the text of /metrics. Releases before 0.5.0 have only totals since their start. */
+/* `metrics` is the text of /metrics. Releases before 0.5.0 report only totals since their start. */
 struct doctor_load doctor_load_of(const char *metrics);
 
 struct doctor_cache {

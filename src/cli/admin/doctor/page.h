@@ -6,10 +6,10 @@
 
 #include <stdbool.h>
 
-/* What a node's page says, and how it came. */
+/* A node's /metrics page, and the timing of the request for it. */
 struct doctor_page {
-    struct buf text;   /* Owned; with a terminator. */
-    double asked_at_s; /* By the clock here, half way of the journey. */
+    struct buf text;   /* Owned; NUL-terminated. */
+    double asked_at_s; /* This machine's time of day halfway through the request. */
     double took_s;
 };
 

@@ -15,14 +15,16 @@ static bool note_base(void *is_found, const struct object_entry *entry)
     return false;
 }
 
-/* One that has lost its catalog counts too, so that the error names the catalog. */
+/* An archive that has lost its catalog counts too, so that opening it gives an error that names the
+ * catalog. */
 bool archive_exists(struct object_store *store)
 {
     const int result = object_store_stat(store, ARCHIVE_CATALOG, NULL);
     bool is_found = result == Q_OK;
     if (result == Q_ENOTFOUND) {
         const struct object_query query = {.prefix = ARCHIVE_BASES "/00"};
-        (void)object_store_list(store, &query, note_base, &is_found); /* Later calls report it. */
+        /* Later calls report errors. */
+        (void)object_store_list(store, &query, note_base, &is_found);
     }
     return is_found;
 }
@@ -75,7 +77,8 @@ const char *archive_time_text(uint64_t time_ms, char out[ARCHIVE_TIME_SIZE])
     return out;
 }
 
-/* `before_ms` and `after_ms` are the nearest times that can be restored; 0 = none. */
+/* Sets the error for a time that cannot be restored. `before_ms` and `after_ms` are the nearest
+ * times that can; 0 = none. */
 static int refuse_time(struct archive *archive,
                        const struct archive_query *query,
                        uint64_t before_ms,
@@ -152,7 +155,8 @@ static int plan_in_span(struct archive *archive,
     return Q_OK;
 }
 
-/* The latest time is unknown, and an earlier one is not what was asked for. */
+/* Refuses ARCHIVE_LATEST when the archive's end is lost. Restoring an earlier time silently would
+ * not be what was asked for. */
 static int refuse_latest(struct archive *archive, uint64_t readable_ms)
 {
     char time[ARCHIVE_TIME_SIZE];

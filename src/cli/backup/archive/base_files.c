@@ -14,13 +14,14 @@
 
 struct base_check {
     struct archive *archive;
-    struct object_store *store; /* Of the base. */
+    struct object_store *store; /* The base's folder. */
     json_t *known;
-    base_files_pace_fn pace; /* For rereading. */
+    base_files_pace_fn pace; /* Used only by base_files_reread. */
     void *context;
 };
 
-/* Directories share files by hard links, which a copy of the archive may have separated. */
+/* Returns the file's key in `known`. In a directory the key is the inode, because bases share files
+ * by hard links, which copying the archive may have turned into separate files. */
 static const char *file_key(const struct object_store *base,
                             const struct data_file *file,
                             char out[FILE_KEY_SIZE])

@@ -1,7 +1,9 @@
-/* Checks the data files of an archive's bases, which share many of them.
+/* Checks the data files of an archive's base backups.
  *
- * `known` is a JSON object that serves as a set of stored files. All functions add those that
- * pass. After any result but Q_OK, archive_error names the file. */
+ * Bases share many files, so each function takes `known`, a JSON object that serves as the set of
+ * files checked already, and adds the files that pass. After any result but Q_OK, archive_error
+ * names the file at fault.
+ */
 #ifndef Q_CLI_BACKUP_ARCHIVE_BASE_FILES_H
 #define Q_CLI_BACKUP_ARCHIVE_BASE_FILES_H
 
@@ -9,13 +11,14 @@
 
 #include <jansson.h>
 
-/* Reads only the manifest of a base in the catalog. Q_ENOTFOUND: a file is missing. */
+/* Checks that the files of base `number` exist, reading only its manifest. Returns Q_ENOTFOUND if a
+ * file is missing. */
 int base_files_stat(struct archive *archive, uint64_t number, json_t *known);
-/* Reads each shard of such a base, unless all of the shard's files are known. */
+/* Reads and verifies each shard of base `number`, unless all of the shard's files are known. */
 int base_files_verify(struct archive *archive, uint64_t number, json_t *known);
 /* Called after each block that is read. False cancels with Q_EAGAIN. */
 typedef bool (*base_files_pace_fn)(void *context, size_t size);
-/* Compares the checksum of each file of such a base that is not known. */
+/* Verifies the checksum of each file of base `number` that is not known yet. */
 int base_files_reread(struct archive *archive,
                       uint64_t number,
                       json_t *known,

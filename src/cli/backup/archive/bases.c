@@ -42,7 +42,8 @@ int archive_load_manifest(struct archive *archive, const char *folder, json_t **
     return Q_OK;
 }
 
-/* The names of the folders in `bases`, in order, which the caller owns. NULL: the error is set. */
+/* Returns the sorted names of the folders in `bases`, which the caller owns. Returns NULL on
+ * failure, with the archive's error set. */
 static json_t *list_bases(struct archive *archive)
 {
     struct object_store *bases = object_store_at(archive->store, ARCHIVE_BASES);

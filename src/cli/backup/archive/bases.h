@@ -1,4 +1,5 @@
-/* The folders of an archive's bases, which are ordinary backups. */
+/* Loads, checks and deletes the folders of an archive's base backups, each of which is an ordinary
+ * backup. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_BASES_H
 #define Q_CLI_BACKUP_ARCHIVE_BASES_H
 
@@ -6,14 +7,14 @@
 
 #include <jansson.h>
 
-/* Reads the manifest in a folder that a plan names, and checks that it is the one in the catalog.
- * The caller owns it. */
+/* Reads the manifest in a folder that a struct archive_plan names, and checks that it is the one
+ * that the archive's catalog records. The caller owns the manifest. */
 int archive_load_manifest(struct archive *archive, const char *folder, json_t **out_manifest);
-/* Q_ECORRUPT if there is a base whose number the catalog has not given out. The end of the log is
- * then lost, and an archiver would delete that base as garbage. */
+/* Returns Q_ECORRUPT if a base exists whose number the catalog has not assigned. The end of the log
+ * is then lost, and an archiver would delete that base as garbage. */
 int archive_check_base_numbers(struct archive *archive);
-/* Deletes the bases that the catalog lacks, except for files that others share. No base may be
- * under way. */
+/* Deletes the bases that the catalog lacks, except for files that other bases share. Must not be
+ * called while a base is being written. */
 int archive_delete_bases(struct archive *archive);
 
 #endif

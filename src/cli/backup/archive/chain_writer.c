@@ -6,12 +6,13 @@
 
 #include <stdio.h>
 
-/* A full link is written at least so often, which bounds what depends on one. */
+/* A full segment header, which contains the whole catalog, is written at least every this many
+ * segments. That bounds how many segments depend on one. */
 #define FULL_LINK_DISTANCE_MAX 1000
 #define ITEMS_CAPACITY_MAX     ((size_t)8 * 1024 * 1024)
 
-/* The segment's number is taken: by an earlier attempt whose answer was lost, or by another writer.
- */
+/* Handles a segment number that is already taken. Compares the contents to find out whether an
+ * earlier attempt, whose answer was lost, or another writer has taken it. */
 static int compare_with_stored(struct chain_writer *writer,
                                struct archive *archive,
                                const char *name)
@@ -83,7 +84,8 @@ void chain_writer_seal(struct chain_writer *writer,
 
 /* ---- catalogs ---- */
 
-/* An archiver of format 1 refuses the archive only while this object is of format 2. */
+/* Rewrites the object ARCHIVE_CATALOG if it is missing, damaged or not in format 2. Only that
+ * object makes an archiver of format 1 refuse the archive. */
 static int repair_root(struct archive *archive)
 {
     struct buf body = {0};
@@ -115,7 +117,8 @@ static bool delete_old_catalog(void *context, const struct object_entry *entry)
     return old->result == Q_OK;
 }
 
-/* Deletes the catalogs before `number`. A listing costs as much as a write, so it is avoided. */
+/* Deletes the catalogs before `number`. Listing costs as much as a write, so it is skipped if only
+ * one is known to exist. */
 static int delete_old_catalogs(struct archive *archive, uint64_t number, bool is_only_one)
 {
     char name[ARCHIVE_NAME_SIZE];

@@ -1,7 +1,9 @@
-/* Reads the segments of an archive in order, each from its own object or from a pack.
+/* Implements the cursor of archive.h: reads the log segments of an archive in order, each from its
+ * own object or from a pack (one object that holds many segments).
  *
  * A pack is written before its segments are deleted. So a segment that is not found is in a pack,
- * or is missing. */
+ * or is missing.
+ */
 #include "base/err.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
@@ -17,15 +19,16 @@ struct archive_cursor {
     uint64_t next_segment;
     uint64_t end_segment;
     bool skips_empty;
-    /* An idle cluster's watermark advances in links and in the catalog, without an item. These are
-     * the one of the last link, and the span's last. 0 = it has been returned. */
+    /* An idle cluster's watermark advances only in segment headers and in the catalog, without an
+     * item, so the cursor synthesizes items. These are the watermarks of the last header and of the
+     * span's end; each is 0 once it has been returned. */
     uint64_t link_watermark_ms;
     uint64_t final_watermark_ms;
-    struct object_reader *pack;   /* Owned, and at next_segment; NULL = none is open. */
-    char name[ARCHIVE_NAME_SIZE]; /* Of the object that is being read. */
+    struct object_reader *pack;   /* Owned, and positioned at next_segment; NULL if none is open. */
+    char name[ARCHIVE_NAME_SIZE]; /* The name of the object that is being read. */
     struct read_ahead *ahead;     /* Owned. */
     struct buf body;
-    uint64_t hash; /* For chain_check_link. */
+    uint64_t hash; /* The previous segment's hash, for chain_check_link. */
     struct segment_reader reader;
 };
 
@@ -56,7 +59,7 @@ static int find_in_pack(struct archive_cursor *cursor, uint64_t number)
                        object_store_location(archive->store),
                        archive_object_name(ENVELOPE_SEGMENT, number, name), cursor->name);
     }
-    /* Earlier segments are passed unverified, so only damage to their sizes matters. */
+    /* Earlier segments are skipped without verification, so only damage to their sizes matters. */
     for (uint64_t i = pack * ARCHIVE_PACK_SEGMENTS; i < number && result == Q_OK; i++) {
         result = archive_take_envelope(archive, cursor->name, cursor->pack, &cursor->body);
     }
@@ -87,7 +90,7 @@ static int load_segment(struct archive_cursor *cursor, uint64_t number)
     (void)archive_object_name(ENVELOPE_SEGMENT, number, cursor->name);
     const int result = read_single(cursor, number);
     if (result == Q_OK) {
-        /* The next folder may be a pack. */
+        /* Read ahead only within this folder, because the next one may have been packed. */
         const uint64_t folder_end = (number / ARCHIVE_PACK_SEGMENTS + 1) * ARCHIVE_PACK_SEGMENTS;
         read_ahead_start(cursor->ahead, number + 1, min_u64(folder_end, cursor->end_segment),
                          buf_size(&cursor->body));
@@ -102,7 +105,7 @@ static void skip_to(struct archive_cursor *cursor, uint64_t number)
     cursor->next_segment = number;
 }
 
-/* Opens the next segment, or skips what has no items. */
+/* Opens the next segment, or skips segments that are void or known to be empty. */
 static int open_next_segment(struct archive_cursor *cursor)
 {
     struct archive *archive = cursor->archive;

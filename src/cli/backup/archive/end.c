@@ -11,8 +11,9 @@
 #define NEXT_COMMIT_MS (ARCHIVE_IDLE_MS_MAX + 5000)
 #define RELOAD_MS      1000
 
-/* This machine's clock only decides whether waiting is worthwhile. In a directory, idle commits are
- * not slowed down. */
+/* Returns whether a running archiver may soon commit `at_ms`. This machine's clock only decides
+ * whether waiting is worthwhile. An archive in a directory needs no wait, because its idle commits
+ * are not slowed down. */
 static bool may_reach_soon(const struct archive *archive, uint64_t at_ms)
 {
     const uint64_t latest_ms = catalog_latest_ms(&archive->catalog);

@@ -1,4 +1,5 @@
-/* `quorate backup DEST --list` and `--verify` of an archive. Neither needs a cluster. */
+/* Lists and verifies an archive, for `quorate backup DEST --list` and `--verify`. Neither needs a
+ * cluster. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_INSPECT_H
 #define Q_CLI_BACKUP_ARCHIVE_INSPECT_H
 

@@ -1,4 +1,6 @@
-/* The listing of an archive. It reads the catalog and the pages of events, but no segment. */
+/* Implements `quorate backup DEST --list` for an archive: prints the restorable times, the base
+ * backups, and the events (flushes and drops of keyspaces). Reads the catalog and the pages of
+ * events, but no log segment. A span is a period that the log covers without a gap. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/archive/end.h"
@@ -9,22 +11,24 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The newest so many events are listed. */
+/* At most this many events are listed, the newest ones. */
 #define EVENTS_MAX ((size_t)100000)
-/* A keyspace that keeps the slot rule is flushed shard by shard, within so much time. */
+/* A keyspace without cross-shard commands is flushed shard by shard. Flushes of its shards within
+ * this time are listed as one. */
 #define SAME_FLUSH_MS 1000
-/* A warning is given if the time that undoes an event is so much before it. */
+/* A warning is given if the latest restorable time before an event precedes it by more than
+ * this. */
 #define UNDO_LOSS_MS_MAX 1000
 
 struct listed_event {
     struct catalog_event event;
-    uint64_t span_end; /* It is of a span with a lower number. */
+    uint64_t span_end; /* The event belongs to a span with a lower number than this. */
 };
 
 struct event_list {
-    struct listed_event *items; /* A ring of EVENTS_MAX. */
+    struct listed_event *items; /* A ring buffer of EVENTS_MAX entries. */
     size_t seen_count;
-    size_t marked_count; /* Of the events before the last marker. */
+    size_t marked_count; /* The number of events before the last span marker. */
 };
 
 static json_t *time_json(uint64_t time_ms)
@@ -119,7 +123,8 @@ static int compare_times(const void *left, const void *right)
     return (a->event.time_ms > b->event.time_ms) - (a->event.time_ms < b->event.time_ms);
 }
 
-/* `listed` are the events before it that are listed. */
+/* Returns whether `item` is another shard's part of a flush that is among the `count` events in
+ * `listed`. */
 static bool continues_flush(const struct listed_event *listed,
                             size_t count,
                             const struct listed_event *item)
@@ -135,7 +140,8 @@ static bool continues_flush(const struct listed_event *listed,
     return false;
 }
 
-/* An event without a name has that of its keyspace's drop, which is among those after it. */
+/* Returns the keyspace name for items[0]. If that event has none, a later event of the keyspace,
+ * such as its drop, supplies it. */
 static const char *name_of(const struct listed_event *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -151,7 +157,7 @@ static uint64_t number_of(const json_t *object, const char *name)
     return (uint64_t)cluster_number(object, name);
 }
 
-/* The last range that has a time before the event, or NULL. */
+/* Returns the last restorable range that has a time before the event, or NULL. */
 static const json_t *range_before(const json_t *ranges, const struct listed_event *item)
 {
     for (size_t i = json_array_size(ranges); i > 0; i--) {
@@ -272,7 +278,8 @@ static void print_listing(FILE *out, const json_t *listing, enum archive_end end
     }
 }
 
-/* One shard's flush may be archived long before the other shards' earlier writes. */
+/* Warns of events whose undoing loses earlier writes. One shard's flush may be archived long before
+ * the other shards' earlier writes. */
 static void warn_of_early_undo(const struct cluster_client *client,
                                const json_t *events,
                                uint64_t latest_ms)
@@ -302,7 +309,7 @@ static void add_retention(const struct cluster_client *client,
     struct retention retention = {.retain_ms = RETENTION_UNKNOWN};
     uint64_t number = 0;
     if (retention_store_find(archive, &number) == Q_OK && number != 0) {
-        (void)retention_store_load(archive, number, &retention); /* It stays unknown. */
+        (void)retention_store_load(archive, number, &retention); /* On failure it stays unknown. */
     }
     const json_int_t pending_s = (json_int_t)(retention.pending_ms / 1000);
     (void)json_object_set_new(listing, "retain_s",

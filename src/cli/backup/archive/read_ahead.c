@@ -24,7 +24,7 @@ struct fetch {
 
 struct read_ahead {
     const struct object_store *store;
-    struct fetch fetches[FETCHES_MAX]; /* By the segment's number, modulo their count. */
+    struct fetch fetches[FETCHES_MAX]; /* Indexed by segment number modulo FETCHES_MAX. */
 };
 
 static void *run_fetch(void *context)

@@ -27,7 +27,8 @@ uint64_t archive_log_size(const struct archive *archive, const struct archive_pl
     const struct catalog *catalog = &archive->catalog;
     uint64_t from = 0;
     uint64_t to = catalog->end.log_size;
-    /* A base's position precedes its time, but not the time of the base before it. */
+    /* A base's start in the log is earlier than the base's time, but not earlier than the previous
+     * base's time. */
     for (size_t i = catalog->base_count; i > 0; i--) {
         const struct catalog_base *base = &catalog->bases[i - 1];
         if (base->number == plan->base_number) {
@@ -65,7 +66,7 @@ bool archive_base_has_expired(const struct archive *archive,
     return has_expired;
 }
 
-/* ---- the nearest times ---- */
+/* ---- the nearest restorable times ---- */
 
 static int verify_rows(struct archive *archive, const char *folder, keyspace_id keyspace)
 {
@@ -86,8 +87,8 @@ static int verify_rows(struct archive *archive, const char *folder, keyspace_id 
     return err;
 }
 
-/* A restore reads up to the first watermark after its time. *out_watermark_ms is the last one that
- * was read, also after an error. */
+/* Reads the log as a restore would, up to the first watermark after the plan's time.
+ * *out_watermark_ms is the last watermark that was read, also after an error. */
 static int verify_log(struct archive *archive,
                       const struct archive_plan *plan,
                       uint64_t *out_watermark_ms)
@@ -106,8 +107,8 @@ static int verify_log(struct archive *archive,
     return err;
 }
 
-/* Plans the last time up to `at_ms` that this base and its log restore. Results as of
- * archive_find_earlier. */
+/* Plans the last time up to `at_ms` that this base and its log can restore. Returns the same
+ * results as archive_find_earlier. */
 static int plan_from_base(struct archive *archive,
                           const struct catalog_base *base,
                           uint64_t at_ms,

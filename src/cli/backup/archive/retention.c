@@ -18,7 +18,8 @@ static void remove_mark(struct retention *retention, size_t index)
             (retention->mark_count - index) * sizeof *retention->marks);
 }
 
-/* The bases of a removed mark get the age of the next, which is lower. */
+/* Makes room by removing the mark whose neighbours are closest in age. Its bases get the next
+ * mark's age, which is lower, so they never expire early. */
 static void remove_densest_mark(struct retention *retention)
 {
     const struct retention_mark *marks = retention->marks;
@@ -40,7 +41,7 @@ static void add_mark(struct retention *retention, uint64_t base, uint64_t age_ms
     retention->marks[retention->mark_count++] = (struct retention_mark){base, age_ms};
 }
 
-/* Bases up to this number have been seen for at least `age_ms`. */
+/* Returns the highest base number that is known to be at least `age_ms` old, or 0. */
 static uint64_t last_base_of_age(const struct retention *retention, uint64_t age_ms)
 {
     uint64_t base = 0;
@@ -50,7 +51,8 @@ static uint64_t last_base_of_age(const struct retention *retention, uint64_t age
     return base;
 }
 
-/* True if it has added a mark. */
+/* Drops obsolete marks, and adds one for the newest full base if it has none. Returns whether a
+ * mark was added. */
 static bool update_marks(struct retention *retention, const struct catalog *catalog)
 {
     /* A rebuilt catalog may give the numbers of lost bases to new ones. */
@@ -72,7 +74,7 @@ static bool update_marks(struct retention *retention, const struct catalog *cata
     return false;
 }
 
-/* Returns that time. */
+/* Adds the time since retention->clock to all ages, and returns that time. */
 static uint64_t add_elapsed_time(struct retention *retention, struct retention_clock clock)
 {
     const bool is_comparable = clock.boot != 0 && clock.boot == retention->clock.boot;
@@ -108,8 +110,9 @@ void retention_resume(struct retention *retention,
                       const struct catalog *catalog,
                       struct retention_clock clock)
 {
-    (void)add_elapsed_time(retention, clock); /* The grace period stands still. */
-    (void)update_marks(retention, catalog);   /* A start stores the retention anyway. */
+    (void)add_elapsed_time(retention, clock); /* The grace period does not advance. */
+    /* The archiver stores the retention at startup anyway. */
+    (void)update_marks(retention, catalog);
 }
 
 void retention_request(struct retention *retention, uint64_t wanted_ms, bool is_confirmed)
@@ -125,7 +128,8 @@ void retention_request(struct retention *retention, uint64_t wanted_ms, bool is_
         retention->pending_ms = 0;
         retention->grace_left_ms = 0;
     } else if (wanted_ms != retention->pending_ms) {
-        /* After the old retention, all that was archived by now has expired anyway. */
+        /* The grace period need not exceed the old retention, after which everything archived so
+         * far has expired anyway. */
         retention->pending_ms = wanted_ms;
         retention->grace_left_ms =
             retention->retain_ms < RETENTION_GRACE_MS ? retention->retain_ms : RETENTION_GRACE_MS;
@@ -155,9 +159,9 @@ static bool restores_its_time(const struct catalog *catalog, const struct catalo
     return base->time_ms <= span->complete_ms;
 }
 
-/* The index of the next base after `index` that makes those before it expire, or 0. If the oldest
- * retained time is in a gap, the span before it stays: after a long outage it has the only earlier
- * state. */
+/* Returns the index of the next base after `index` that makes the bases before it expire, or 0. If
+ * the oldest retained time is in a gap, the span before the gap is kept: after a long outage it has
+ * the only earlier state. */
 static size_t next_sufficient_base(const struct retention *retention,
                                    const struct catalog *catalog,
                                    size_t index)

@@ -1,9 +1,10 @@
-/* Decides which bases of an archive expire (docs/decisions/0166-retention-by-elapsed-time.md).
- * Does no I/O.
+/* Decides which base backups of an archive expire
+ * (docs/decisions/0166-retention-by-elapsed-time.md). Does no I/O.
  *
- * A full base makes all earlier ones expire once it is as old as the retention by two measures: the
- * cluster's clock, and the time that archivers have seen elapse. No step of a clock changes the
- * second. */
+ * A full base makes all earlier ones expire once it is as old as the retention period by two
+ * measures: the cluster's clock, and the time that archivers have seen elapse on a monotonic clock.
+ * So a step of a clock cannot expire a base early.
+ */
 #ifndef Q_CLI_BACKUP_ARCHIVE_RETENTION_H
 #define Q_CLI_BACKUP_ARCHIVE_RETENTION_H
 
@@ -15,62 +16,67 @@
 #define RETENTION_UNKNOWN   UINT64_MAX
 #define RETENTION_MARKS_MAX 128
 
-/* A reading of a monotonic clock. Two can be compared if they have the same boot, other than 0. */
+/* A reading of a monotonic clock. Two readings are comparable if they have the same nonzero `boot`
+ * id. */
 struct retention_clock {
     uint64_t boot;
     uint64_t now_ms;
 };
 
-/* Every base up to this number is at least so old. */
+/* Records that every base up to the number `base` is at least `age_ms` old. */
 struct retention_mark {
     uint64_t base;
     uint64_t age_ms;
 };
 
 struct retention {
-    uint64_t retain_ms;           /* In force. */
-    uint64_t pending_ms;          /* A shorter one that is announced; 0 = none. */
-    uint64_t grace_left_ms;       /* Until that is in force. */
-    uint64_t damaged_base;        /* Earlier bases do not expire in its favour; 0 = none. */
-    struct retention_clock clock; /* At which the ages and the grace period were right. */
-    struct retention_mark marks[RETENTION_MARKS_MAX]; /* By ascending base. */
+    uint64_t retain_ms;     /* The retention period in force. */
+    uint64_t pending_ms;    /* A shorter period that has been announced; 0 = none. */
+    uint64_t grace_left_ms; /* Time until `pending_ms` comes into force. */
+    uint64_t damaged_base;  /* A damaged base, which does not make earlier ones expire; 0 = none. */
+    struct retention_clock clock; /* When the ages and `grace_left_ms` were last updated. */
+    struct retention_mark marks[RETENTION_MARKS_MAX]; /* Sorted by base number. */
     size_t mark_count;
 };
 
-/* For an archive that has stored no retention. The ages of its bases are taken from the catalog,
- * so call it before the catalog advances. */
+/* Initializes the retention of an archive that has stored none. The ages of the bases are taken
+ * from the catalog, so call this before the catalog advances. */
 void retention_init(struct retention *retention,
                     const struct catalog *catalog,
                     struct retention_clock clock);
-/* Counts the time since it was stored, but not as a grace period: no warning was given in it. */
+/* Adds the time since the retention was stored to the ages. That time does not count toward the
+ * grace period, because no warning was printed during it. */
 void retention_resume(struct retention *retention,
                       const struct catalog *catalog,
                       struct retention_clock clock);
-/* Applies the flags of a start; `wanted_ms` 0 = none is given. A longer or confirmed retention is
- * in force at once. A shorter one is pending, and is withdrawn by a start that does not repeat it.
- */
+/* Applies the archiver's command-line flags; `wanted_ms` is 0 if no period was given. A longer or
+ * confirmed period is in force at once. A shorter one is pending for a grace period, and is
+ * withdrawn if the archiver restarts without it. */
 void retention_request(struct retention *retention, uint64_t wanted_ms, bool is_confirmed);
-/* Counts elapsed time, and notes new bases. True if more than ages has changed. */
+/* Counts elapsed time, and notes new bases. Returns true if anything other than the ages has
+ * changed. */
 bool retention_advance(struct retention *retention,
                        const struct catalog *catalog,
                        struct retention_clock clock);
 
-/* Both return a number of bases at the start of the catalog. */
+/* The next two functions return a count of bases, from the start of the catalog. */
 
-/* Those that have expired. */
+/* Counts the bases that have expired. */
 size_t retention_expired_count(const struct retention *retention, const struct catalog *catalog);
-/* Those that a full destination gives up next: the fewest expired ones that free anything. */
+/* Counts the bases to delete next when the destination is full: the fewest expired ones that free
+ * any space. */
 size_t retention_spare_count(const struct retention *retention, const struct catalog *catalog);
 
-/* The default age at which a full base is renewed. */
+/* Returns the default interval between full bases. */
 uint64_t retention_base_interval_ms(const struct retention *retention);
 
-/* Forgets the first bases, and the spans before the next one, which must be full. */
+/* Removes the first `count` bases from the catalog, and the spans before the next base, which must
+ * be a full one. */
 void catalog_drop_bases(struct catalog *catalog, size_t count);
 
-/* The stored form (docs/formats/archive-retention.md). */
+/* Encodes the retention (docs/formats/archive-retention.md). */
 void retention_write(struct buf *out, const struct retention *retention, uint64_t archive_id);
-/* Q_OK, Q_EPROTO for a later format, or Q_ECORRUPT. */
+/* Returns Q_OK, Q_EPROTO for a later format, or Q_ECORRUPT. */
 int retention_read(struct bytes in, uint64_t archive_id, struct retention *out_retention);
 
 #endif

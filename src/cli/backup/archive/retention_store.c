@@ -28,7 +28,8 @@ static bool visit_object(void *context, const struct object_entry *entry)
     const char *digits = entry->name + strlen(FOLDER);
     digits += strspn(digits, "0");
     int64_t parsed = 0;
-    (void)bytes_to_int64(bytes_of(digits, strspn(digits, "0123456789")), &parsed); /* Or 0. */
+    /* Stays 0 on failure. */
+    (void)bytes_to_int64(bytes_of(digits, strspn(digits, "0123456789")), &parsed);
     const uint64_t number = (uint64_t)parsed;
     if (strcmp(entry->name, name_of(number, name)) != 0) {
         return true;
@@ -85,7 +86,7 @@ int retention_store_save(struct archive *archive,
     }
     buf_deinit(&stored);
     if (archive_store_result(archive, result) == Q_OK) {
-        /* The next save deletes what this one leaves. */
+        /* If this deletion of old objects fails, the next save repeats it. */
         (void)search_objects(archive, &(struct search){.first_kept = *number - 1});
     }
     return result;

@@ -1,5 +1,6 @@
-/* `quorate backup DEST --retire`. DEST may also be the name that the cluster has for an archive, so
- * that one whose destination is gone can be retired. */
+/* `quorate backup DEST --retire`: tells the cluster to stop retaining log for an archive. DEST may
+ * also be the name that the cluster has for the archive, so that an archive whose destination is
+ * gone can be retired. */
 #include "base/err.h"
 #include "cli/backup/archive/archiver/archiver.h"
 #include "cli/backup/archive/archiver/log_client.h"
@@ -38,7 +39,8 @@ static void suggest_names(const struct cluster_client *client, const json_t *arc
     }
 }
 
-/* `archives` are those that the cluster knows. False after a message. */
+/* Finds the cluster's name for the archive in `store`. `archives` lists those that the cluster
+ * knows. Prints an error and returns false on failure. */
 static bool find_name(const struct snapshot_client *snapshots,
                       struct object_store *store,
                       const json_t *archives,

@@ -1,5 +1,6 @@
-/* Verifies an archive. The log is read in stretches from one full base to the next, so that damage
- * in one does not hide the state of the others. */
+/* Implements `quorate backup DEST --verify` for an archive. The log is read in stretches from one
+ * full base backup to the next, so that damage in one stretch does not hide the state of the
+ * others. */
 #include "base/err.h"
 #include "cli/backup/archive/base_files.h"
 #include "cli/backup/archive/bases.h"
@@ -16,13 +17,15 @@ struct verification {
     const struct cluster_client *client;
     struct archive *archive;
     json_t *errors;
-    json_t *base_indexes; /* By group, of the stretch's base; NULL = its manifest is lost. */
-    json_t *log_indexes;  /* By group, the last entry that was read in this span. */
+    /* Group to log index in the stretch's base; NULL if its manifest is lost. */
+    json_t *base_indexes;
+    json_t *log_indexes; /* Group to the index of the last entry read in this span. */
     uint64_t segment_count;
     uint64_t entry_count;
 };
 
-/* Retention may delete a base, and the log after it, while they are read. */
+/* Returns whether `base` has expired since the archive was opened. Retention may delete a base, and
+ * the log after it, while they are read. */
 static bool has_expired(const struct archive *archive, const struct catalog_base *base)
 {
     char error[ARCHIVE_ERROR_SIZE];
@@ -57,7 +60,8 @@ static json_t *indexes_of(const json_t *manifest)
     return indexes;
 }
 
-/* The newest comes first: its shards have the files of earlier ones, with more deltas. */
+/* Verifies the newest base first. Its shards include the files of earlier bases, which then need
+ * not be read again. */
 static void verify_bases(struct verification *check)
 {
     const struct catalog *catalog = &check->archive->catalog;
@@ -88,7 +92,7 @@ static int verify_entry(struct verification *check, const struct archive_entry *
     const json_t *last = json_object_get(check->log_indexes, key);
     const uint64_t expected =
         (uint64_t)cluster_number(last != NULL ? check->log_indexes : check->base_indexes, key) + 1;
-    /* A shard that was removed before the base was cut is in the log alone. */
+    /* A shard that was removed before the base was taken appears only in the log. */
     const bool is_in_base = json_object_get(check->base_indexes, key) != NULL;
     if (last != NULL ? entry->index != expected : is_in_base && entry->index > expected) {
         (void)snprintf(check->archive->error, ARCHIVE_ERROR_SIZE,
@@ -143,7 +147,7 @@ static void verify_span(struct verification *check, const struct catalog_span *s
             continue;
         }
         const int result = load_indexes(check, base);
-        if (json_array_size(check->errors) == 0) { /* verify_bases may have named the manifest. */
+        if (json_array_size(check->errors) == 0) { /* verify_bases may have reported this error. */
             record_result(check, base, result);
         }
         record_result(check, base,
@@ -186,7 +190,8 @@ enum cli_exit archive_verify(const struct cluster_client *client, struct archive
     struct verification check = {
         .client = client, .archive = archive, .errors = json_array(), .log_indexes = json_object()};
     struct archive_plan plan;
-    if (archive->is_damaged && !archive->has_lost_end) { /* Else the plan names the damage. */
+    /* For a lost end, archive_plan reports it. */
+    if (archive->is_damaged && !archive->has_lost_end) {
         (void)snprintf(archive->error, sizeof archive->error,
                        "%.1100s; `quorate backup --rebuild-catalog` repairs it",
                        archive->end_warning);

@@ -11,13 +11,14 @@
 #include <sys/random.h>
 
 #define SEGMENT_SIZE ((size_t)4 * 1024 * 1024)
-/* Every catalog repeats the events that are in no page. */
+/* Events are moved to a page object at this size, because every catalog repeats the events that are
+ * not yet in a page. */
 #define EVENT_PAGE_SIZE ((size_t)8 * 1024)
-/* Late requests of dead writers may overtake so many attempts at the first commit. */
+/* Attempts at the first commit, which a late request of a dead writer may overtake. */
 #define TAKE_OVER_ATTEMPTS 3
 
-/* An object that exists was never committed. It is deleted rather than replaced, so that a late
- * request of a dead writer cannot overwrite the new one. */
+/* Creates an object. An existing object of that name was never committed. It is deleted rather than
+ * replaced, so that a late request of a dead writer cannot overwrite the new one. */
 static int create_object(struct object_store *store, const char *name, struct bytes contents)
 {
     int result = object_store_put(store, name, OBJECT_CREATE, contents);
@@ -83,7 +84,7 @@ static int store_format_2(struct archive_writer *writer, bool commits)
 }
 
 /* Commits once, so that no request of an earlier writer can succeed any more. If the store is full
- * or down, the next commit does that. */
+ * or down, the next regular commit has that effect. */
 static int take_over(struct archive_writer *writer)
 {
     struct archive *archive = writer->archive;
@@ -150,7 +151,7 @@ static bool resume_archive(struct archive_writer *writer,
                        cluster_id);
         return false;
     }
-    (void)object_store_sweep(store); /* What it leaves only takes space. */
+    (void)object_store_sweep(store); /* Leftovers only waste space. */
     if (writer->archive->catalog.format == 1) {
         return true;
     }
@@ -282,7 +283,7 @@ int archive_writer_upgrade(struct archive_writer *writer)
     catalog->format = 2;
     catalog->full_link = catalog->end.segment;
     catalog->item_end = catalog->end.segment;
-    /* Writers of format 1 are refused before there is anything that they would overwrite. */
+    /* Lock out writers of format 1 before writing anything that they would overwrite. */
     int result = archive_put_catalog(archive, 0);
     result = result == Q_OK ? archive_writer_store_catalog(writer, false) : result;
     result = result == Q_OK ? chain_find_end(archive, &archive->stored_end) : result;

@@ -1,6 +1,8 @@
-/* Adds to an archive. Readers see nothing of it before the next commit.
+/* Appends log entries, events and watermarks to an archive. Readers see none of them before the
+ * next commit.
  *
- * A call that fails loses nothing and may be repeated. archive_error has the cause. */
+ * A call that fails loses nothing and may be repeated. archive_error has the cause.
+ */
 #ifndef Q_CLI_BACKUP_ARCHIVE_WRITER_H
 #define Q_CLI_BACKUP_ARCHIVE_WRITER_H
 
@@ -14,7 +16,8 @@ struct archive_writer {
 };
 
 /* Locks the store, which it borrows, and opens its archive, or creates one if the store is empty.
- * False: `error` says why, for example that the archive is of another cluster. */
+ * Returns false on failure, with a message in `error`, for example if the archive belongs to
+ * another cluster. */
 bool archive_writer_open(struct archive_writer *writer,
                          struct object_store *store,
                          uint64_t cluster_id,
@@ -22,23 +25,25 @@ bool archive_writer_open(struct archive_writer *writer,
 /* Locks the store, and replaces the damaged or missing catalogs of an archive in format 2.
  * `message` says what was done, or why it failed. */
 bool archive_rebuild_catalog(struct object_store *store, char message[ARCHIVE_ERROR_SIZE]);
-/* Discards what is not committed. */
+/* Closes the writer, discarding uncommitted data. */
 void archive_writer_close(struct archive_writer *writer);
 
-/* These three only buffer. A watermark that does not advance is ignored. */
+/* These three functions only buffer their data. A watermark that does not advance is ignored. */
 void archive_writer_add_entry(struct archive_writer *writer, const struct archive_entry *entry);
 void archive_writer_add_event(struct archive_writer *writer, const struct catalog_event *event);
 void archive_writer_add_watermark(struct archive_writer *writer, uint64_t time_ms);
 
-/* Stores the buffers that are full. It must succeed after each entry, before the next is added. */
+/* Stores the buffers that are full. Must succeed after each entry, before the next is added. */
 int archive_writer_spill(struct archive_writer *writer);
 int archive_writer_commit(struct archive_writer *writer);
-/* Whether the loss of a committed segment could cost entries without being noticed. */
+/* Returns whether a new catalog should be stored, because the loss of a committed segment could
+ * otherwise lose entries unnoticed. */
 bool archive_writer_lacks_catalog(const struct archive_writer *writer);
-/* Directly after a commit in format 2: stores a numbered catalog, which proves that the archive
- * reaches so far. `is_final` also records that this writer commits nothing more. */
+/* Stores a numbered catalog, which proves how far the archive extends. Call it only directly after
+ * a commit in format 2. `is_final` also records that this writer commits nothing more. */
 int archive_writer_store_catalog(struct archive_writer *writer, bool is_final);
-/* Directly after a commit: continues in format 2, which writers of format 1 refuse. */
+/* Switches the archive to format 2, which writers of format 1 refuse. Call it only directly after a
+ * commit. */
 int archive_writer_upgrade(struct archive_writer *writer);
 
 #endif

@@ -8,7 +8,7 @@
 #define BLOCK_SIZE ((size_t)64 * 1024)
 /* All deltas of a shard are open together, so each is read in ranges that need little memory. */
 #define DELTA_RANGE_SIZE (16 * BLOCK_SIZE)
-/* Reading fewer bytes is cheaper than another request. */
+/* Shorter skips are read and discarded, which is cheaper than another request. */
 #define SEEK_MIN (16 * BLOCK_SIZE)
 
 void data_file_name(const struct data_file *file, char out[DATA_FILE_NAME_SIZE])

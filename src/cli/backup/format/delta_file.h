@@ -1,5 +1,5 @@
-/* A delta: the edits that turn the records of a shard in one backup into those in the next
- * (docs/formats/backup.md).
+/* Writes and reads delta files. A delta holds the edits that turn the records of a shard in one
+ * backup into those in the next (docs/formats/backup.md).
  *
  * Edits count bytes, not keys, so a chain of deltas is applied without parsing or holding records.
  */
@@ -13,9 +13,9 @@
 
 enum delta_action {
     DELTA_END,   /* The remaining old bytes are dropped. Only this edit has size 0. */
-    DELTA_KEEP,  /* The next old bytes. */
-    DELTA_DROP,  /* Likewise. */
-    DELTA_INSERT /* The bytes that follow the edit. */
+    DELTA_KEEP,  /* Keeps the next `size` old bytes. */
+    DELTA_DROP,  /* Drops the next `size` old bytes. */
+    DELTA_INSERT /* Inserts the `size` bytes that follow the edit. */
 };
 
 struct delta_edit {
@@ -24,14 +24,15 @@ struct delta_edit {
 };
 
 void delta_edit_write(struct writer *w, struct delta_edit edit);
-/* Fails `r` if it is truncated or malformed. */
+/* Marks `r` as failed if the edit is truncated or malformed. */
 struct delta_edit delta_edit_read(struct reader *r);
 
-/* Joins neighbouring edits of one kind. Its calls return what those of a data_writer do. */
+/* Writes a delta, merging adjacent edits of one kind. Its functions return Q_OK or Q_EIO, like
+ * those of data_writer. */
 struct delta_writer {
     struct data_writer out;
     struct delta_edit pending;
-    struct buf inserted; /* Of `pending`. */
+    struct buf inserted; /* The bytes of `pending`, if it is an insertion. */
 };
 
 int delta_writer_open(struct delta_writer *writer,
@@ -43,7 +44,7 @@ int delta_writer_insert(struct delta_writer *writer, struct bytes bytes);
 int delta_writer_commit(struct delta_writer *writer);
 void delta_writer_close(struct delta_writer *writer);
 
-/* These return what the calls of a data_reader do, or Q_EPROTO for another kind of file. */
+/* These two functions return the results of data_reader, or Q_EPROTO if the file is not a delta. */
 int delta_read_head(struct data_reader *reader);
 int delta_read_edit(struct data_reader *reader, struct delta_edit *out_edit);
 

@@ -1,4 +1,4 @@
-/* Unsigned LEB128: seven bits in each byte, the lowest first. */
+/* Encodes and decodes unsigned LEB128 integers: seven bits in each byte, the lowest first. */
 #ifndef Q_CLI_BACKUP_FORMAT_LEB128_H
 #define Q_CLI_BACKUP_FORMAT_LEB128_H
 

@@ -9,7 +9,8 @@
 #include <errno.h>
 #include <string.h>
 
-/* {"checksum":"0123456789abcdef","backup":...}: the checksum is of what stands for the dots. */
+/* The file is {"checksum":"0123456789abcdef","backup":BODY}, and the checksum covers the bytes of
+ * BODY. */
 #define HEAD     "{\"checksum\":\""
 #define BETWEEN  "\",\"backup\":"
 #define TAIL     "}\n"
@@ -73,7 +74,7 @@ static bool has_number(const json_t *object, const char *name)
     return json_is_integer(value) && json_integer_value(value) >= 0;
 }
 
-/* It becomes a part of requests. */
+/* Names are checked strictly, because they become part of request paths. */
 static bool is_name(const char *text)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -143,7 +144,7 @@ static bool is_manifest(const json_t *manifest)
            backup_scripts_are_sound(manifest);
 }
 
-/* What stands for the dots; false when it is not what was written. */
+/* Finds BODY in the file's text. Returns false if the framing or the checksum is wrong. */
 static bool find_body(struct bytes text, struct bytes *out_body, uint64_t *out_checksum)
 {
     const size_t tail = sizeof TAIL - 1;

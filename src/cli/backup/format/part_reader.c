@@ -1,7 +1,7 @@
 #include "cli/backup/format/part_reader.h"
 
-/* `record` is its first element: a descriptor or a time if it has one, which record_read checked.
- */
+/* `record` is the part's first element. For compound keys and expiring hashes that is a descriptor
+ * or an expiry time, which record_read has checked. */
 static void begin_part(struct part_reader *reader, const struct record *record)
 {
     struct record_part *part = &reader->part;
@@ -16,7 +16,8 @@ static void begin_part(struct part_reader *reader, const struct record *record)
         part->expires_ms = read_u64(&r);
     } else if (reader->kind == RECORD_STRING || reader->kind == RECORD_SIBLINGS) {
         part->kind = RECORD_STRING;
-        part->expires_ms = record->is_last ? reader->expires_ms : 0; /* Of the newest sibling. */
+        /* Only the newest sibling gets it. */
+        part->expires_ms = record->is_last ? reader->expires_ms : 0;
     }
     reader->values_due = part_has_name(part->kind) ? 2 : 1;
 }

@@ -22,7 +22,8 @@ bool shard_table_add(struct shard_table *table, const struct record *slot)
         slot->keys == 0) {
         return false;
     }
-    if ((table->count & (table->count - 1)) == 0) { /* Full: its room is a power of two. */
+    /* The array is full: its capacity is a power of two. */
+    if ((table->count & (table->count - 1)) == 0) {
         const size_t room = table->count == 0 ? 1 : table->count * 2;
         table->slots = heap_realloc(table->slots, room * sizeof *table->slots);
     }
@@ -55,7 +56,7 @@ int shard_table_take(struct shard_table *table, struct buf *bytes)
     }
 }
 
-/* ---- looking at records ---- */
+/* ---- checking records ---- */
 
 size_t shard_record_size(const struct record *record)
 {
@@ -85,7 +86,8 @@ bool shard_scan_is_done(const struct shard_scan *scan)
            scan->reader.elements_left == 0 && buf_size(&scan->bytes) == 0;
 }
 
-/* The record is the last one of its slot when the slot's keys are complete. */
+/* Checks a record against the current slot of the table, and moves to the next slot when all of
+ * this slot's keys are complete. */
 static int count_record(struct shard_scan *scan, const struct record *record, size_t size)
 {
     const struct shard_slot *slot = &scan->table->slots[scan->at];
@@ -134,7 +136,7 @@ int shard_scan_add(struct shard_scan *scan, struct bytes bytes)
 
 /* ---- writing ---- */
 
-/* All slots, and their sum. */
+/* Writes the file's header, the table's slots, and their totals. */
 static int put_table(struct shard_writer *writer, const struct shard_table *table)
 {
     uint8_t bytes[HEAD_SIZE + RECORD_SLOT_SIZE + RECORD_END_SIZE];

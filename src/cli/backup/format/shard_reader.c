@@ -4,18 +4,20 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 
-/* A backup adds a delta to a full chain before it rewrites the shard. */
+/* One more than a shard file with the most deltas, because a backup adds another delta before it
+ * rewrites the shard. */
 #define LAYERS_MAX (SHARD_DELTAS_MAX + 2)
 
 struct shard_layer {
     struct data_reader reader;
-    struct delta_edit edit; /* What is left of the current one. The shard file is one insertion. */
+    /* The rest of the current edit. The shard file acts as one insertion. */
+    struct delta_edit edit;
 };
 
 /* Bytes that come from the file of one layer and pass through those above it. */
 struct piece {
     size_t source;
-    size_t last; /* The top layer, or the one that drops them. */
+    size_t last; /* The top layer, or the layer that drops the bytes. */
     uint64_t size;
 };
 
@@ -52,7 +54,8 @@ int shard_stream_add(struct shard_reader *stream,
     return delta_read_head(&add_layer(stream, backup, delta)->reader);
 }
 
-/* Follows the current edits from the top layer down to one that inserts. Size 0 is the end. */
+/* Follows the current edits from the top layer down to one that inserts. A piece of size 0 means
+ * the end of the stream. */
 static int find_piece(struct shard_reader *stream, uint64_t size_max, struct piece *out_piece)
 {
     struct piece piece = {.source = stream->count, .last = stream->count - 1, .size = size_max};
@@ -75,7 +78,7 @@ static int find_piece(struct shard_reader *stream, uint64_t size_max, struct pie
     return piece.size == 0 && piece.source < stream->count - 1 ? Q_ECORRUPT : Q_OK;
 }
 
-/* Shortens the piece to what is read. */
+/* Reads from a piece, and shortens the piece to the bytes that were read. */
 static int read_piece(struct data_reader *reader, struct piece *piece, struct bytes *out_bytes)
 {
     const int err = data_reader_need(reader, 1);
@@ -86,7 +89,8 @@ static int read_piece(struct data_reader *reader, struct piece *piece, struct by
     return err;
 }
 
-/* Passes the next piece that no layer drops. Without `out_bytes`, it need not be read. */
+/* Advances over the next piece that no layer drops. If `out_bytes` is NULL, the piece is skipped
+ * instead of read. */
 static int next_piece(struct shard_reader *stream, uint64_t size_max, struct bytes *out_bytes)
 {
     struct piece piece;
@@ -191,7 +195,7 @@ int shard_read(const struct object_store *backup,
     if (err == Q_OK && (scan.totals.keys != chain.keys || scan.totals.digest != chain.digest)) {
         err = Q_ECORRUPT;
     }
-    /* Only the checksums tell which file has spoiled the records. */
+    /* Even after corrupt records, verify the checksums: only they tell which file is at fault. */
     if (!scan.is_cancelled && (err == Q_OK || err == Q_ECORRUPT)) {
         const int verified = verify_files(&stream);
         err = verified != Q_OK ? verified : err;

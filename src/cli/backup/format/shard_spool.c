@@ -17,12 +17,12 @@
 struct shard_spool {
     int fd;
     struct cipher_key key;
-    struct cipher *encrypter; /* Owned; NULL = the file is plain. */
-    struct cipher *decrypter; /* Likewise. */
+    struct cipher *encrypter; /* Owned; NULL if the file is not encrypted. */
+    struct cipher *decrypter; /* Owned; NULL if the file is not encrypted. */
     struct buf unparsed;
     struct record_reader reader;
     struct record slot; /* The sums of the slot that is being read. */
-    struct buf tail;    /* The records behind the file's blocks. */
+    struct buf tail;    /* The records that follow the file's blocks. */
     struct buf stored;  /* One block, as it is in the file. */
     struct buf plain;   /* That block, decrypted. */
     uint64_t written_count;
@@ -56,7 +56,8 @@ static bool append(struct shard_spool *spool, struct bytes bytes)
     return is_written;
 }
 
-/* A block begins a section, so its messages lie as the first ones of an object do. */
+/* A block begins a cipher section, so its messages have the same offsets as the first messages of
+ * an encrypted object. */
 static bool decrypt_block(struct shard_spool *spool, const uint8_t *block)
 {
     _Static_assert(BLOCK_MESSAGES % CIPHER_SECTION_MESSAGES == 0, "a block is whole sections");
@@ -71,13 +72,14 @@ static bool decrypt_block(struct shard_spool *spool, const uint8_t *block)
     return true;
 }
 
-/* False: the slots are out of order. */
+/* Adds the finished slot to the table. Returns false if the slots are out of order. */
 static bool end_slot(struct shard_spool *spool, struct shard_table *table)
 {
     return spool->slot.keys == 0 || shard_table_add(table, &spool->slot);
 }
 
-/* Q_EAGAIN, or as shard_spool_add after an END. */
+/* Counts a record toward its slot. Returns Q_EAGAIN if more records are expected, Q_OK after a
+ * matching RECORD_END, or Q_EPROTO. */
 static int count_record(struct shard_spool *spool,
                         const struct record *record,
                         struct shard_table *table)
@@ -129,7 +131,7 @@ struct shard_spool *shard_spool_new(const struct object_store *store)
 void shard_spool_free(struct shard_spool *spool)
 {
     if (spool != NULL) {
-        (void)close(spool->fd); /* Its contents are not needed any more. */
+        (void)close(spool->fd); /* The contents are no longer needed. */
         cipher_free(spool->encrypter);
         cipher_free(spool->decrypter);
         buf_deinit(&spool->unparsed);
@@ -178,7 +180,7 @@ bool shard_spool_take(struct shard_spool *spool, struct bytes *out_records)
         (!is_plain && !decrypt_block(spool, block))) {
         return false;
     }
-    /* Where this fails, the space is freed at the end. */
+    /* If this fails, the space is freed when the file is closed. */
     (void)fallocate(spool->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, (off_t)size);
     *out_records = is_plain ? bytes_of(block, size) : buf_bytes(&spool->plain);
     return true;

@@ -1,8 +1,10 @@
-/* Is what the new cluster holds what the backup holds?
+/* Checks for a restore: beforehand, that the cluster's version supports the backup's data, and
+ * afterwards, that the cluster holds what the backup holds.
  *
- * Both are sums over keys, so it does not matter that the shards are others. Keys whose time comes
- * soon are left out on both sides: they may be gone on one of them before the other is asked. Of
- * a key with siblings or expiring fields only those that expire soon are left out.
+ * Both sides are compared by key counts and digests that are sums over keys, so the number of
+ * shards does not matter. Keys that expire soon are left out on both sides, because they may expire
+ * in the middle of the comparison. For a key with siblings or expiring fields, only the parts that
+ * expire soon are left out.
  */
 #include "base/err.h"
 #include "cli/backup/restore/live_sums.h"
@@ -12,10 +14,11 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Left out is what expires so soon; more when the cluster takes longer to be asked. */
+/* Data that expires within this time is left out. The margin grows if querying the cluster takes
+ * longer. */
 #define SOON_MS   (UINT64_C(10) * 60 * 1000)
 #define TRIES_MAX 3
-/* What Q.REPLACE adds to one key. */
+/* The most siblings that Q.REPLACE can write to one key. */
 #define REPLACE_SIBLINGS_MAX 64
 
 struct stored_shard {
@@ -30,7 +33,7 @@ static int read_stored_shard(void *source, record_visit_fn visit, void *context)
     return restore_read(shard->restore, shard->data, visit, context, shard->error);
 }
 
-/* Of a keyspace in the backup. */
+/* Computes the sums of a keyspace in the backup. */
 static bool sum_backup(const struct restore *restore,
                        const json_t *keyspace,
                        struct live_sums *sums)
@@ -41,7 +44,7 @@ static bool sum_backup(const struct restore *restore,
         struct stored_shard shard = {.restore = restore, .data = json_array_get(data, i)};
         manifest_get_chain(shard.data, &chain);
         if (restore->writer.expiring + restore->writer.skipped == 0) {
-            sums->keys += chain.keys; /* It is what the manifest says. */
+            sums->keys += chain.keys; /* Nothing expires, so the manifest's totals apply. */
             sums->digest += chain.digest;
         } else if (live_sums_add(sums, read_stored_shard, &shard) != Q_OK) {
             cluster_error(&restore->request->client, "%s", shard.error);
@@ -51,7 +54,9 @@ static bool sum_backup(const struct restore *restore,
     return true;
 }
 
-/* Q_OK; Q_EAGAIN: it took so long that keys beyond alive_ms may be gone; or a sentence was said. */
+/* Adds a shard of the cluster to `sums`. Returns Q_OK; Q_EAGAIN if the shard's time has passed
+ * sums->alive_ms, so that counted keys may have expired; or another error after printing a
+ * message. */
 static int sum_shard(struct snapshot_client *snapshots, int64_t shard, struct live_sums *sums)
 {
     struct shard_table table = {0};
@@ -79,10 +84,10 @@ static int sum_shard(struct snapshot_client *snapshots, int64_t shard, struct li
     return result;
 }
 
-/* Of a keyspace in the cluster, by its name there. */
+/* Computes the sums of the cluster's keyspace `name`. */
 static int sum_cluster(struct snapshot_client *snapshots, const char *name, struct live_sums *sums)
 {
-    json_t *cluster = json_incref(snapshots->cluster); /* Opening may replace it. */
+    json_t *cluster = json_incref(snapshots->cluster); /* Opening a snapshot may replace it. */
     const json_t *shards = json_object_get(cluster, "shards");
     int result = Q_OK;
     for (size_t i = 0; i < json_array_size(shards) && result == Q_OK; i++) {
@@ -139,7 +144,7 @@ static bool check_keyspace(struct restore *restore,
     return false;
 }
 
-/* Visits a record: Q_EINVAL when it takes cluster version 2 to write it. */
+/* A record visitor that returns Q_EINVAL if writing the record needs cluster version 2. */
 static int refuse_new_states(void *context, const struct record *record)
 {
     (void)context;

@@ -2,7 +2,8 @@
 
 #include "base/min_max.h"
 
-/* In the year 4199. Nothing is moved beyond it, so every type still accepts its deadline. */
+/* A time in the year 4199. No deadline is moved beyond it, so every data type still accepts the
+ * result. */
 #define SHIFTED_MS_MAX ((UINT64_C(1) << 46) - 1)
 
 static uint64_t shifted(const struct deadline_shift *shift, uint64_t expires_ms)

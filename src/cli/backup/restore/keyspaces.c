@@ -1,4 +1,6 @@
-/* The keyspaces of a cluster that is being restored. */
+/* Prepares and finishes the keyspaces of a cluster that is being restored: checks that the cluster
+ * is empty, creates the keyspaces, and gives them their final names and settings. The "first
+ * keyspace" is the one with number 0. During a restore it has a temporary name, restore->marker. */
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -13,7 +15,7 @@
 #include <string.h>
 
 #define NUMBER_MAX     9999
-#define VALUE_SIZE_ANY 16777216 /* What was stored may be larger than what may be sent today. */
+#define VALUE_SIZE_ANY 16777216 /* Stored values may exceed the keyspace's final size limit. */
 #define PATH_SIZE      200
 #define RF_DEFAULT     3
 #define SINGLE_HINT    ". --keyspace restores one keyspace into a running cluster"
@@ -34,7 +36,8 @@ const json_t *restore_find_keyspace(const json_t *keyspaces, const char *field, 
     return NULL;
 }
 
-/* The keyspace in which connections begin; every cluster has it. NULL in a backup without it. */
+/* Returns keyspace number 0, in which connections begin. Every cluster has it, but a backup may
+ * not; the result is then NULL. */
 const json_t *restore_find_first(const json_t *keyspaces)
 {
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
@@ -95,7 +98,7 @@ bool restore_alter(const struct restore *restore, const char *name, json_t *body
     return restore_change(restore, "PATCH", path, body, 200) == 200;
 }
 
-/* ---- may it begin? ---- */
+/* ---- preconditions ---- */
 
 bool restore_first_is_empty(struct restore *restore, const char *name)
 {
@@ -162,9 +165,9 @@ bool restore_may_begin(struct restore *restore)
     return may;
 }
 
-/* ---- making them ---- */
+/* ---- creating the keyspaces ---- */
 
-/* What a node says of how many there are: "rf". */
+/* Returns the replication factor for a restored keyspace, as the JSON value of "rf". */
 static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, int64_t processes)
 {
     const char *asked = restore->request->rf;
@@ -175,7 +178,7 @@ static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, 
                                                              : json_string(asked);
     }
     if (json_is_string(was) && strcmp(json_string_value(was), "given") == 0) {
-        /* Where they were says nothing about the new nodes. */
+        /* Manual placement refers to the old nodes, so it cannot be restored. */
         return json_integer(processes < RF_DEFAULT ? processes : RF_DEFAULT);
     }
     if (!json_is_integer(was) || json_integer_value(was) <= processes) {
@@ -194,7 +197,7 @@ static void copy_field(json_t *to, const json_t *from, const char *field)
     (void)json_object_set(to, field, json_object_get(from, field));
 }
 
-/* The default is left unsaid: nodes of 0.1.0 refuse the field. */
+/* Copies `order` only if it is not the default, because nodes of 0.1.0 refuse the field. */
 static void copy_full_order(json_t *to, const json_t *from)
 {
     const char *order = json_string_value(json_object_get(from, "order"));
@@ -219,7 +222,7 @@ static json_t *prefixes_of(const struct restore *restore, const json_t *keyspace
     return prefixes;
 }
 
-/* The first keyspace gets its shards and prefix rules, which is quick as long as it is empty. */
+/* Gives the first keyspace its shards and prefix rules, which is quick while it is empty. */
 static bool reshard_first(const struct restore *restore, const json_t *wanted)
 {
     json_t *prefixes = prefixes_of(restore, wanted);
@@ -232,14 +235,15 @@ static bool reshard_first(const struct restore *restore, const json_t *wanted)
                                       .shards = restore->request->shards,
                                       .splits = splits,
                                       .prefixes = prefixes};
-    request.client.out = request.client.errors; /* It is no result of this command. */
+    request.client.out = request.client.errors; /* The reshard's output is only progress. */
     request.client.output = CLI_TABLE;
     const bool is_done = reshard_run(&request) == CLI_OK;
     json_decref(splits);
     return is_done;
 }
 
-/* The first keyspace is there: it takes the settings, and a name by which it is known. */
+/* The first keyspace always exists, so it is altered instead of created. It gets its temporary
+ * name, and the settings for loading. */
 static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
 {
     const json_t *there = restore_find_first(json_object_get(cluster, "keyspaces"));
@@ -263,7 +267,7 @@ bool restore_number_is_used(const struct restore *restore, const json_t *keyspac
     return is_used;
 }
 
-/* A number for SELECT that neither the cluster nor the backup uses. */
+/* Returns a keyspace number, for SELECT, that neither the cluster nor the backup uses. */
 static uint16_t free_number(const struct restore *restore, const json_t *cluster)
 {
     for (int64_t number = NUMBER_MAX; number > 0; number--) {
@@ -271,7 +275,7 @@ static uint16_t free_number(const struct restore *restore, const json_t *cluster
             return (uint16_t)number;
         }
     }
-    return 0; /* There are fewer keyspaces than numbers. */
+    return 0; /* Unreachable: there are fewer keyspaces than numbers. */
 }
 
 static bool create(struct restore *restore,
@@ -305,7 +309,7 @@ static bool create(struct restore *restore,
     return restore_change(restore, "POST", "/v1/cluster/keyspaces", body, 200) == 200;
 }
 
-/* Finds or makes one of the others. */
+/* Finds or creates keyspace `place` of the manifest, which is not the first keyspace. */
 static bool make_other(struct restore *restore, size_t place, int64_t processes)
 {
     const struct cluster_client *client = &restore->request->client;
@@ -322,7 +326,8 @@ static bool make_other(struct restore *restore, size_t place, int64_t processes)
                                                       : free_number(restore, cluster);
     if (there == NULL) {
         is_made = create(restore, keyspace, restore->numbers[place], processes);
-    } else if (!json_is_integer(number)) { /* It was made, and has lost its number again. */
+    } else if (!json_is_integer(
+                   number)) { /* An earlier attempt has removed its temporary number. */
         is_made = restore_alter(restore, name_of(keyspace),
                                 json_pack("{s:i}", "number", (int)restore->numbers[place]));
     }
@@ -351,9 +356,10 @@ bool restore_make_keyspaces(struct restore *restore)
     return is_made;
 }
 
-/* ---- the end ---- */
+/* ---- final names and settings ---- */
 
-/* For keyspace 0 when the backup has none: "default", unless the backup uses that name. */
+/* Returns the name for keyspace 0 when the backup lacks that keyspace: "default", unless the backup
+ * uses that name. */
 static json_t *unused_name(const json_t *keyspaces)
 {
     json_t *name = json_string("default");
@@ -364,7 +370,7 @@ static json_t *unused_name(const json_t *keyspaces)
     return name;
 }
 
-/* Only once the data are in: they may be over it. */
+/* Restrictions are set only after loading, because the restored data may violate them. */
 static void copy_restrictions(json_t *to, const json_t *from)
 {
     if (json_object_get(from, "quota") != NULL) {
@@ -400,7 +406,8 @@ static void copy_leader_zone(const struct restore *restore, json_t *to, const js
                   restore->name[0] != '\0' ? restore->name : name_of(from));
 }
 
-/* Scripts must go on naming the restored data as they did when they wrote it. */
+/* Restores `script_numbers`. Scripts may build key names from numbers, so they must format numbers
+ * as they did when they wrote the data. */
 static void copy_script_numbers(const struct restore *restore, json_t *to, const json_t *from)
 {
     const bool is_legacy = script_numbers_were_legacy(restore->manifest, from);
@@ -426,7 +433,8 @@ static void copy_script_numbers(const struct restore *restore, json_t *to, const
     }
 }
 
-/* `there` is the restored keyspace, and `name` what it is going to be called. */
+/* Records that clients use keys of different hash slots together in the restored keyspace `there`,
+ * or warns that such commands will fail. `name` is the keyspace's final name. */
 static void keep_cross_slot(const struct cluster_client *client,
                             const json_t *there,
                             bool crosses_shards,
@@ -504,7 +512,8 @@ bool restore_name_keyspaces(struct restore *restore)
                                     restore_final_settings(restore, keyspace));
         }
     }
-    /* Its name last: as long as it has the other one, all of this may be done again. */
+    /* The first keyspace is renamed last: while it has its temporary name, the whole restore may be
+     * repeated. */
     json_t *body = json_object();
     if (first != NULL) {
         copy_field(body, first, "name");

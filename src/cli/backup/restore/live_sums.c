@@ -13,15 +13,15 @@ struct large_key {
 
 struct pass {
     struct live_sums *sums;
-    struct buf large_keys; /* Of struct large_key, by position. */
-    /* Of the key that is being read. */
-    uint64_t position; /* In its shard, from 1. */
+    struct buf large_keys; /* An array of struct large_key, ordered by position. */
+    /* State of the key that is being read. */
+    uint64_t position; /* The key's position in its shard, from 1. */
     bool is_large;
     struct part_reader reader;
     struct buf key;
     struct record_shape shape;
     struct buf parts;      /* kind u8, expires u64, then name and value with their sizes. */
-    enum record_kind kind; /* Of the record that a node makes of the live parts. */
+    enum record_kind kind; /* The kind of record that a node would make of the live parts. */
     uint64_t digest;
 };
 
@@ -30,7 +30,8 @@ static bool is_alive(const struct pass *pass, uint64_t expires_ms)
     return expires_ms == 0 || expires_ms > pass->sums->alive_ms;
 }
 
-/* `shape` must be complete. False if nothing of the key is alive. */
+/* Starts the key's digest; pass->shape must be complete. Returns false if no part of the key is
+ * alive. */
 static bool begin_digest(struct pass *pass, struct bytes key)
 {
     struct record head = {.key = key};
@@ -135,7 +136,7 @@ static int visit_first(void *context, const struct record *record)
 
 /* ---- the second pass ---- */
 
-/* False unless the key at `position` is the next large one. */
+/* Returns whether the key at pass->position is the next large key, and if so loads its shape. */
 static bool take_large_key(struct pass *pass)
 {
     struct large_key large = {0};

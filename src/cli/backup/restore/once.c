@@ -20,7 +20,8 @@ static uint64_t make_id(const char *source, const char *at)
     return ((hash % ID_TOP_BIT) | ID_TOP_BIT) & ~COMPLETE;
 }
 
-/* Any keyspace may have it, because SWAPDB gives the first one another number. */
+/* Returns the keyspace that records the restore id. Any keyspace may, because SWAPDB can give the
+ * first one another number. */
 static const json_t *find_recorded(const json_t *cluster, uint64_t id)
 {
     json_t *value = json_integer((json_int_t)id);

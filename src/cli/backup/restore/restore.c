@@ -213,7 +213,8 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
         strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
 }
 
-/* `quorate export` must still know whether it may replace the source with this keyspace. */
+/* Restores the keyspace's import record, from which `quorate export` knows whether it may overwrite
+ * the import's source with this keyspace. */
 static int restore_import_state(struct restore *restore, const json_t *import)
 {
     if (import == NULL || cluster_number(restore->cluster, "cluster_version") < 4) {
@@ -261,7 +262,8 @@ static bool fill(struct restore *restore)
     return true;
 }
 
-/* The data is verified at the leaders, and needs only a majority. */
+/* Warns of replicas that lag. The data was verified only at the leaders, and writes need only a
+ * majority. */
 static void warn_of_lagging_replicas(const struct cluster_client *client)
 {
     json_t *status = cluster_get(client, "/status", "nodes");
@@ -276,7 +278,8 @@ static void warn_of_lagging_replicas(const struct cluster_client *client)
     json_decref(status);
 }
 
-/* Sets restore->cluster, or says why not. The session must be closed in either case. */
+/* Opens the RESP session and sets restore->cluster, or prints an error and leaves it NULL. The
+ * session must be closed in either case. */
 static void open_session(struct restore *restore)
 {
     const struct restore_request *request = restore->request;
@@ -346,8 +349,8 @@ static bool restore_all(struct restore *restore)
     return is_done;
 }
 
-/* A new cluster does not know the users of the backup yet, whom the environment may still name. If
- * it refuses them and needs no login, the restore goes on without. */
+/* The environment may name a user of the backup, whom a new cluster does not know yet. If the
+ * cluster refuses that login and needs none, the restore continues without credentials. */
 static bool connect_to_cluster(struct restore *restore, const struct cluster_client *client)
 {
     char *said = NULL;
@@ -456,7 +459,7 @@ static bool survey_shards(struct restore *restore)
     return is_sound;
 }
 
-/* All of it is read before anything is written. */
+/* Reads and verifies the whole backup before anything is written. */
 static bool read_backup(struct restore *restore)
 {
     const struct restore_request *request = restore->request;
@@ -473,7 +476,8 @@ static bool read_backup(struct restore *restore)
     return run_pass(restore, "verify", 0, survey_shards);
 }
 
-/* A backup without keys is usually that of a new cluster, and not the one that was meant. */
+/* Warns of a backup without keys, or with --once refuses it. Such a backup is usually of a new
+ * cluster, and not the one that was meant. */
 static bool accepts_key_count(const struct restore *restore)
 {
     const struct restore_request *request = restore->request;
@@ -512,7 +516,8 @@ bool restore_target_is_usable(const struct restore_request *request)
 enum cli_exit restore_from(const struct restore_request *request,
                            const struct restore_source *source)
 {
-    /* A restore with other deadlines cannot complete one that was interrupted. */
+    /* --shift-deadlines changes the id, because a restore with other deadlines cannot complete an
+     * interrupted one. */
     struct restore restore = {.request = request,
                               .source = source,
                               .manifest = source->manifest,
@@ -557,12 +562,12 @@ uint64_t restore_backup_time_ms(const json_t *manifest)
 
 static bool note_entry(void *has_entry, const struct object_entry *entry)
 {
-    (void)entry; /* Any one will do. */
+    (void)entry; /* Any entry will do. */
     *(bool *)has_entry = true;
     return false;
 }
 
-/* False also for a directory that does not exist, and for a store that cannot be listed. */
+/* Also returns false for a directory that does not exist, and for a store that cannot be listed. */
 static bool is_empty(struct object_store *store)
 {
     bool has_entry = false;

@@ -1,12 +1,12 @@
 /* `quorate restore DIR`: fills a new cluster from a backup (docs/internals/backup.md).
  *
- * The cluster may have any number of nodes and shards, but no data. While it is being filled its
- * first keyspace is called `restoring-<id of the backup>`: by that a restore that broke off is
- * known, and may be done again, from the beginning. In the end the contents are compared by
- * digests, and the users are added.
+ * The cluster may have any number of nodes and shards, but no data. While it is being filled, its
+ * first keyspace (number 0) is named `restoring-<id of the backup>`. That name identifies an
+ * interrupted restore, which may be repeated from the beginning. At the end, the contents are
+ * compared by digests, and the users are added.
  *
- * One keyspace can be restored into a running cluster. The manifest is then narrowed to it in
- * memory, and it is the one that has the temporary name until it is complete.
+ * A single keyspace can be restored into a running cluster. The manifest is then narrowed to that
+ * keyspace in memory, and that keyspace has the temporary name until it is complete.
  */
 #ifndef Q_CLI_BACKUP_RESTORE_RESTORE_H
 #define Q_CLI_BACKUP_RESTORE_RESTORE_H
@@ -23,33 +23,33 @@ struct restore_request {
     struct endpoint_flags flags;
     const char *directory;
     struct object_store_options storage;
-    int64_t shards;       /* Of each keyspace; 0 = as they were. */
-    const char *rf;       /* Replicas, a number or "all"; empty = as they were. */
-    const char *keyspace; /* Name or number in the backup; NULL = all, unless there is `name`. */
-    const char *name;     /* That it gets; NULL = its own. */
+    int64_t shards;       /* Shards per keyspace; 0 = as in the backup. */
+    const char *rf;       /* Replicas, a number or "all"; empty = as in the backup. */
+    const char *keyspace; /* Name or number in the backup; NULL = all, unless `name` is set. */
+    const char *name;     /* The restored keyspace's new name; NULL = its own. */
     bool is_in_place;     /* A single keyspace may be restored into keyspace 0. */
     bool skips_users;
     bool only_users;
-    bool shifts_deadlines; /* By the time that has passed since the source's state. */
-    bool verify_only;      /* Looks at the files and at no cluster. */
+    bool shifts_deadlines; /* Postpone expiry times by the time elapsed since the source's state. */
+    bool verify_only;      /* Check only the files, without contacting a cluster. */
     uint64_t once_id;      /* See once.h; 0 without --once. */
-    uint64_t begun_id; /* With --once: from the name that an interrupted restore left; 0 = none. */
+    uint64_t begun_id;     /* With --once: the backup id of an interrupted restore; 0 = none. */
 };
 
-/* Does nothing if the backup is a full base of an archive, whose rows only a replay can read.
- * *out_is_base is always written. */
+/* Restores a backup. Does nothing except set *out_is_base if the backup is a full base of an
+ * archive, whose raw rows only a replay can read. *out_is_base is always written. */
 enum cli_exit restore_run(const struct restore_request *request, bool *out_is_base);
-/* The time of the last entry in any shard of a backup. The manifest's own times are those of the
- * machine that took it. */
+/* Returns the time of the last entry in any shard of a backup. The manifest's own times come from
+ * the clock of the machine that took the backup. */
 uint64_t restore_backup_time_ms(const json_t *manifest);
 
-/* A backup whose records need not be in files. */
+/* A source of backup records, which need not be files. */
 struct restore_source {
     json_t
-        *manifest; /* Borrowed, and changed: each entry of `data` gets its `keys` and `digest`. */
-    uint64_t id;   /* By which a repeated restore recognises its own work. */
-    uint64_t time_ms; /* Of its state. */
-    /* As shard_read (shard_reader.h); called several times for each entry. */
+        *manifest; /* Borrowed, and modified: each entry of `data` gets its `keys` and `digest`. */
+    uint64_t id;   /* Lets a repeated restore recognise its own work. */
+    uint64_t time_ms; /* The time of the state that the source holds. */
+    /* Has the contract of shard_read (shard_reader.h). Called several times for each entry. */
     int (*read)(void *source_context,
                 const json_t *data,
                 record_visit_fn visit,
@@ -57,26 +57,29 @@ struct restore_source {
                 char *error,
                 size_t error_size);
     void *context;
-    json_t *report; /* Borrowed; of an archive: `at`, `exact`, and more for the JSON output. */
+    /* Borrowed. For an archive: `at`, `exact` and other fields of the JSON output. */
+    json_t *report;
 };
 
-/* For a source that takes long to prepare: looks for refusals of the cluster that do not depend on
- * it. False after a message. */
+/* Checks early whether the cluster would refuse the restore, for a source that takes long to
+ * prepare. Prints an error and returns false if so. */
 bool restore_target_is_usable(const struct restore_request *request);
-/* The keyspace that --keyspace means, which may be NULL. Borrowed; NULL = none. */
+/* Returns the keyspace that `asked`, the value of --keyspace or NULL, selects. The result is
+ * borrowed, and NULL if there is none. */
 const json_t *restore_single_find(const json_t *keyspaces, const char *asked);
 
-/* Reads and so verifies an entry of `data`, and notes in it what it holds, unless that is noted
- * already. restore_from does this for each entry. Results as of source->read. */
+/* Reads and thereby verifies a shard's entry `data`, and records its key count, digest and format
+ * in it, unless that is done already. restore_from does this for each entry. Returns the result of
+ * source->read. */
 int restore_survey(const struct restore_source *source,
                    json_t *data,
                    char *error,
                    size_t error_size);
-/* As restore_run; request->directory only names the source in messages. */
+/* Like restore_run, for any source. request->directory only names the source in messages. */
 enum cli_exit restore_from(const struct restore_request *request,
                            const struct restore_source *source);
 
-/* ---- for the files of restore ---- */
+/* ---- internals, shared by the files of this folder ---- */
 
 #define RESTORE_MARKER_PREFIX "restoring-"
 
@@ -93,13 +96,13 @@ struct restore {
     const struct restore_request *request;
     struct endpoints endpoints;
     json_t *cluster;        /* Owned: /v1/cluster before anything was changed. */
-    json_t *manifest;       /* That of `source`. */
-    unsigned record_format; /* The newest that its records need. */
+    json_t *manifest;       /* The manifest of `source`. */
+    unsigned record_format; /* The newest format that the source's records need. */
     const struct restore_source *source;
     uint64_t id;
-    char marker[40]; /* The first keyspace's name until all is done. */
+    char marker[40]; /* The keyspace's temporary name until the restore is complete. */
     bool is_repeated;
-    uint64_t shift_ms; /* What restore_read adds to deadlines. */
+    uint64_t shift_ms; /* The amount that restore_read adds to expiry times. */
     struct cluster_session session;
     struct restore_writer writer;
     struct progress progress;  /* Only its clock is used. */
@@ -107,16 +110,17 @@ struct restore {
     uint64_t record_bytes;     /* That the first pass has read; 0 = there was none. */
     uint64_t total_keys;
     uint64_t total_bytes;
-    uint16_t *numbers; /* Owned: of the keyspaces in the manifest, while they are filled. */
-    /* Of a single keyspace. */
-    char name[64];            /* That it gets; empty = the whole backup is restored. */
-    int64_t number;           /* That it had, then that it got; -1 = none. */
-    json_t *backup_keyspaces; /* Owned: those of the manifest before it was narrowed. */
+    uint16_t *numbers; /* Owned: the number of each keyspace of the manifest while it is filled. */
+    /* For the restore of a single keyspace. */
+    char name[64];            /* Its final name; empty if the whole backup is restored. */
+    int64_t number;           /* Its number in the backup, later its final number; -1 = none. */
+    json_t *backup_keyspaces; /* Owned: the manifest's keyspaces before it was narrowed. */
     struct restored_users users;
-    bool is_open; /* The cluster, in the end. */
+    bool is_open; /* After the restore, the cluster needs no login. */
 };
 
-/* Sets restore->endpoints, and points the client at that node. False after a message. */
+/* Sets restore->endpoints, and points the client at that node. Prints an error and returns false on
+ * failure. */
 bool restore_connect(struct restore *restore);
 /* Reads one entry of `data` from the source. */
 int restore_read(const struct restore *restore,
@@ -125,63 +129,64 @@ int restore_read(const struct restore *restore,
                  void *context,
                  char error[OBJECT_ERROR_SIZE]);
 
-/* single_keyspace.c. Each says why when it returns false. */
+/* single_keyspace.c. Each function prints the reason when it returns false. */
 
 /* Narrows the manifest to the keyspace that is asked for. */
 bool restore_single_choose(struct restore *restore);
-/* Instead of restore_may_begin: its name is free, or that of an empty keyspace 0 that may be
- * filled in place. */
+/* Replaces restore_may_begin. Checks that the keyspace's name is free, or belongs to an empty
+ * keyspace 0 that may be filled in place. */
 bool restore_single_may_begin(struct restore *restore);
-/* No keyspace has the name that is asked for, unless it is to be filled in place. */
+/* Checks that no keyspace has the requested name, unless it is to be filled in place. */
 bool restore_single_name_is_free(const struct restore *restore);
-/* Instead of restore_name_keyspaces. */
+/* Replaces restore_name_keyspaces. */
 bool restore_single_name(struct restore *restore);
-/* Says how to go on when the keyspace differs from the backup. */
+/* Prints advice for when the restored keyspace differs from the backup. */
 void restore_single_advise(const struct restore *restore);
 
-/* keyspaces.c. Each says why when it returns false. */
+/* keyspaces.c. Each function prints the reason when it returns false. */
 
-/* The cluster is new, or this restore has been here before. */
+/* Checks that the cluster is new, or holds an interrupted run of this restore. */
 bool restore_may_begin(struct restore *restore);
-/* The keyspace of number 0, which has that name. */
+/* Checks that keyspace 0, called `name` in messages, is empty. */
 bool restore_first_is_empty(struct restore *restore, const char *name);
-/* All keyspaces are there, and take what comes. */
+/* Creates or prepares all keyspaces, with settings that accept any restored data. */
 bool restore_make_keyspaces(struct restore *restore);
-/* Those in which clients used keys of several slots together are marked so again. */
+/* Restores the `cross_slot` mark of keyspaces in which clients used keys of several hash slots
+ * together. */
 bool restore_mark_cross_slot(const struct restore *restore);
-/* They get their names and the settings that they had. */
+/* Gives the keyspaces their final names and settings. */
 bool restore_name_keyspaces(struct restore *restore);
 
-/* As cluster_fetch, without the provisional keyspaces: SELECT has made them, they are empty, and
- * they give way to one with their name or number. */
+/* Like cluster_fetch, but omits provisional keyspaces. Those were created by SELECT, are empty, and
+ * give way to a keyspace with their name or number. */
 json_t *restore_fetch_cluster(const struct cluster_client *client);
-/* In an array of keyspaces; NULL when none has that value in the field. Borrowed. */
+/* Returns the keyspace in the array whose `field` equals `value`, borrowed, or NULL. */
 const json_t *restore_find_keyspace(const json_t *keyspaces,
                                     const char *field,
                                     const json_t *value);
-/* That of number 0, likewise. */
+/* Returns the keyspace with number 0, borrowed, or NULL. */
 const json_t *restore_find_first(const json_t *keyspaces);
-/* Whether it has the temporary name of any restore. `keyspace` may be NULL. */
+/* Returns whether `keyspace`, which may be NULL, has the temporary name of any restore. */
 bool restore_is_unfinished(const json_t *keyspace);
 /* Whether the cluster's `keyspaces`, or any keyspace of the backup, have that number. */
 bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number);
-/* The settings that a keyspace other than the first gets when it is filled. The caller owns it. */
+/* Returns the final settings of a keyspace other than the first. The caller owns the result. */
 json_t *restore_final_settings(const struct restore *restore, const json_t *keyspace);
-/* Creates or alters a keyspace, through failovers, and takes over `body`. Returns the HTTP status,
- * and reports any but 200 and `expected`. */
+/* Creates or alters a keyspace, retrying through failovers, and takes ownership of `body`. Returns
+ * the HTTP status, and prints an error for any but 200 and `expected`. */
 int restore_change(const struct restore *restore,
                    const char *method,
                    const char *path,
                    json_t *body,
                    int expected);
-/* Takes over `body`. */
+/* Alters the keyspace `name`, and takes ownership of `body`. */
 bool restore_alter(const struct restore *restore, const char *name, json_t *body);
 
 /* check.c */
 
-/* The cluster's version can hold everything that is in the backup. */
+/* Checks that the cluster's version can hold everything that is in the backup. */
 bool restore_is_supported(const struct restore *restore);
-/* What the cluster holds is what the backup does. */
+/* Checks that the cluster holds exactly what the backup holds. */
 bool restore_check(struct restore *restore);
 
 #endif

@@ -1,15 +1,16 @@
-/* Restoring one keyspace of a backup into a running cluster.
+/* Restores one keyspace of a backup into a running cluster.
  *
- * It is created under a temporary name and number, and gets the real ones when it is verified, so
- * clients never see a part of it. Keyspace 0 cannot be dropped or created: that one is filled in
- * place, if it is empty. Redis clients reach it under any name, so that takes --in-place.
+ * The keyspace is created under a temporary name and number, and gets the real ones once it is
+ * verified, so clients never see it partly filled. Keyspace 0 cannot be dropped or created, so it
+ * is filled in place, if it is empty. Redis clients reach keyspace 0 whatever its name, so that
+ * requires --in-place.
  */
 #include "base/hash.h"
 #include "cli/backup/restore/restore.h"
 
 #include <string.h>
 
-/* The numbers below it belong to whoever sends SELECT. */
+/* Lower numbers are left free for clients that send SELECT. */
 #define FREE_NUMBER_MIN 16
 
 static json_t *chosen_keyspace(const struct restore *restore)
@@ -77,7 +78,7 @@ bool restore_single_choose(struct restore *restore)
     (void)snprintf(restore->name, sizeof restore->name, "%s",
                    request->name != NULL ? request->name : own);
     restore->number = json_is_integer(number) ? json_integer_value(number) : -1;
-    /* So the temporary name is that of this very restore. */
+    /* Mix both names into the id, so that the temporary name identifies exactly this restore. */
     restore->id = hash_bytes_seeded(bytes_of_text(own), restore->id);
     restore->id = hash_bytes_seeded(bytes_of_text(restore->name), restore->id);
     (void)json_object_set_new(restore->manifest, "keyspaces",
@@ -180,8 +181,9 @@ static json_t *final_settings(const struct restore *restore)
     return body;
 }
 
-/* Only the cluster knows whether the number is free: a database that was selected and never written
- * to gives way. Returns the HTTP status: 409 if it is taken. Other failures are reported. */
+/* Tries to give the keyspace the number that it had in the backup. Only the cluster knows whether
+ * the number is free, because a database that was selected and never written to gives way. Returns
+ * the HTTP status, 409 if the number is taken. Prints other failures. */
 static int try_own_number(const struct restore *restore)
 {
     char path[100];
@@ -189,7 +191,8 @@ static int try_own_number(const struct restore *restore)
     return restore_change(restore, "PATCH", path, final_settings(restore), 409);
 }
 
-/* A client that reconnects after a drop makes a new keyspace with SELECT and its next write. */
+/* Warns that another keyspace has taken the original number. A client that reconnects after a drop
+ * creates such a keyspace with SELECT and its next write. */
 static void warn_of_other_number(const struct restore *restore, int64_t own)
 {
     const struct cluster_client *client = &restore->request->client;
@@ -212,7 +215,7 @@ bool restore_single_name(struct restore *restore)
         restore->number = 0;
         return restore_name_keyspaces(restore);
     }
-    /* A copy must not get the clients of the original. */
+    /* A copy made with --as must not take the original's number, and with it its clients. */
     const int64_t own = restore->request->name == NULL ? restore->number : -1;
     const int status = own > 0 ? try_own_number(restore) : 409;
     if (status != 409) {

@@ -5,20 +5,21 @@
 
 #include <stdio.h>
 
-/* A node takes 1,000 commands of a connection at a time. With a batch of several times that, it
+/* A node reads 1,000 commands of a connection at a time. With a batch of several times that, it
  * applies some while it syncs the next, and idles only between batches. */
 #define COMMANDS_MAX 16000
 #define BATCH_SIZE   ((size_t)4 * 1024 * 1024)
-/* Of one RPUSH: far below what a request may have. */
+/* Limits of one RPUSH or similar command, far below those of a request. */
 #define ELEMENTS_MAX  1000
 #define ELEMENTS_SIZE ((size_t)512 * 1024)
-/* Of one MSET, and of a value in it. */
+/* Limits of one MSET, and of a value in it. */
 #define STRINGS_SIZE    ((size_t)64 * 1024)
 #define STRINGS_MAX     1000
 #define JOINED_SIZE_MAX 4096
-/* Q.WITH REQID id */
+/* The number of words in "Q.WITH REQID id". */
 #define PREFIX_COUNT 3
-/* Clocks may differ: a REQID's time may be 10 minutes behind the leader's and one ahead. */
+/* REQIDs are backdated by this much, because clocks may differ: a REQID's time may be up to 10
+ * minutes behind the leader's, but only one minute ahead. */
 #define ID_BEHIND_MS (UINT64_C(4) * 60 * 1000)
 
 void restore_writer_deinit(struct restore_writer *writer)
@@ -57,7 +58,7 @@ int restore_writer_flush(struct restore_writer *writer)
     int result = write_batch(writer, &writer->removals);
     result = result == Q_OK ? write_batch(writer, &writer->writes) : result;
     result = result == Q_OK ? write_batch(writer, &writer->expiries) : result;
-    /* Of keys that were given up meanwhile. */
+    /* Delete the keys that were given up during the writes. */
     return result == Q_OK ? write_batch(writer, &writer->removals) : result;
 }
 
@@ -131,7 +132,8 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
     const struct bytes first[PREFIX_COUNT + 2] = {
         bytes_of_text("Q.WITH"), bytes_of_text("REQID"), bytes_of_text(id),
         bytes_of_text(type_list.restore), buf_bytes(&writer->key)};
-    /* 0.1.0 takes each option once: an element that reads like one of these stays an element. */
+    /* Release 0.1.0 takes each trailing option once. With both given, an element that looks like
+     * one stays an element. */
     const struct bytes last[] = {bytes_of_text("LEVEL"), bytes_of_text("linearizable"),
                                  bytes_of_text("REQID"), bytes_of_text(id)};
     const bool has_prefix = writer->session->has_option_prefix;
@@ -142,7 +144,7 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
     resp_batch_add_pieces(&writer->writes, &pieces);
 }
 
-/* The elements that wait, if any, become a command. */
+/* Turns the waiting elements, if any, into a command. */
 static void push(struct restore_writer *writer)
 {
     if (writer->element_count == 0) {
@@ -165,15 +167,15 @@ static void push(struct restore_writer *writer)
     writer->element_count = 0;
 }
 
-/* More of the collection follows. */
+/* Like push, when more of the collection follows. A list is flushed, to keep its order. */
 static int push_partial(struct restore_writer *writer)
 {
     push(writer);
     return writer->kind == RECORD_LIST ? restore_writer_flush(writer) : flush_if_full(writer);
 }
 
-/* A node of 0.1.0 looks for options in the last two arguments. So a command ends with a list
- * element that reads like an option, and such a member or field has a command to itself. */
+/* A node of 0.1.0 looks for options in the last two arguments. So a list element that looks like an
+ * option ends its command, and such a member or field gets a command of its own. */
 static int take_element(struct restore_writer *writer, const struct record_part *part, bool is_last)
 {
     const bool has_name = part_has_name(part->kind);
@@ -232,7 +234,8 @@ void restore_writer_parse(struct bytes command, struct bytes *out_name, struct b
 
 /* ---- keys ---- */
 
-/* Of a collection. Strings carry their own. */
+/* Returns the key's expiry time if it is a collection, and otherwise 0: the parts of strings carry
+ * their own. */
 static uint64_t collection_expiry(const struct restore_writer *writer)
 {
     const enum record_kind kind = writer->parts.kind;
@@ -254,7 +257,7 @@ void restore_writer_begin_key(struct restore_writer *writer,
     writer->bytes += key.size;
 }
 
-/* What an earlier run has left is deleted, unless the write replaces it anyway. */
+/* Deletes what an earlier run has left of the key, unless the write replaces it anyway. */
 static void clear_key(struct restore_writer *writer)
 {
     const enum record_kind kind = writer->parts.kind;

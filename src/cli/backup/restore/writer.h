@@ -1,17 +1,17 @@
-/* Records of a backup as commands: what `quorate restore` writes.
+/* Turns the records of a backup into commands and sends them in batches, for `quorate restore`.
  *
- * Strings are SET, which may be repeated. Lists are RPUSH with a REQID, and one command of a list
- * waits for the one before: so neither a repeat nor an unknown outcome doubles an element or
- * changes their order. When a restore is done again a list is deleted first.
+ * Strings are written with SET, which may be repeated. Lists are written with RPUSH and a REQID,
+ * and each command of a list waits for the previous one, so neither a retry nor an unknown outcome
+ * duplicates or reorders elements. When a whole restore is repeated, a list is deleted first.
  *
- * Sorted sets are ZADD, streams Q.XRESTORE, large bitmaps Q.BITRESTORE and expiring fields HSETEX,
- * which may be repeated in any order.
+ * Sorted sets use ZADD, streams Q.XRESTORE, large bitmaps Q.BITRESTORE and expiring fields HSETEX,
+ * all of which may be repeated in any order.
  *
- * Siblings, sets and hashes of leaderless keyspaces are Q.RESTORE, which is idempotent and has no
+ * Siblings, sets and hashes of leaderless keyspaces use Q.RESTORE, which is idempotent and has no
  * limits. A cluster before version 2 gets Q.REPLACE, SADD and HSET instead.
  *
- * Trailing options are turned off. On a node of 0.1.0, where they cannot be, commands are split so
- * that no data stands where the node looks for an option.
+ * The session turns off trailing options (LEVEL or REQID at the end of a command). A node of 0.1.0
+ * cannot turn them off, so there commands are split such that no data is mistaken for an option.
  */
 #ifndef Q_CLI_BACKUP_RESTORE_WRITER_H
 #define Q_CLI_BACKUP_RESTORE_WRITER_H
@@ -21,23 +21,24 @@
 #include "cli/connect/cluster_session.h"
 
 struct restore_writer {
-    struct cluster_session *session; /* Borrowed. Has the error after a failure. */
+    struct cluster_session *session; /* Borrowed. Holds the error after a failure. */
     session_refusal_fn refused;      /* May be NULL. */
     void *refused_context;
-    struct cluster_time time; /* Of the REQIDs. */
-    bool is_repeated;         /* Lists may be there already. */
-    bool replaces_sets;       /* Then sets, too, are not what is there and what comes. */
-    uint64_t now_ms;          /* What expires up to then is left out. */
-    uint64_t id;              /* Of the backup; makes REQIDs unique. */
+    struct cluster_time time; /* Supplies the timestamps of REQIDs. */
+    bool is_repeated;         /* An earlier run may have written keys already. */
+    bool replaces_sets;       /* With `is_repeated`: existing sets are deleted first, not merged. */
+    uint64_t now_ms;          /* Data that expires by this time is skipped. */
+    uint64_t id;              /* The backup's id, which makes REQIDs unique. */
     bool merges;              /* The keyspace is leaderless and has Q.RESTORE. */
     bool keeps_siblings;
     bool joins_strings; /* Small strings that do not expire are sent together, as MSET. */
-    /* Out. */
-    uint64_t written;  /* Keys. */
-    uint64_t skipped;  /* Keys that were over. */
+    /* Output. */
+    uint64_t written;  /* Keys written. */
+    uint64_t skipped;  /* Keys skipped because they had expired. */
     uint64_t expiring; /* Keys, siblings and fields that have an expiry time. */
     uint64_t bytes;
-    /* Private: run one after the other, each when the one before is done. */
+    /* Private. The three batches are sent in this order, each after the previous one has
+     * completed. */
     struct resp_batch removals;
     struct resp_batch writes;
     struct resp_batch expiries;
@@ -48,31 +49,32 @@ struct restore_writer {
     /* The key that is being read. */
     struct buf key;
     bool is_given_up;
-    uint64_t position;    /* Of the part that is being read, from 1. */
-    uint64_t parts_taken; /* Those that had not expired. */
-    /* Its elements that wait. */
+    uint64_t position;    /* The position of the current part in its key, from 1. */
+    uint64_t parts_taken; /* The key's parts that had not expired. */
+    /* The key's elements that wait to become a command. */
     enum record_kind kind;
     struct buf elements;
     size_t element_count;
 };
 
-/* Visits a record; `context` is the writer. Q_OK; Q_EUNAVAILABLE or Q_EINVAL. */
+/* Writes a record; `context` is the writer. Returns Q_OK, Q_EUNAVAILABLE or Q_EINVAL. */
 int restore_writer_take(void *context, const struct record *record);
-/* Instead of records, for a source that does not know a key's last part in advance. `kind` is that
- * of its parts, and the part of a string repeats `expires_ms`. A key begun as a string, before its
- * size was known, may get the parts of a bitmap. Results as above. */
+/* These three functions replace restore_writer_take for a source that does not know a key's last
+ * part in advance. `kind` is the kind of the key's parts. The part of a string must repeat
+ * `expires_ms`. A key begun as a string, before its size was known, may get the parts of a bitmap.
+ * The results are those of restore_writer_take. */
 void restore_writer_begin_key(struct restore_writer *writer,
                               enum record_kind kind,
                               struct bytes key,
                               uint64_t expires_ms);
 int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part);
 int restore_writer_end_key(struct restore_writer *writer);
-/* Everything taken so far is written. As above. */
+/* Sends everything that is buffered. Returns the same results as restore_writer_take. */
 int restore_writer_flush(struct restore_writer *writer);
-/* A list or set that the cluster does not take: what is there of it is removed, and what is still
- * to come is dropped. */
+/* Abandons a list or set that the cluster refuses: deletes what was written of it, and drops its
+ * remaining elements. */
 void restore_writer_give_up(struct restore_writer *writer, struct bytes key);
-/* The name and the key of a command that the writer made, behind any Q.WITH prefix. */
+/* Extracts the name and the key of a command that the writer made, skipping any Q.WITH prefix. */
 void restore_writer_parse(struct bytes command, struct bytes *out_name, struct bytes *out_key);
 void restore_writer_deinit(struct restore_writer *writer);
 

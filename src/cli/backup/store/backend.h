@@ -1,6 +1,7 @@
-/* Private to this folder: the state of a store, and what a kind of storage implements.
+/* The interface between an object store (object_store.h) and its backends, a directory or S3.
+ * Private to this folder.
  *
- * Backends see stored bytes and valid names only. Encryption is done above them.
+ * Backends see only stored bytes and valid names. Encryption is done above them.
  */
 #ifndef Q_CLI_BACKUP_STORE_BACKEND_H
 #define Q_CLI_BACKUP_STORE_BACKEND_H
@@ -24,7 +25,7 @@ struct object_store {
  * the caller closes that. Names outlive the handles. */
 struct object_backend {
     int (*open)(struct object_store *store, const struct object_store_options *options);
-    /* Replaces the state of a shallow copy of a store with one of its own. */
+    /* Gives a shallow copy of a store its own backend state. */
     void (*clone)(struct object_store *store);
     void (*move_to_parent)(struct object_store *store);
     void (*close)(struct object_store *store);
@@ -38,15 +39,15 @@ struct object_backend {
     int (*append)(void *handle, struct bytes bytes);
     int (*commit)(void *handle);
     void (*close_writer)(void *handle);
-    /* Copies without moving the bytes. False: the caller reads and writes them, and so finds any
-     * error. `source` has the same backend. */
+    /* Copies an object without transferring its bytes. If this returns false, the caller reads and
+     * writes them instead, and so finds any error. `source` has the same backend. */
     bool (*copy)(struct object_store *store,
                  const char *name,
                  struct object_store *source,
                  const char *source_name);
     int (*remove)(struct object_store *store, const char *name);
 
-    /* Nothing from `end` on will be read. *out_size is that of the whole object. */
+    /* Nothing from `end` on will be read. *out_size is the size of the whole object. */
     int (*open_reader)(struct object_store *store,
                        const char *name,
                        uint64_t offset,
@@ -70,13 +71,13 @@ int object_store_fail(struct object_store *store,
                       const char *name,
                       const char *format,
                       ...) __attribute__((format(printf, 4, 5)));
-/* Q_OK, or Q_EINVAL with the error set. */
+/* Returns Q_OK for a valid name, or Q_EINVAL with the store's error set. */
 int object_store_check_name(struct object_store *store, const char *name);
-/* The last component of a name. */
+/* Returns the last component of a name. */
 const char *object_base_name(const char *name);
 
 #define OBJECT_TOKEN_SIZE 33
-/* 32 random hexadecimal digits. */
+/* Writes 32 random hexadecimal digits. */
 void object_random_token(char out[OBJECT_TOKEN_SIZE]);
 
 static inline uint64_t object_min(uint64_t a, uint64_t b)

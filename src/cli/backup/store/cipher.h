@@ -1,4 +1,4 @@
-/* The format of encrypted objects (docs/formats/backup-storage.md). No I/O.
+/* Encrypts and decrypts the objects of a backup (docs/formats/backup-storage.md). Does no I/O.
  *
  * The plaintext is cut into messages of 16 KiB; the last is shorter, and may be empty. Every 16
  * messages are a section: a header and one libsodium secretstream. A stream can only be read from
@@ -16,21 +16,24 @@
 
 struct cipher_key {
     uint8_t secret[32];
-    uint8_t id[8]; /* Public; tells a wrong key from a damaged object. */
+    uint8_t id[8]; /* Public; distinguishes a wrong key from a damaged object. */
 };
 
 /* Takes 32 bytes in hexadecimal or base64, with or without blanks around them. */
 bool cipher_key_parse(struct bytes text, struct cipher_key *out_key);
 
-/* Where a message, with the header before it, begins in the stored object. */
+/* Returns the offset in the stored object at which a message begins, including any section header
+ * before it. */
 uint64_t cipher_stored_offset(uint64_t message_index);
-/* A truncated object is taken to end within the message that is cut; decrypting that one fails. */
+/* Returns the plaintext size of a stored object. A truncated object is taken to end within the
+ * truncated message, whose decryption then fails. */
 uint64_t cipher_plain_size(uint64_t stored_size);
 
 /* Encrypts or decrypts the messages of one object, in order. */
 struct cipher;
 
-/* `key` and `name` are borrowed until cipher_free. `message_index` is the first of a section. */
+/* `key` and `name` are borrowed until cipher_free. `message_index` must be the first message of a
+ * section. */
 struct cipher *cipher_new(const struct cipher_key *key, const char *name, uint64_t message_index);
 void cipher_free(struct cipher *cipher);
 

@@ -19,12 +19,13 @@
 #define CREATE_ATTEMPTS 4
 
 struct directory {
-    /* How much of the location the user gave. Its parents are never created, because a missing one
-     * may be a volume that is not mounted. Only folders below it are removed. */
+    /* The length of the part of the location that the user gave. Parents of that root are never
+     * created, because a missing one may be a volume that is not mounted. Only folders below the
+     * root are removed. */
     size_t root_size;
     int lock_fd; /* -1 = not locked. */
-    /* The directory that this store has locked, or the store that it was made from; empty = none.
-     */
+    /* The directory that was locked by this store or by the store it was made from; empty =
+     * none. */
     char locked_path[PATH_MAX];
     struct stat locked;
 };
@@ -33,9 +34,9 @@ struct file {
     struct object_store *store;
     const char *name;
     int fd;
-    uint64_t offset; /* Of a reader. */
+    uint64_t offset; /* For a reader. */
     enum object_mode mode;
-    char temporary[DIRECTORY_PATH_SIZE]; /* Of a writer; empty once it is renamed. */
+    char temporary[DIRECTORY_PATH_SIZE]; /* For a writer; empty once the file is renamed. */
 };
 
 void directory_path(const struct object_store *store,
@@ -58,7 +59,7 @@ static int open_folder(const char *path)
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* Makes the directory entry of `path` durable. False with errno. */
+/* Makes the directory entry of `path` durable. Returns false on failure, with errno set. */
 static bool sync_parent(const char *path)
 {
     char copy[DIRECTORY_PATH_SIZE];
@@ -74,7 +75,7 @@ static bool sync_parent(const char *path)
     return reason == 0;
 }
 
-/* Creates the folders that `path` lies in. False with errno. */
+/* Creates the folders that contain `path`. Returns false on failure, with errno set. */
 static bool create_parents(const struct object_store *store, char *path)
 {
     const struct directory *directory = store->state;
@@ -88,7 +89,7 @@ static bool create_parents(const struct object_store *store, char *path)
     return is_done;
 }
 
-/* Removes the folders that `path` lay in, as far as they are empty and not locked. */
+/* Removes the folders that contained `path`, as far as they are empty and not locked. */
 static void remove_parents(const struct object_store *store, const char *path)
 {
     const struct directory *directory = store->state;
@@ -175,7 +176,8 @@ static int lock_store(struct object_store *store)
                : directory_fail(store, "", "locked");
 }
 
-/* The lock is on an inode, and files are written by their paths. */
+/* Checks that the locked directory is still at its path. The lock is on an inode, but files are
+ * written by their paths. */
 static int check_lock(struct object_store *store)
 {
     const struct directory *directory = store->state;
@@ -274,7 +276,8 @@ static int append(void *handle, struct bytes bytes)
     return Q_OK;
 }
 
-/* False with errno. NFS has no exclusive rename, and some file systems have no links either. */
+/* Renames without overwriting. Returns false on failure, with errno set. Has fallbacks, because NFS
+ * has no exclusive rename, and some file systems have no hard links either. */
 static bool rename_exclusive(const char *from, const char *to)
 {
     if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {

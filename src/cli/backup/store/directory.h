@@ -1,4 +1,5 @@
-/* Objects as files of mode 0600, in directories of mode 0700.
+/* The object store backend for a local directory. Objects are files of mode 0600, in directories of
+ * mode 0700.
  *
  * An object is written to a hidden temporary file in its folder, synced and then renamed.
  */
@@ -17,8 +18,8 @@ void directory_path(const struct object_store *store,
 /* Reports errno as "cannot be ACTION: ...", and returns Q_ENOSPC or Q_EIO. */
 int directory_fail(struct object_store *store, const char *name, const char *action);
 
-/* As object_backend.list. It holds at most twice `page_size` names of a directory, which it reads
- * once for each page. */
+/* Implements object_backend.list. Holds at most twice `page_size` names of a directory in memory,
+ * and reads the directory once for each page. */
 int directory_list(struct object_store *store,
                    const struct object_query *query,
                    size_t page_size,

@@ -1,4 +1,5 @@
-/* Lists a directory tree in the order of S3, in bounded memory. */
+/* Lists a directory tree for the object store, in bounded memory and in the order that S3 uses:
+ * sorted by full name. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/store/directory.h"
@@ -18,14 +19,14 @@ struct level {
     char **names;                  /* Owned; full names. */
     size_t count;
     size_t next;
-    bool has_more; /* Pages after this one. */
+    bool has_more; /* More pages follow this one. */
 };
 
 struct walk {
     struct object_store *store;
     const struct object_query *query;
     size_t page_size;
-    struct level *level; /* The deepest. */
+    struct level *level; /* The deepest folder being walked. */
 };
 
 static bool is_folder_name(const char *name)
@@ -125,7 +126,8 @@ static int read_page(struct walk *walk)
     return err;
 }
 
-/* Q_ENOTFOUND: the entry is not an object, or has been deleted meanwhile. */
+/* Sets entry->size. Returns Q_ENOTFOUND if the entry is not a regular file, or has been deleted
+ * meanwhile. */
 static int find_size(struct object_store *store, struct object_entry *entry)
 {
     char path[DIRECTORY_PATH_SIZE];
@@ -138,7 +140,8 @@ static int find_size(struct object_store *store, struct object_entry *entry)
     return S_ISREG(status.st_mode) ? Q_OK : Q_ENOTFOUND;
 }
 
-/* Q_OK with an entry; Q_ENOTFOUND if this step has found none. */
+/* Advances the walk by one step. Returns Q_OK with an entry, or Q_ENOTFOUND if this step yields
+ * none. */
 static int next_entry(struct walk *walk, struct object_entry *out_entry)
 {
     struct level *level = walk->level;

@@ -1,4 +1,4 @@
-/* Reading objects, with decryption if the store has a key. */
+/* Reads objects from an object store (object_store.h), decrypting them if the store has a key. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/store/backend.h"
@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #define BLOCK_SIZE ((size_t)64 * 1024)
-/* Beyond any object, and low enough that stored offsets do not overflow. */
+/* Larger than any object, and small enough that stored offsets do not overflow. */
 #define OFFSET_MAX ((uint64_t)1 << 60)
 
 struct object_reader {
@@ -19,8 +19,8 @@ struct object_reader {
     uint64_t end;
     struct buf plain;       /* The bytes from `position` on that were read ahead. */
     struct cipher *cipher;  /* NULL = no encryption. */
-    uint64_t message_index; /* The next to decrypt. */
-    struct buf message;     /* Its stored form. */
+    uint64_t message_index; /* The next message to decrypt. */
+    struct buf message;     /* The current message, as it is stored. */
 };
 
 static int open_stored(struct object_reader *reader, uint64_t offset, uint64_t end)
@@ -75,7 +75,8 @@ static int decrypt_message(struct object_reader *reader)
                    offset);
 }
 
-/* Opens the messages from the section of `position` to the one that `end` lies in. */
+/* Opens the stored range from the start of the section that contains `position` to the message that
+ * contains `end`. */
 static int open_messages(struct object_reader *reader)
 {
     reader->message_index =

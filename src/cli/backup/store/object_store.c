@@ -69,7 +69,7 @@ void object_random_token(char out[OBJECT_TOKEN_SIZE])
 
 static bool load_key(struct object_store *store, const char *path)
 {
-    /* A key that is given in place of its file must not be printed as a missing file. */
+    /* If the user has passed the key itself instead of a file name, the error must not print it. */
     if (path[0] == '\0' ||
         (access(path, F_OK) != 0 && cipher_key_parse(bytes_of_text(path), &store->key))) {
         (void)snprintf(store->error, sizeof store->error,
@@ -96,7 +96,8 @@ static bool load_key(struct object_store *store, const char *path)
     return is_loaded;
 }
 
-/* NULL, or why the location is refused. A URL is not quoted, because it may hold a password. */
+/* Returns NULL, or why the location is refused. The message never quotes a URL, which may hold a
+ * password. */
 static const char *set_location(struct object_store *store, const char *location)
 {
     size_t size = strlen(location);
@@ -150,7 +151,7 @@ struct object_store *object_store_at(const struct object_store *store, const cha
         if (bytes_equal(bytes_of(folder, size), bytes_of_text(".."))) {
             copy->backend->move_to_parent(copy);
         } else if (size > 0) {
-            /* A location that is cut off here is too long for every later call. */
+            /* A location that is truncated here is too long for every later call, so those fail. */
             (void)snprintf(copy->location + used, sizeof copy->location - used, "/%.*s", (int)size,
                            folder);
         }

@@ -1,4 +1,5 @@
-/* Writing and copying objects, with encryption if the store has a key. */
+/* Writes and copies objects of an object store (object_store.h), encrypting them if the store has a
+ * key. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/store/backend.h"
@@ -12,7 +13,7 @@ struct object_writer {
     int err;               /* The first failure; an object with a hole must never be committed. */
     struct cipher *cipher; /* NULL = no encryption. */
     struct buf message;    /* Plaintext, less than a full message. */
-    struct buf batch;      /* Stored bytes that the backend has not seen. */
+    struct buf batch;      /* Bytes in stored form that have not been passed to the backend yet. */
 };
 
 int object_writer_open(struct object_store *store,
@@ -103,7 +104,7 @@ int object_store_put(struct object_store *store,
     struct object_writer *writer = NULL;
     int err = object_writer_open(store, name, mode, &writer);
     if (err == Q_OK) {
-        (void)object_writer_append(writer, contents); /* The commit returns its failure. */
+        (void)object_writer_append(writer, contents); /* The commit returns any failure. */
         err = object_writer_commit(writer);
     }
     object_writer_close(writer);
@@ -119,7 +120,7 @@ static int stream_from(struct object_writer *writer, struct object_store *source
     while (err == Q_OK && writer->err == Q_OK && size == sizeof block) {
         err = object_reader_read(reader, block, sizeof block, &size);
         if (err == Q_OK) {
-            (void)object_writer_append(writer, bytes_of(block, size)); /* It sets writer->err. */
+            (void)object_writer_append(writer, bytes_of(block, size)); /* Sets writer->err. */
         }
     }
     object_reader_close(reader);

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-/* The slash behind the bucket, or NULL. */
+/* Returns the slash after the bucket name in the location, or NULL. */
 static const char *find_prefix(const struct object_store *store)
 {
     return strchr(store->location + strlen(S3_SCHEME), '/');
@@ -58,7 +58,8 @@ static void close_store(struct object_store *store)
     heap_free(s3);
 }
 
-/* CopyObject takes no condition on many servers, and refuses objects above 5 GB. */
+/* Tries a server-side copy. Checks first that the target does not exist, because many servers
+ * accept no condition on CopyObject. The copy fails for objects above 5 GB. */
 static bool copy_object(struct object_store *store,
                         const char *name,
                         struct object_store *source,

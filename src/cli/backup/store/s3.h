@@ -1,4 +1,5 @@
-/* Objects in an S3 bucket (docs/internals/backup-storage.md): what the s3_*.c files share. */
+/* The object store backend for an S3 bucket (docs/internals/backup-storage.md). This header
+ * declares what the s3_*.c files share. */
 #ifndef Q_CLI_BACKUP_STORE_S3_H
 #define Q_CLI_BACKUP_STORE_S3_H
 
@@ -20,12 +21,12 @@ struct s3 {
 
 extern const struct object_backend s3_backend;
 
-/* The store's prefix, followed by `name`. */
+/* Writes the S3 key of `name`: the store's prefix, followed by `name`. */
 void s3_key(const struct object_store *store, const char *name, char out[S3_KEY_SIZE]);
 
-/* s3_call.c: sends a request until it succeeds, fails for good or runs out of time. The results are
- * those of object_store.h; a failed condition is Q_EEXIST. A range that breaks off after its first
- * byte is a success. */
+/* s3_call.c: sends a request until it succeeds, fails permanently or runs out of time. The results
+ * are those of object_store.h; a failed condition is Q_EEXIST. A range read that is interrupted
+ * after its first byte counts as a success. */
 int s3_call(struct object_store *store,
             const struct s3_request *request,
             struct s3_response *response);
@@ -38,9 +39,9 @@ int s3_open_writer(struct object_store *store,
 int s3_append(void *handle, struct bytes bytes);
 int s3_commit(void *handle);
 void s3_close_writer(void *handle);
-/* The size of the part that follows so many others. */
+/* Returns the size of the next part of an upload that has sent `part_count` parts. */
 size_t s3_part_size(const struct s3_config *config, size_t part_count);
-/* Best effort; the store's error stays as it is. */
+/* Best effort; preserves the store's error. */
 void s3_abort_upload(struct object_store *store, const char *name, const char *upload_id);
 
 /* s3_reader.c */
@@ -60,7 +61,7 @@ int s3_list(struct object_store *store,
             void *context);
 int s3_sweep(struct object_store *store);
 
-/* s3_lease.c. All but the first do nothing for a store without a lease. */
+/* s3_lease.c. All functions but s3_lease_acquire do nothing for a store without a lease. */
 int s3_lease_acquire(struct object_store *store);
 /* Q_OK if the lease is still held; renews it first if it is about to expire. */
 int s3_lease_check(struct object_store *store);

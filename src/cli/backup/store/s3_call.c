@@ -1,4 +1,5 @@
-/* What an S3 answer means, and when a request is repeated. */
+/* Sends requests to S3: classifies each answer as a success, a transient or a permanent failure,
+ * and retries transient failures with backoff. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/prng.h"
@@ -19,7 +20,7 @@ static bool is_success(const struct s3_request *request, const struct s3_respons
     if (response->status / 100 != 2) {
         return false;
     }
-    if (request->root != NULL) { /* A request that takes long gets its error inside a 200. */
+    if (request->root != NULL) { /* A slow request may get its error inside a 200. */
         return s3_xml_is(response->xml, request->root);
     }
     return strcmp(request->method, "PUT") != 0 || response->etag[0] != '\0';
@@ -48,7 +49,8 @@ static bool is_transient(const struct s3_config *config, const struct s3_respons
            (status >= 500 && status != 501 && status != 507);
 }
 
-/* Some servers quote the request in their message. */
+/* Returns `text`, or a placeholder if it contains a secret. Some servers quote the request in their
+ * error message. */
 static const char *without_secrets(const struct s3_credentials *credentials, const char *text)
 {
     const bool has_secret =
@@ -151,7 +153,8 @@ static int send_request(struct object_store *store,
     return err == Q_EINVAL && s3_config_refresh(&s3->connection.config) ? Q_EUNAVAILABLE : err;
 }
 
-/* For a server without conditional writes. This is not atomic, so it relies on the lease. */
+/* Emulates a conditional write on a server that lacks them. This is not atomic, so it relies on the
+ * store's lease. */
 static int check_then_write(struct object_store *store,
                             const struct s3_request *request,
                             struct s3_response *response)
@@ -190,7 +193,7 @@ static int try_request(struct object_store *store,
     return s3->lacks_conditions ? check_then_write(store, request, response) : err;
 }
 
-/* Exponential with jitter, unless the server names a time. */
+/* Returns the wait before a retry: exponential with jitter, unless the server sends Retry-After. */
 static uint64_t backoff_ms(unsigned attempts, const struct s3_response *response)
 {
     int64_t seconds = 0;
@@ -210,7 +213,8 @@ int s3_call(struct object_store *store,
 {
     const struct s3 *s3 = store->state;
     int err = try_request(store, request, response);
-    /* The time counts from the first failure: on a slow link, one part may take longer. */
+    /* The timeout counts from the first failure, because on a slow link one part may take longer
+     * than the timeout. */
     const uint64_t until_ms =
         clock_monotonic_ms() + (request->gives_up_early ? 0 : s3->connection.config.timeout_ms);
     for (unsigned attempts = 1; err == Q_EUNAVAILABLE; attempts++) {

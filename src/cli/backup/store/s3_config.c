@@ -68,7 +68,8 @@ bool s3_config_copy_value(struct bytes value, char *out, size_t size)
     return true;
 }
 
-/* `given`, or else the variable. NULL if that is unset or empty. */
+/* Returns `given` if it is not NULL, else the environment variable `name`, or NULL if that is unset
+ * or empty. */
 static const char *or_variable(const char *given, const char *name)
 {
     const char *value = getenv(name);
@@ -147,7 +148,7 @@ static struct bytes file_setting(const struct loader *loader,
     return s3_profile_setting(buf_bytes(&file->text), loader->config->profile, upper_name);
 }
 
-/* `given`, or else the profile's setting. */
+/* Returns `given` if it is not NULL, else the profile's setting. */
 static struct bytes or_setting(const struct loader *loader,
                                const char *given,
                                const char *upper_name)
@@ -161,8 +162,8 @@ static struct bytes or_setting(const struct loader *loader,
 
 /* ---- credentials ---- */
 
-/* From the text of a file, or with NULL from the environment. Returns NULL, or the name of the
- * value that is missing or malformed. */
+/* Reads credentials from the text of a file, or from the environment if `file` is NULL. Returns
+ * NULL, or the name of the value that is missing or malformed. */
 static const char *read_credentials(const struct buf *file,
                                     const char *profile,
                                     struct s3_credentials *out)
@@ -188,7 +189,8 @@ static const char *read_credentials(const struct buf *file,
     return NULL;
 }
 
-/* An endpoint without a scheme means HTTPS. NULL if it is malformed. */
+/* Returns the part of `endpoint` after its scheme, or NULL if it is malformed. An endpoint without
+ * a scheme means HTTPS. */
 static const char *find_host(const char *endpoint, const char **out_scheme)
 {
     const char *scheme = strncasecmp(endpoint, "http://", 7) == 0 ? "http://" : "https://";
@@ -208,7 +210,8 @@ static void amazon_endpoint(const char *service, const char *region, char out[EN
                    strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
 }
 
-/* A token that is meant for another S3 server must not be sent to Amazon. */
+/* Amazon's STS is the default only if S3 is Amazon's too: a token that is meant for another server
+ * must not be sent to Amazon. */
 static bool load_sts_endpoint(struct loader *loader)
 {
     struct s3_config *config = loader->config;

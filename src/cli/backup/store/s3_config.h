@@ -1,6 +1,6 @@
-/* Where a bucket is and how to log in: from flags, the AWS_* variables and the shared AWS files, in
- * that order (docs/guide/backup-storage.md). No metadata service is asked.
- */
+/* Loads the address of an S3 bucket and the credentials for it, from flags, the AWS_* variables and
+ * the shared AWS files, in that order (docs/guide/backup-storage.md). No instance metadata service
+ * is queried. */
 #ifndef Q_CLI_BACKUP_STORE_S3_CONFIG_H
 #define Q_CLI_BACKUP_STORE_S3_CONFIG_H
 
@@ -25,7 +25,7 @@ struct s3_web_identity {
 
 struct s3_config {
     char bucket[256];
-    char bucket_url[800]; /* A slash and a key follow it. */
+    char bucket_url[800]; /* Requests append a slash and a key. */
     char region[64];
     char ca_file[PATH_MAX]; /* Empty = the system's CAs. */
     char profile[128];
@@ -33,7 +33,7 @@ struct s3_config {
     struct s3_credentials credentials;
     struct s3_web_identity web_identity;
     uint64_t timeout_ms;
-    size_t part_size; /* 0 = parts grow. */
+    size_t part_size; /* 0 = the parts of an upload grow. */
 };
 
 static inline bool s3_config_has_web_identity(const struct s3_config *config)
@@ -41,7 +41,8 @@ static inline bool s3_config_has_web_identity(const struct s3_config *config)
     return config->web_identity.token_file[0] != '\0';
 }
 
-/* `location` begins with S3_SCHEME. False: `error` says why, and quotes no secret. */
+/* `location` begins with S3_SCHEME. Returns false on failure, with a message in `error` that quotes
+ * no secret. */
 bool s3_config_load(struct s3_config *config,
                     const char *location,
                     const struct object_store_options *options,
@@ -49,11 +50,12 @@ bool s3_config_load(struct s3_config *config,
 /* Reads the credentials file again. True if it has new, complete credentials. */
 bool s3_config_refresh(struct s3_config *config);
 
-/* False if the value does not fit, or has a control character, which could end an HTTP header. */
+/* Copies a trimmed value. Returns false if it does not fit, or has a control character, which could
+ * end an HTTP header. */
 bool s3_config_copy_value(struct bytes value, char *out, size_t size);
 
-/* A setting in the section [PROFILE] or [profile PROFILE] of an AWS file. It borrows from `text`,
- * and is empty if there is none. */
+/* Returns a setting from the section [PROFILE] or [profile PROFILE] of an AWS file. The result
+ * borrows from `text`, and is empty if there is no such setting. */
 struct bytes s3_profile_setting(struct bytes text, const char *profile, const char *upper_name);
 
 #endif

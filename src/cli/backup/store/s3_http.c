@@ -206,13 +206,14 @@ static void perform(const struct s3_connection *connection,
         code = curl.easy_perform(handle);
     }
     (void)curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &response->status);
-    curl.easy_reset(handle); /* It keeps the connection. */
+    curl.easy_reset(handle); /* Keeps the connection open. */
     if (code != CURLE_OK) {
         explain(code, detail, timer.limit_ms, response);
     }
 }
 
-/* False: the response says why no request can be sent. */
+/* Creates the libcurl handle if needed. Returns false, with the reason in `response`, if no request
+ * can be sent. */
 static bool prepare(struct s3_connection *connection, struct s3_response *response)
 {
     s3_response_clear(response);

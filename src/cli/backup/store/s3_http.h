@@ -1,4 +1,4 @@
-/* One signed HTTP exchange with an S3 server, on a connection that is kept open.
+/* Performs signed HTTP requests to an S3 server, on a connection that is kept open.
  *
  * libcurl signs the request. Version 7.88 signs the URL as it is written and sends no
  * x-amz-content-sha256, so this module writes the canonical URL and adds that header.
@@ -22,32 +22,34 @@ struct s3_pair {
 
 struct s3_request {
     const char *method;
-    const char *name;                        /* Of an object in the store; "" = the bucket. */
-    struct s3_pair query[S3_PAIR_COUNT_MAX]; /* In the order of their names. */
+    const char *name; /* The name of an object in the store; "" = the bucket. */
+    struct s3_pair query[S3_PAIR_COUNT_MAX]; /* Must be sorted by name. */
     struct s3_pair headers[S3_PAIR_COUNT_MAX];
     struct s3_pair condition; /* A header that is dropped if the server does not implement it. */
     struct bytes body;
     /* For s3_call. */
     const char *action;    /* Completes "cannot be ..." in an error. */
-    const char *root;      /* Of the XML that a success carries; NULL = it carries none. */
-    bool needs_lease;      /* It changes what readers see. */
+    const char *root;      /* The XML root element of a successful answer; NULL = no XML. */
+    bool needs_lease;      /* The request changes what readers see. */
     bool ends_at_conflict; /* After ConditionalRequestConflict a repetition is in vain. */
-    bool gives_up_early;   /* After two attempts, instead of the timeout. */
+    bool gives_up_early;   /* Give up after two attempts, instead of after the timeout. */
 };
 
 enum s3_transfer {
     S3_TRANSFER_DONE,
     S3_TRANSFER_BROKEN, /* Another attempt may succeed. */
-    S3_TRANSFER_REFUSED /* It will not: a bad certificate, for example. */
+    S3_TRANSFER_REFUSED /* A retry would fail too, as with a bad certificate. */
 };
 
-/* Begins all zero, and can be used for one request after another. Absent headers are empty. */
+/* Must be zeroed at first, and can be reused for later requests. Absent headers are empty
+ * strings. */
 struct s3_response {
     enum s3_transfer transfer;
-    char problem[400]; /* Of a transfer that is not done. */
+    char problem[400]; /* Why the transfer did not complete. */
     long status;
     struct buf body;
-    struct xml_element *xml; /* Owned; of an error, or of a request with `root`. May be NULL. */
+    /* Owned, may be NULL. Parsed for errors, and for requests with `root`. */
+    struct xml_element *xml;
     char etag[S3_ETAG_SIZE];
     char content_range[80];
     char write_token[40];
@@ -59,7 +61,7 @@ struct s3_response {
 
 struct s3_connection {
     struct s3_config config;
-    void *handle; /* Of libcurl; NULL before the first exchange. */
+    void *handle; /* The libcurl handle; NULL before the first exchange. */
 };
 
 void s3_http_exchange(struct s3_connection *connection,
@@ -73,7 +75,7 @@ void s3_http_post_form(struct s3_connection *connection,
                        struct s3_response *response);
 void s3_connection_deinit(struct s3_connection *connection);
 
-/* How long ago the object was written at least, by the server's clock; 0 if that is unknown. */
+/* Returns a lower bound on the object's age, by the server's clock, or 0 if that is unknown. */
 uint64_t s3_response_age_ms(const struct s3_response *response);
 bool s3_response_has_code(const struct s3_response *response, const char *code);
 void s3_response_clear(struct s3_response *response);

@@ -19,7 +19,7 @@
 
 struct s3_identity {
     atomic_size_t references;
-    pthread_mutex_t mutex; /* For everything below. */
+    pthread_mutex_t mutex; /* Protects all fields below. */
     struct s3_credentials credentials;
     uint64_t renew_at_ms;
     uint64_t expires_at_ms;
@@ -60,7 +60,7 @@ static const struct xml_element *child_of(const struct xml_element *element, con
     return child;
 }
 
-/* 0 if the time is malformed or has passed. */
+/* Returns the time until `expiration`, or 0 if it is malformed or has passed. */
 static uint64_t lifetime_ms(const char *expiration, const struct s3_response *response)
 {
     struct tm parts = {0};
@@ -152,7 +152,7 @@ static int assume_role(struct object_store *store, const char *token)
     return err;
 }
 
-/* The file is read each time, because its token is short-lived too. */
+/* Reads the token file at each renewal, because the token is short-lived too. */
 static int renew(struct object_store *store)
 {
     const struct s3 *s3 = store->state;

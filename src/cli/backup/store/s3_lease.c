@@ -1,13 +1,18 @@
-/* The lock of a store on S3: the object `.lock`, which its holder rewrites every 10 s.
+/* Locks an object store on S3 with a lease, so that only one process writes to it. The lease is the
+ * object `.lock`, which its holder rewrites every 10 s.
  *
- * Another process takes it over once it has been unchanged for 30 s. The holder begins no commit
- * later than 20 s after its last renewal. No two machines' clocks are compared. Writes of the lock
- * are conditional, and it is also read before each, for servers that ignore conditions.
+ * Another process takes the lock over once it has been unchanged for 30 s. The holder begins no
+ * commit later than 20 s after its last renewal. No two machines' clocks are compared. Writes of
+ * the lock are conditional, and the lock is also read before each write, for servers that ignore
+ * conditions.
  *
- * A holder that renews on demand marks its lock so, and only reads it every 10 s. Another process
- * first removes the mark, which starts the 30 s. So a read that finds the mark counts as a renewal.
- * Release 0.4.0 would take such a lock for its age, so the holder moves to `.demand.lock`. Whoever
- * has taken `.lock` must then take that one too, and deletes it.
+ * To save requests, a holder may renew on demand: it marks its lock as `on_demand`, and then only
+ * reads it every 10 s. Another process must first remove the mark, which starts the 30 s. So a read
+ * that finds the mark counts as a renewal.
+ *
+ * Release 0.4.0 would take over such a lock because of its age, so the holder moves to the object
+ * `.demand.lock`. A process that has taken `.lock` must then take `.demand.lock` too, and deletes
+ * it.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -47,13 +52,13 @@ struct s3_lease {
     _Atomic uint64_t valid_until_ms;
     pthread_t renewer;
     int stop_fd;
-    pthread_mutex_t mutex;      /* For everything below. */
+    pthread_mutex_t mutex;      /* Protects all fields below. */
     struct object_store *store; /* Owned: a connection for the lease alone. */
     struct s3_response response;
     struct holder self;
-    struct holder seen; /* By the last read. */
+    struct holder seen; /* The holder that the last read found. */
     json_int_t write_count;
-    const char *name; /* Of the lock that is read and written. */
+    const char *name; /* The name of the lock object in use. */
     bool wants_demand_lock;
     bool unquotes_etags;
     bool is_held;
@@ -77,7 +82,8 @@ static void describe_self(struct holder *self)
     buf_deinit(&boot_id);
 }
 
-/* Once the lease is held, its callers do the retrying. */
+/* Sends a request about the lock. Once the lease is held, gives up early, because the callers
+ * retry. */
 static int call(struct s3_lease *lease, struct s3_request request)
 {
     request.name = lease->name;
@@ -111,11 +117,11 @@ static bool is_own(const struct s3_lease *lease)
     return strcmp(lease->seen.token, lease->self.token) == 0;
 }
 
-/* Replaces the version with that ETag, or with NULL creates the lock. */
+/* Replaces the version of the lock with that ETag, or creates the lock if `etag` is NULL. */
 static int put_lock(struct s3_lease *lease, const struct holder *holder, const char *etag)
 {
     char text[1024];
-    /* The writer and its count give each version another ETag. */
+    /* `writer` and `count` give each version a different ETag. */
     json_t *lock = json_pack("{ss so* ss si sb ss sI}", "token", holder->token, "host",
                              json_string(holder->host), "pid_space", holder->pid_space, "pid",
                              holder->pid, "on_demand", holder->renews_on_demand, "writer",
@@ -136,8 +142,9 @@ static int put_lock(struct s3_lease *lease, const struct holder *holder, const c
                                            .action = "written"});
 }
 
-/* Replaces what read_lock has just found, or not found. Q_EEXIST: the condition failed, perhaps
- * through an earlier attempt whose answer was lost, and the lock has been read again. */
+/* Writes the lock on condition that it is still as read_lock has just found it: present or absent,
+ * as `exists` says. Returns Q_EEXIST if the condition failed, perhaps because of an earlier attempt
+ * whose answer was lost; the lock has then been read again. */
 static int swap_lock(struct s3_lease *lease, const struct holder *holder, bool exists)
 {
     char etag[S3_ETAG_SIZE];
@@ -163,7 +170,8 @@ static int swap_lock(struct s3_lease *lease, const struct holder *holder, bool e
                : "If-None-Match for an object that does not exist");
 }
 
-/* As swap_lock, for this process. Q_ELOCKED: another process was faster. */
+/* Calls swap_lock with this process as the holder. Returns Q_ELOCKED if another process was
+ * faster. */
 static int write_lock(struct s3_lease *lease, bool exists)
 {
     const uint64_t began_ms = clock_monotonic_ms();
@@ -180,8 +188,9 @@ static int write_lock(struct s3_lease *lease, bool exists)
     return err == Q_ENOTFOUND ? Q_ELOCKED : err;
 }
 
-/* Makes a holder that renews on demand prove that it is alive: without its mark, the lock expires
- * like any other. Leaves the lock as read. Q_ELOCKED: the holder has answered already. */
+/* Makes a holder that renews on demand prove that it is alive, by removing its mark: the lock then
+ * expires like any other. Reads the lock again afterwards. Returns Q_ELOCKED if the holder has
+ * already restored the mark. */
 static int ask_holder(struct s3_lease *lease)
 {
     struct holder asked = lease->seen;
@@ -191,8 +200,8 @@ static int ask_holder(struct s3_lease *lease)
     return err == Q_OK && lease->seen.renews_on_demand ? Q_ELOCKED : err;
 }
 
-/* Tries both conditions on the lock that was just taken and read, so that a server on which the
- * lease could not be renewed is refused before anything else is written. */
+/* Tests If-Match and If-None-Match on the lock that was just taken and read, so that a server on
+ * which the lease could not be renewed is refused before anything else is written. */
 static int probe_conditions(struct s3_lease *lease, bool *out_lacks_conditions)
 {
     int err = write_lock(lease, true);
@@ -212,7 +221,8 @@ static bool is_holder_dead(const struct s3_lease *lease)
            errno == ESRCH;
 }
 
-/* Watches the lock until it is free, expired or renewed. `err` is the result of reading it. */
+/* Polls the lock and takes it once it is free or expired. Returns Q_ELOCKED if its holder renews
+ * it. `err` is the result of the first read_lock. */
 static int take_lock(struct s3_lease *lease, int err)
 {
     if (err == Q_OK && lease->seen.renews_on_demand && !is_holder_dead(lease)) {
@@ -243,7 +253,8 @@ static void delete_own_lock(struct s3_lease *lease)
     }
 }
 
-/* With LOCK_NAME taken: ends the lease of a holder that renews on demand, unless it answers. */
+/* Ends the lease of any holder of DEMAND_LOCK_NAME, unless that holder proves to be alive. The
+ * caller must hold LOCK_NAME. */
 static int clear_demand_lock(struct s3_lease *lease)
 {
     lease->name = DEMAND_LOCK_NAME;
@@ -257,14 +268,15 @@ static int clear_demand_lock(struct s3_lease *lease)
     if (!exists || err != Q_OK) {
         return err;
     }
-    err = read_lock(lease); /* It may have expired meanwhile. */
+    err = read_lock(lease); /* LOCK_NAME may have expired meanwhile. */
     if (err == Q_OK || err == Q_ENOTFOUND) {
         err = is_own(lease) ? write_lock(lease, true) : Q_ELOCKED;
     }
     return err;
 }
 
-/* Directly after a renewal of LOCK_NAME. If it fails, the holder stays there until the next. */
+/* Call it directly after a renewal of LOCK_NAME. On failure, the lease stays at LOCK_NAME until the
+ * next renewal. */
 static void move_to_demand_lock(struct s3_lease *lease)
 {
     const uint64_t valid_until_ms = lease->valid_until_ms;
@@ -280,7 +292,7 @@ static void move_to_demand_lock(struct s3_lease *lease)
     }
 }
 
-/* Call it with the mutex. */
+/* The caller must hold the mutex. */
 static int renew(struct s3_lease *lease)
 {
     const uint64_t began_ms = clock_monotonic_ms();
@@ -316,7 +328,7 @@ static void *renew_until_stopped(void *context)
     return NULL;
 }
 
-/* Signals stay with the threads of the command. */
+/* Starts the renewing thread. Signals are left to the command's own threads. */
 static int start_renewer(struct s3_lease *lease)
 {
     lease->is_held = true;
@@ -372,7 +384,7 @@ int s3_lease_acquire(struct object_store *store)
         free_lease(lease);
         return err;
     }
-    s3_lease_drop(s3); /* That of a parent folder. */
+    s3_lease_drop(s3); /* Drops any lease of a parent folder. */
     s3->lease = lease;
     s3->owns_lease = true;
     return Q_OK;
@@ -404,7 +416,7 @@ void s3_lease_renew_on_demand(struct object_store *store)
     if (lease != NULL) {
         (void)pthread_mutex_lock(&lease->mutex);
         lease->wants_demand_lock = true;
-        (void)renew(lease); /* The renewer tries again. */
+        (void)renew(lease); /* On failure, the renewing thread retries. */
         (void)pthread_mutex_unlock(&lease->mutex);
     }
 }
@@ -417,7 +429,8 @@ void s3_lease_share(struct s3 *s3, const struct s3 *original)
     }
 }
 
-/* Stores that still refer to the lease go on unlocked, as in a directory, unless it was lost. */
+/* Gives up the lease. Stores that still refer to it continue without a lock, as with a directory,
+ * unless the lease was lost. */
 static void release(struct s3_lease *lease)
 {
     (void)eventfd_write(lease->stop_fd, 1);

@@ -1,4 +1,5 @@
-/* The paged listings of S3: objects (ListObjectsV2) and unfinished uploads. */
+/* Reads the paged listings of S3: objects (ListObjectsV2), and unfinished multipart uploads, which
+ * are then aborted. */
 #include "base/err.h"
 #include "cli/backup/store/s3.h"
 
@@ -16,7 +17,7 @@ struct listing {
     const struct object_query *query;
     object_visit_fn visit;
     void *context;
-    char last[OBJECT_NAME_SIZE]; /* That was visited. */
+    char last[OBJECT_NAME_SIZE]; /* The last name that was visited. */
     bool is_stopped;
 };
 
@@ -44,7 +45,8 @@ static bool decode_key(const struct xml_element *page, const char *text, char ou
     return snprintf(out, S3_KEY_SIZE, "%s", text) < S3_KEY_SIZE;
 }
 
-/* False if the key is not in the store. A name that is too long to be ours comes back empty. */
+/* Converts a listed key to a name in the store. Returns false if the key is outside the store's
+ * prefix. A name too long for an object store comes back empty. */
 static bool read_name(const struct object_store *store,
                       const struct xml_element *item,
                       const char *field,
@@ -163,7 +165,7 @@ static void abort_page(struct object_store *store, const struct xml_element *pag
     }
 }
 
-/* False if there is no further page. */
+/* Updates the markers for the next page. Returns false if there is no further page. */
 static bool advance_markers(const struct xml_element *page,
                             char key[S3_KEY_SIZE],
                             char id[S3_KEY_SIZE])
@@ -200,7 +202,7 @@ int s3_sweep(struct object_store *store)
             has_more = advance_markers(response.xml, key, id);
         }
     }
-    /* A backup must not fail for want of this right; a lifecycle rule can do the same work. */
+    /* A backup must not fail for lack of this permission; a lifecycle rule can do the same work. */
     const bool is_optional =
         response.status == 501 || s3_response_has_code(&response, "AccessDenied");
     s3_response_deinit(&response);

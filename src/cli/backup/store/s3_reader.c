@@ -1,5 +1,5 @@
-/* Downloads, as a series of ranges. No request is open while the caller works, and a range that
- * breaks off is continued by the next. */
+/* Downloads objects from S3, as a series of range requests. No request is open while the caller
+ * works, and a range that is interrupted is continued by the next request. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/store/s3.h"
@@ -7,21 +7,22 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Many readers want only the head of an object. */
+/* The first range is small, because many readers want only the start of an object. */
 #define RANGE_SIZE_FIRST ((uint64_t)1024 * 1024)
 #define RANGE_SIZE       ((uint64_t)8 * 1024 * 1024)
 
 struct download {
     struct object_store *store;
     const char *name;
-    uint64_t offset; /* Of the next range. */
+    uint64_t offset; /* The start of the next range. */
     uint64_t end;
-    uint64_t size; /* Of the object. */
+    uint64_t size; /* The size of the whole object. */
     char etag[S3_ETAG_SIZE];
-    struct s3_response response; /* Its body is what the caller has not read yet. */
+    struct s3_response response; /* Its body holds the bytes that the caller has not read yet. */
 };
 
-/* False unless the response has bytes from `offset` on, or is the whole object. */
+/* Finds the object's size in a response. Returns false unless the response has bytes from `offset`
+ * on, or is the whole object. */
 static bool find_object_size(const struct s3_response *response,
                              uint64_t offset,
                              uint64_t *out_size)
@@ -43,7 +44,7 @@ static bool find_object_size(const struct s3_response *response,
     return received > 0 && offset + received <= *out_size;
 }
 
-/* Fetches at least one byte. Q_ETOOBIG: the object ends before that byte. */
+/* Fetches at least one byte. Returns Q_ETOOBIG if the object ends before that byte. */
 static int fetch(struct download *download, uint64_t size_max, uint64_t *out_object_size)
 {
     const uint64_t offset = download->offset;
@@ -66,7 +67,7 @@ static int fetch(struct download *download, uint64_t size_max, uint64_t *out_obj
     return Q_OK;
 }
 
-/* After a range beyond the end. The object is often empty. */
+/* Finds the object's size after a range request beyond its end. Often the object is just empty. */
 static int fetch_size_only(struct download *download)
 {
     const uint64_t offset = download->offset;

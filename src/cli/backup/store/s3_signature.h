@@ -1,4 +1,4 @@
-/* Signature Version 4 for the requests that libcurl may sign wrongly.
+/* Computes AWS Signature Version 4 for the S3 requests that libcurl may sign wrongly.
  *
  * libcurl 8.14, which Debian 13 has, signs %2B in a query as %20, and no other spelling of a plus
  * sign gets through. Amazon's continuation tokens contain plus signs, and so may a prefix.
@@ -23,10 +23,12 @@ struct s3_headers {
 
 /* Borrows both strings. A value that is NULL or empty is left out. */
 void s3_headers_add(struct s3_headers *headers, const char *name, const char *value);
-/* The server checks the body against these. A bucket with Object Lock insists on the MD5. */
+/* Adds the SHA-256 and MD5 headers against which the server checks the body. A bucket with Object
+ * Lock requires the MD5. */
 void s3_headers_add_digests(struct s3_headers *headers, const struct s3_request *request);
 
-/* `url` is canonical. */
+/* Returns whether this module, instead of libcurl, must sign the request. `url` must be
+ * canonical. */
 bool s3_signature_is_needed(const char *url);
 /* Adds the host, the date and the authorization, which covers all headers. Call it last. */
 void s3_signature_add(struct s3_headers *headers,

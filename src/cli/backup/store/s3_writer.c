@@ -1,5 +1,5 @@
-/* Uploads: one PUT, or a multipart upload for an object of more than one part. The current part
- * stays in memory, so that it can be sent again. */
+/* Uploads objects to S3, with one PUT or, for an object larger than one part, a multipart upload.
+ * The current part stays in memory, so that it can be sent again. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/store/s3.h"
@@ -15,10 +15,10 @@ struct upload {
     const char *name;
     enum object_mode mode;
     char token[OBJECT_TOKEN_SIZE];
-    char id[2048]; /* Of the multipart upload; empty = none is open. */
+    char id[2048]; /* The multipart upload's id; empty if none is open. */
     struct buf part;
-    size_t part_count;     /* That were sent. */
-    struct buf completion; /* The XML that lists them. */
+    size_t part_count;     /* The number of parts sent. */
+    struct buf completion; /* The XML that lists the parts sent. */
     struct s3_response response;
 };
 
@@ -108,7 +108,8 @@ int s3_append(void *handle, struct bytes bytes)
     return err;
 }
 
-/* If the answer to a commit is lost, its repetition finds the name taken or the upload gone. */
+/* Checks by the write token whether this upload has created the object. If the answer to a commit
+ * is lost, the retry finds the name taken or the upload gone. */
 static int recognise_own_object(struct upload *upload, int commit_err)
 {
     const struct s3_request request = {.method = "HEAD", .name = upload->name, .action = "written"};
@@ -178,7 +179,7 @@ void s3_abort_upload(struct object_store *store, const char *name, const char *u
                                        .action = "aborted",
                                        .gives_up_early = true};
     struct s3_response response = {0};
-    (void)s3_call(store, &request, &response); /* The next sweep tries again. */
+    (void)s3_call(store, &request, &response); /* On failure, the next sweep retries. */
     s3_response_deinit(&response);
     memcpy(store->error, error, sizeof error);
 }

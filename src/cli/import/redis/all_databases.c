@@ -1,17 +1,17 @@
-/* `--all`: a source for each database of each master. */
+/* `quorate import redis --all`: opens a source for each database of each master. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/import/redis/connection.h"
 
 #include <stdio.h>
 
-/* Functions return false with `error`. */
+/* On failure, the functions return false with a message in `error`. */
 struct opening {
     const struct import_redis_options *options;
     uint16_t first_keyspace;
-    struct import_job *jobs; /* Owned. They begin with database 0 of each master. */
+    struct import_job *jobs; /* Owned. The first jobs are database 0 of each master. */
     size_t count;
-    json_t *databases; /* Owned: the numbers of those to open. */
+    json_t *databases; /* Owned: the numbers of the databases to open. */
     char error[IMPORT_ERROR_SIZE];
 };
 
@@ -90,7 +90,7 @@ static void add_filled_databases(struct opening *opening)
     }
 }
 
-/* Adds those among `numbers` that the source has. */
+/* Adds the databases among `numbers` that exist in the source, even if they are empty. */
 static bool add_empty_databases(struct opening *opening, const json_t *numbers)
 {
     struct redis *redis = server_at(opening, 0);

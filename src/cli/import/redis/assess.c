@@ -1,5 +1,6 @@
-/* `quorate import redis --check`: what of a running server will not work here. It only reads, and
- * needs no cluster: commands are looked up in this program's own table. */
+/* `quorate import redis --check`: reports which commands, settings and keys of a running Redis
+ * server will not work in Quorate. It only reads, and needs no cluster: commands are looked up in
+ * this program's own table. */
 #include "base/err.h"
 #include "cli/import/redis/connection.h"
 #include "cli/import/redis/traits.h"
@@ -10,10 +11,10 @@
 
 /* What the importer misses while it restarts must fit into the backlog. */
 #define BACKLOG_ADVISED ((int64_t)64 * 1024 * 1024)
-/* Databases up to this one need no set-up. */
+/* Databases up to this number need no keyspace to be created first. */
 #define DATABASE_AUTOMATIC_MAX 15
 
-/* The first releases whose options are not known. */
+/* The first releases of Redis and Valkey whose command options this check does not know. */
 #define REDIS_UNTESTED  80900
 #define VALKEY_UNTESTED 90200
 
@@ -25,10 +26,10 @@ struct assessment {
     struct redis *redis;
     uint64_t keys;
     uint64_t bytes;
-    struct buf key; /* That is being read. */
+    struct buf key; /* The key that is being read. */
     bool is_key_noted;
     struct import_left bitmaps; /* Strings above VALUE_SIZE_MAX in the current database. */
-    /* Of the current server. */
+    /* Properties of the current server. */
     int64_t redis_release;
     int64_t valkey_release;
     bool lets_scripts_write;
@@ -55,7 +56,8 @@ static bool equals_text(struct bytes bytes, const char *text)
     return bytes_equal(bytes, bytes_of_text(text));
 }
 
-/* Q_OK with *out_is_answered false if the server refuses, which is noted. */
+/* Sends a command. If the server refuses it, returns Q_OK with *out_is_answered false, and adds a
+ * warning. */
 static int query_server(struct assessment *assessment,
                         const char *area,
                         const char *name,
@@ -65,7 +67,8 @@ static int query_server(struct assessment *assessment,
     struct redis *redis = assessment->redis;
     const int result = redis_try(redis, name, argument);
     *out_is_answered = result == Q_OK && redis_reply(redis)->type != RESP_TYPE_ERROR;
-    /* A server that lacks one of the other commands lacks the feature, too. */
+    /* An unknown command other than INFO needs no warning: the server then lacks the feature
+     * too. */
     if (result == Q_OK && !*out_is_answered &&
         (strcmp(name, "INFO") == 0 || !resp_connection_failed(redis->connection, "ERR unknown"))) {
         add_finding(assessment, WARNING, area, "not checked, because the server refuses %s %s",
@@ -76,7 +79,7 @@ static int query_server(struct assessment *assessment,
 
 /* ---- the server ---- */
 
-/* `name` is "get" or "client|list". */
+/* `name` has the form "get" or "client|list". */
 static void assess_command(struct assessment *assessment, struct bytes name, int64_t calls)
 {
     struct bytes subcommand = name;

@@ -1,4 +1,5 @@
-/* Contents of the keys of a page: small ones together, large collections in parts. */
+/* Reads the contents of one page of keys from a Redis source: small keys with pipelined commands,
+ * and large collections in parts. */
 #include "base/err.h"
 #include "base/min_max.h"
 #include "cli/backup/format/part_reader.h"
@@ -8,23 +9,24 @@
 
 #include <stdio.h>
 
-/* So much is asked for in one go: it waits in the source's memory meanwhile. */
+/* The most bytes requested at once, because the replies wait in the source's memory until they are
+ * read. */
 #define GROUP_SIZE ((size_t)1024 * 1024)
-/* Larger ones are read by themselves, collections in parts of this size. */
+/* Larger keys are read one at a time, collections in parts of this size. */
 #define SMALL_SIZE     ((size_t)256 * 1024)
 #define PART_COUNT_MAX 1000
-/* Where the source does not tell, elements are thought to be so large. */
+/* The assumed size of an element when the source does not report sizes. */
 #define ELEMENT_SIZE 1024
-/* What HPEXPIRETIME says of a field that has expired or was removed meanwhile. */
+/* The reply of HPEXPIRETIME for a field that has expired or was removed meanwhile. */
 #define FIELD_IS_GONE (-2)
 
-/* Types that a record can have. */
+/* The Redis types that can be imported. */
 static const struct {
     const char *type;
     enum record_kind kind;
-    const char *whole; /* The command for all of it. */
+    const char *whole; /* The command that reads a whole key. */
     const char *count;
-    const char *scan; /* NULL: it has places, and is read by them. */
+    const char *scan; /* The command that scans a large key; NULL if there is none. */
 } TYPES[] = {
     {"string", RECORD_STRING, "GET", "STRLEN", NULL},
     {"list", RECORD_LIST, "LRANGE", "LLEN", NULL},
@@ -106,7 +108,9 @@ static int give_held(struct redis *redis, const struct import_sink *sink, bool i
     return sink->take(sink->context, &record);
 }
 
-/* `count` is of the whole collection; a field and its value are one of it, and two elements. */
+/* Passes an element to the sink, preceded by the key's record if it is the first. `count` is the
+ * size of the whole collection, in which a field and its value count as one, although they are two
+ * elements. */
 static int take_element(struct redis *redis,
                         const struct import_sink *sink,
                         const struct redis_key *key,
@@ -136,7 +140,7 @@ static int end_elements(struct redis *redis, const struct import_sink *sink)
     return has_begun ? give_held(redis, sink, true) : Q_OK;
 }
 
-/* The elements in the last reply, from the item at `from` on. */
+/* Passes on the elements in the last reply, from item `from` on. */
 static int take_elements(struct redis *redis,
                          const struct import_sink *sink,
                          const struct redis_key *key,
@@ -145,7 +149,7 @@ static int take_elements(struct redis *redis,
 {
     int result = Q_OK;
     for (size_t i = from; i < redis->connection->item_count && result == Q_OK; i++) {
-        /* A reply has each score behind its member, a record before it. */
+        /* A reply has each score after its member, but a record has it before. */
         const size_t at = key->kind == RECORD_ZSET ? from + ((i - from) ^ 1) : i;
         result = at < redis->connection->item_count
                      ? take_element(redis, sink, key, count, redis->connection->items[at].bytes)
@@ -159,7 +163,7 @@ struct stream_source {
     struct redis *redis;
     const struct import_sink *sink;
     const struct redis_key *key;
-    bool has_failed; /* A function below has, and the reason is known. */
+    bool has_failed; /* A callback has failed, and has already set the error. */
 };
 
 static int ask_stream(void *context,
@@ -192,7 +196,7 @@ static int take_pair(void *context, struct bytes name, struct bytes value)
     return result;
 }
 
-/* `is_answered`: the last reply has the whole stream. */
+/* `is_answered` means that the last reply has the whole stream. */
 static int read_stream(struct redis *redis,
                        const struct import_sink *sink,
                        const struct redis_key *key,
@@ -208,7 +212,8 @@ static int read_stream(struct redis *redis,
     return stream.has_failed ? result : redis_fail(redis, result, "");
 }
 
-/* The answer to a command for all of a key. It may be gone, or something else by now. */
+/* Handles the reply to a command that reads a whole key. The key may be gone, or have another type
+ * by now. */
 static int take_whole(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *key)
@@ -249,7 +254,7 @@ static void add_whole(struct redis *redis, const struct redis_key *key)
                  key->kind == RECORD_LIST || key->kind == RECORD_ZSET ? range_count : 2);
 }
 
-/* One command about a key. *out_is_there: false when the key is something else by now. */
+/* Sends one command about a key. *out_is_there is false if the key has another type by now. */
 static int ask_about(struct redis *redis,
                      const struct bytes *words,
                      size_t count,
@@ -271,15 +276,15 @@ static int ask_about(struct redis *redis,
     return redis_fail(redis, Q_OK, command);
 }
 
-/* Where the reading of a large collection stands. */
+/* The position of the reading within a large collection. */
 struct walk {
-    uint64_t at;         /* Place in a list ... */
-    char cursor[24];     /* ... or what SSCAN said. */
-    uint64_t part_count; /* Elements that are asked for at a time. */
+    uint64_t at;         /* The index in a list. */
+    char cursor[24];     /* The cursor of SSCAN, HSCAN or ZSCAN. */
+    uint64_t part_count; /* Elements requested at a time. */
     bool is_over;
 };
 
-/* The next part is the last reply then; its elements begin at *out_from. */
+/* Fetches the next part into the last reply. Its elements begin at item *out_from. */
 static int ask_part(struct redis *redis,
                     const struct redis_key *key,
                     struct walk *walk,
@@ -306,7 +311,8 @@ static int ask_part(struct redis *redis,
         return result;
     }
     walk->at += walk->part_count;
-    *out_from = scan_command == NULL ? 1 : 3; /* Behind the array; behind the cursor and another. */
+    /* A scan's reply also has a cursor and an inner array. */
+    *out_from = scan_command == NULL ? 1 : 3;
     walk->is_over = scan_command == NULL && connection->item_count == 1;
     if (scan_command != NULL && connection->item_count >= 3) {
         const struct bytes cursor = connection->items[1].bytes;
@@ -317,13 +323,15 @@ static int ask_part(struct redis *redis,
     return Q_OK;
 }
 
-/* Such hashes are read one by one, because the times of their fields take another command. */
+/* Hashes whose fields may expire are read one at a time, because the fields' times take another
+ * command. */
 static bool may_have_times(const struct redis *redis, const struct redis_key *key)
 {
     return redis->has_expiring_fields && key->kind == RECORD_HASH;
 }
 
-/* The last reply has the times of the fields in `pairs`, which are sized names and values. */
+/* The last reply has the expiry times of the fields in `pairs`, which holds size-prefixed names and
+ * values. */
 static int take_timed_pairs(struct redis *redis,
                             const struct import_sink *sink,
                             const struct redis_key *key,
@@ -346,7 +354,7 @@ static int take_timed_pairs(struct redis *redis,
     return result;
 }
 
-/* As take_elements, for a part of a hash whose fields may expire. */
+/* Like take_elements, for a part of a hash whose fields may expire. */
 static int take_timed_fields(struct redis *redis,
                              const struct import_sink *sink,
                              const struct redis_key *key,
@@ -360,7 +368,7 @@ static int take_timed_fields(struct redis *redis,
         return Q_OK;
     }
     uint8_t text[20];
-    struct buf pairs = {0}; /* The next reply takes the place of this one. */
+    struct buf pairs = {0}; /* A copy, because the next reply overwrites this one. */
     buf_append_format(&redis->commands, "*%zu\r\n", 4 + field_count);
     resp_word(&redis->commands, bytes_of_text("HPEXPIRETIME"));
     resp_word(&redis->commands, key->key);
@@ -423,7 +431,7 @@ static int take_piece(struct redis *redis,
     return result == Q_OK ? take_element(redis, sink, bitmap, 1, piece) : result;
 }
 
-/* A string above VALUE_SIZE_MAX. Pieces of zeros are left out. */
+/* Reads a string larger than VALUE_SIZE_MAX as a bitmap. Pieces that are all zeros are left out. */
 static int read_bitmap(struct redis *redis,
                        const struct import_sink *sink,
                        const struct redis_key *key,
@@ -482,15 +490,17 @@ static int read_large(struct redis *redis,
     return result == Q_OK ? take_whole(redis, sink, key) : result;
 }
 
-/* Whether one pipelined command reads the key. A stream needs XINFO STREAM FULL, which every server
- * with PEXPIRETIME has, and MEMORY USAGE, because XLEN does not count pending entries. */
+/* Returns whether one pipelined command reads the key. A stream needs XINFO STREAM FULL, which
+ * every server with PEXPIRETIME has, and MEMORY USAGE, because XLEN does not count pending
+ * entries. */
 static bool is_read_whole(const struct redis *redis, const struct redis_key *key)
 {
     return key->size <= SMALL_SIZE && !may_have_times(redis, key) &&
            (key->kind != RECORD_STREAM || (redis->has_expiretime && redis->has_usage));
 }
 
-/* Small keys from `from` on are asked for together; returns behind the last one of them. */
+/* Queues the commands for a run of small keys from index `from` on, and returns the index after the
+ * run. */
 static size_t ask_group(struct redis *redis, size_t from)
 {
     uint64_t size = 0;

@@ -1,4 +1,5 @@
-/* Commands to the source of an import, and what becomes of an answer that is none. */
+/* Sends commands to a Redis server, reconnects after an idle timeout, and turns refusals and broken
+ * replies into error messages. */
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/clock.h"
@@ -8,7 +9,8 @@
 #include <poll.h>
 #include <stdio.h>
 
-/* Below the least `timeout` of a server, which is a second. */
+/* An idle connection is checked after this time, which is below the smallest `timeout` of a server,
+ * one second. */
 #define IDLE_MS 900
 
 int redis_fail(struct redis *redis, int result, const char *command)
@@ -45,7 +47,7 @@ static int send_commands(struct redis *redis, struct buf *commands)
     return result == Q_OK ? Q_OK : redis_fail(redis, result, "");
 }
 
-/* As redis_ask, ahead of the commands that were added. */
+/* Like redis_ask, but bypasses the queued commands. */
 static int ask_first(struct redis *redis, const char *name, const struct bytes *args, size_t count)
 {
     struct buf command = {0};
@@ -72,7 +74,8 @@ int redis_log_in(struct redis *redis)
                                  : ask_first(redis, "AUTH", args + 1, 1);
 }
 
-/* Gives a new connection the state of the old one. A cursor is valid only in the same process. */
+/* Gives a new connection the state of the old one. Also checks that the server has not restarted,
+ * because a SCAN cursor is valid only in the same process. */
 static int resume(struct redis *redis)
 {
     uint8_t text[20];
@@ -111,7 +114,7 @@ static int reconnect_if_timed_out(struct redis *redis)
                                   &fresh, redis->source.error, IMPORT_ERROR_SIZE) != Q_OK) {
         return Q_EUNAVAILABLE;
     }
-    /* Callers hold pointers to the connection. */
+    /* Swap only the transports, because callers hold pointers to the connection. */
     const struct transport closed = redis->connection->transport;
     redis->connection->transport = fresh->transport;
     fresh->transport = closed;
@@ -137,14 +140,13 @@ int redis_select(struct redis *redis, uint64_t database)
     return result;
 }
 
-/* The next reply. An error is a reply like others: what has changed its type is asked in vain. */
+/* An error reply is not a failure here, because a key may have changed its type. */
 int redis_next(struct redis *redis)
 {
     const int result = resp_connection_next(redis->connection, redis->options.timeout_ms);
     return result == Q_OK ? Q_OK : redis_fail(redis, result, "");
 }
 
-/* The only reply, which is no error. `command` for people. */
 int redis_next_good(struct redis *redis, const char *command)
 {
     const int result = redis_next(redis);

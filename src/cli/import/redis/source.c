@@ -9,9 +9,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Of one SCAN, which returns some more: they fit into one batch of writes. */
+/* COUNT for SCAN, which may return a few more keys. They should still fit into one batch of
+ * writes. */
 #define PAGE_COUNT      "950"
-#define EXPIRY_SLACK_MS 1000 /* PTTL tells what is left, by the time it takes to ask. */
+#define EXPIRY_SLACK_MS 1000 /* PTTL is relative, so it is off by the request's latency. */
 
 /* ---- a page of keys ---- */
 
@@ -31,7 +32,7 @@ static void make_room(struct redis *redis, size_t count)
     }
 }
 
-/* Names of some keys, each once: SCAN may repeat itself. */
+/* Fetches the next page of key names, without the duplicates that SCAN may return. */
 static int scan(struct redis *redis)
 {
     const struct bytes words[] = {bytes_of_text("SCAN"), bytes_of_text(redis->cursor),
@@ -54,7 +55,8 @@ static int scan(struct redis *redis)
     }
     make_room(redis, count);
     buf_clear(&redis->names);
-    const uint8_t *at = buf_reserve(&redis->names, size + 1); /* It does not move any more. */
+    /* Reserved, so the buffer does not move. */
+    const uint8_t *at = buf_reserve(&redis->names, size + 1);
     for (size_t i = 0; i < count; i++) {
         const struct bytes name = items[i + 3].bytes;
         buf_append(&redis->names, name);
@@ -87,7 +89,7 @@ static void take_expiry(const struct redis *redis, struct redis_key *key)
     key->expires_ms = number > 0 ? (uint64_t)number + since_ms : 0;
 }
 
-/* Type, time and size of each key that the sink wants; those are in redis->keys then. */
+/* Fills redis->keys with the type, expiry time and size of each key that the sink wants. */
 static int describe(struct redis *redis)
 {
     size_t count = 0;
@@ -114,7 +116,7 @@ static int describe(struct redis *redis)
     return result == Q_OK ? redis_measure(redis) : result;
 }
 
-/* ---- all of it ---- */
+/* ---- the source's operations ---- */
 
 static int read_all(struct import_source *source, const struct import_sink *sink)
 {
@@ -210,14 +212,15 @@ static void close_source(struct import_source *source)
     redis_free((struct redis *)source);
 }
 
-/* By the last reply. In a Redis Cluster the probed key may belong to another master. */
+/* Returns whether the last reply shows that the server has the probed command. In a Redis Cluster
+ * the probed key may belong to another master. */
 static bool has_command(const struct redis *redis)
 {
     return redis_reply(redis)->type != RESP_TYPE_ERROR ||
            resp_connection_failed(redis->connection, "MOVED");
 }
 
-/* Into the database, and what the server can. */
+/* Selects the database, and probes which optional commands the server has. */
 static int select_database(struct redis *redis)
 {
     const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"),

@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-/* The first byte of a pair's name, and for PAIR_GROUPS the second. */
+/* PAIR_* is the first byte of a pair's name. After PAIR_GROUPS, the second byte is a KIND_*. */
 #define PAIR_ENTRY    0
 #define PAIR_GROUPS   1
 #define PAIR_PENDING  2
@@ -30,16 +30,17 @@ struct entry_id {
 struct walk {
     const struct stream_reader *reader;
     struct bytes key;
-    struct bytes group;                   /* That is being read. */
-    const struct resp_connection *answer; /* To the last command. */
-    struct entry_id last_id;              /* Of the stream; later entries are left out. */
-    bool is_whole;                        /* The answer is of XINFO STREAM FULL. */
-    struct buf groups;                    /* Their names, each behind its size. */
+    struct bytes group;                   /* The group that is being read. */
+    const struct resp_connection *answer; /* The reply to the last command. */
+    struct entry_id last_id; /* The stream's last id at the start; later entries are left out. */
+    bool is_whole;           /* `answer` is the reply to XINFO STREAM FULL. */
+    struct buf groups;       /* The names of the groups, each prefixed by its size. */
     struct buf name;
     struct buf value;
 };
 
-/* Makes the pair of the array at items[at]. False: it is malformed. */
+/* Builds walk->name and walk->value from the array at items[at]. Returns false if it is
+ * malformed. */
 typedef bool (*pair_fn)(struct walk *walk, size_t at);
 
 /* ---- answers ---- */
@@ -56,7 +57,7 @@ static size_t child_count(const struct walk *walk, size_t at)
     return item->type == RESP_TYPE_ARRAY ? (size_t)item->number : 0;
 }
 
-/* The place behind an item and all that it holds. */
+/* Returns the index after the item `at` and everything nested in it. */
 static size_t skip(const struct walk *walk, size_t at)
 {
     for (size_t left = 1; left > 0; left--) {
@@ -65,7 +66,8 @@ static size_t skip(const struct walk *walk, size_t at)
     return at;
 }
 
-/* The place of a value in the flattened map at items[at]; SIZE_MAX if it has no such field. */
+/* Returns the index of the value of field `name` in the flattened map at items[at], or SIZE_MAX if
+ * there is none. */
 static size_t field_at(const struct walk *walk, size_t at, const char *name)
 {
     size_t next = at + 1;
@@ -78,7 +80,7 @@ static size_t field_at(const struct walk *walk, size_t at, const char *name)
     return SIZE_MAX;
 }
 
-/* That value, or nil. */
+/* Returns the value of field `name`, or a nil item. */
 static const struct resp_reply_item *field(const struct walk *walk, size_t at, const char *name)
 {
     return item_at(walk, field_at(walk, at, name));
@@ -130,7 +132,7 @@ static void append_sized(struct buf *out, struct bytes bytes, size_t width)
     buf_append(out, bytes);
 }
 
-/* XINFO STREAM FULL tells times, and the other commands tell ages. */
+/* XINFO STREAM FULL reports absolute times, and the other commands report ages. */
 static void append_time(struct walk *walk, const struct resp_reply_item *item)
 {
     const int64_t told_ms = item->number > 0 ? item->number : 0;
@@ -213,7 +215,7 @@ static void end_walk(struct walk *walk)
 
 /* ---- a small stream, with one command ---- */
 
-/* Gives a pair for each element of the array at items[list]. */
+/* Emits a pair for each element of the array at items[list]. */
 static int give_each(struct walk *walk, pair_fn make, size_t list)
 {
     int result = Q_OK;
@@ -260,7 +262,8 @@ int import_stream_read_whole(const struct stream_reader *reader,
 
 /* ---- any stream, page by page ---- */
 
-/* Gives a pair for each element of the answer. *out_last: the place of the last one; 0 = none. */
+/* Sends a command, and emits a pair for each element of the answer. *out_last is the index of the
+ * last element, or 0. */
 static int read_list(
     struct walk *walk, const struct bytes *words, size_t count, pair_fn make, size_t *out_last)
 {
@@ -274,7 +277,7 @@ static int read_list(
     return result;
 }
 
-/* The entries, or the pending entries of the group, page by page. */
+/* Reads the stream's entries, or the current group's pending entries, page by page. */
 static int read_pages(struct walk *walk, pair_fn make)
 {
     struct entry_id from = {0};
@@ -300,7 +303,7 @@ static int read_pages(struct walk *walk, pair_fn make)
         const struct entry_id next = {id.ms + (id.sequence == UINT64_MAX ? 1 : 0), id.sequence + 1};
         if (is_before(id, from) || is_before(next, id)) {
             return is_before(id, from) ? Q_EPROTO
-                                       : Q_OK; /* Else it was the greatest possible id. */
+                                       : Q_OK; /* The id was the greatest possible one. */
         }
         from = next;
         page_count = PAGE_BYTES * page_count / (walk->answer->reply_size + 1) + 1;
@@ -318,7 +321,7 @@ static int read_groups(struct walk *walk)
         walk->group = read_sized(&names);
         const struct bytes consumers[] = {bytes_of_text("XINFO"), bytes_of_text("CONSUMERS"),
                                           walk->key, walk->group};
-        /* In this order, the owner of each pending entry is among the consumers. */
+        /* Pending entries are read first, so that each one's owner is among the consumers. */
         result = read_pages(walk, make_pending);
         result = result == Q_OK ? read_list(walk, consumers, 4, make_consumer, &last) : result;
     }
@@ -349,7 +352,8 @@ uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rou
         value.size = ID_SIZE; /* The last id of the group or the stream, without its counters. */
     }
     if (is_rough && name.size > 1 && name.data[0] == PAIR_PENDING && value.size >= TIME_SIZE + 8) {
-        value = bytes_of(value.data + 8, value.size - 8); /* The count is skipped as the time is. */
+        /* Skip 8 more bytes: the time and the delivery count. */
+        value = bytes_of(value.data + 8, value.size - 8);
     }
     const bool has_time = name.size > 1 && value.size >= TIME_SIZE &&
                           (name.data[0] == PAIR_PENDING ||

@@ -1,5 +1,5 @@
-/* What a Redis source reports about itself: whether its data is complete, and which data exists
- * beside the requested database. */
+/* Examines what a Redis source reports about itself: whether its data is complete, and which data
+ * exists besides the requested database. */
 #include "base/err.h"
 #include "base/hash.h"
 #include "cli/import/redis/connection.h"
@@ -30,7 +30,7 @@ static int check_replication(struct redis *redis, struct bytes info)
     return Q_EUNAVAILABLE;
 }
 
-/* Every user may run HELLO, which names the role but not the state of replication. */
+/* Every user may run HELLO, which reports the role but not the state of replication. */
 static int survey_without_info(struct redis *redis)
 {
     const struct resp_connection *connection = redis->connection;
@@ -72,8 +72,7 @@ int64_t redis_statistic(struct bytes list, const char *name)
 
 static void survey_database(struct redis *redis, int64_t number, struct bytes statistics)
 {
-    const int64_t keys =
-        redis_statistic(statistics, "keys"); /* A Quorate node does not count them. */
+    const int64_t keys = redis_statistic(statistics, "keys"); /* A Quorate node reports no count. */
     if (number != redis->options.database && keys != 0) {
         json_t *other = json_pack("{s:I}", "database", (json_int_t)number);
         if (keys > 0) {
@@ -159,7 +158,7 @@ void redis_node_address(const struct cluster_line *line,
                        (const char *)line->hostname.data);
     }
     address_format(&address, out);
-    for (char *at = out; *at != '\0'; at++) { /* It is printed in messages. */
+    for (char *at = out; *at != '\0'; at++) { /* The address is printed in messages. */
         if (*at <= ' ' || *at > '~') {
             *at = '?';
         }
@@ -184,7 +183,7 @@ struct cluster_line redis_own_master(struct bytes nodes)
     return (struct cluster_line){.id = id, .slots = bytes_of_text("")};
 }
 
-/* Slots that are being moved follow the ranges, in brackets. */
+/* Slots that are being migrated follow the ranges, in brackets, and end the iteration. */
 bool redis_next_slots(struct bytes *ranges, int64_t *out_first, int64_t *out_last)
 {
     struct bytes range = resp_info_take(ranges, ' ');
@@ -236,7 +235,7 @@ static void survey_masters(struct redis *redis, struct bytes nodes)
 /* A server outside a Redis Cluster refuses both commands. */
 static int survey_cluster(struct redis *redis)
 {
-    int result = redis_try(redis, "READONLY", ""); /* Else a replica answers MOVED. */
+    int result = redis_try(redis, "READONLY", ""); /* Otherwise a replica answers MOVED. */
     result = result == Q_OK ? redis_try(redis, "CLUSTER", "NODES") : result;
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         survey_masters(redis, redis_reply(redis)->bytes);
@@ -261,7 +260,8 @@ int redis_survey(struct redis *redis)
         redis->run_digest = hash_bytes(resp_info_field(info, "run_id"));
         result = check_replication(redis, info);
         if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
-            /* From release 0.3.0 on, a stand-alone port leaves out what it has not counted. */
+            /* From release 0.3.0 on, plain INFO on a stand-alone port omits the keyspaces whose
+             * keys it has not counted. */
             result = redis_try(redis, "INFO", "keyspaces");
         }
         survey_databases(redis, result == Q_OK ? redis_reply(redis)->bytes : bytes_of(NULL, 0));
@@ -276,7 +276,8 @@ int redis_survey(struct redis *redis)
 
 /* ---- whether a scan was complete ---- */
 
-/* Equal in two replies to INFO if no client has written between them; 0 = INFO does not tell. */
+/* Returns a hash that is equal for two replies to INFO if no client has written between them, or 0
+ * if INFO lacks the counter. */
 static uint64_t digest_changes(struct bytes info)
 {
     const struct bytes changes = resp_info_field(info, "rdb_changes_since_last_save");
@@ -285,7 +286,8 @@ static uint64_t digest_changes(struct bytes info)
                : 0;
 }
 
-/* A node of Quorate has no such counts in INFO, and no replication link. */
+/* Returns whether INFO has the counters that check a scan. A node of Quorate has neither these nor
+ * a replication link. */
 static bool has_counts(const struct redis *redis)
 {
     return redis->is_surveyed && redis->source.cluster_id[0] == '\0';

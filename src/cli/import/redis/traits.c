@@ -58,7 +58,8 @@ bool redis_has_run_scripts(struct bytes commandstats)
 
 struct redis_counts redis_counts_of(struct bytes info, int64_t database)
 {
-    /* A hash disappears with its last field. Redis and Valkey count those under two names. */
+    /* A hash disappears when its last field expires. Redis and Valkey count such hashes under
+     * different names. */
     static const char *const EXPIRING[] = {"expires", "subexpiry", "keys_with_volatile_items"};
     char name[24];
     (void)snprintf(name, sizeof name, "db%lld", (long long)database);

@@ -1,4 +1,5 @@
-/* Properties of a Redis server that decide how a move from it can go. */
+/* Detects the properties of a Redis server that affect a migration from it: its release, the
+ * commands it has run, its key counts and its sentinels. */
 #ifndef Q_CLI_IMPORT_REDIS_TRAITS_H
 #define Q_CLI_IMPORT_REDIS_TRAITS_H
 
@@ -16,30 +17,31 @@
 
 /* Whether a space-separated list has the name. */
 bool redis_is_among(struct bytes name, const char *list);
-/* 0 if INFO lacks the field. */
+/* Returns a numeric field of INFO, or 0 if it is absent. */
 int64_t redis_info_number(struct bytes info, const char *name);
-/* A version field of INFO as a number: 60216 for 6.2.16, and 0 if it is absent. */
+/* Returns a version field of INFO as a number: 60216 for 6.2.16, and 0 if it is absent. */
 int64_t redis_release(struct bytes info, const char *field);
 bool redis_scripts_ignore_min_replicas(struct bytes info);
-/* These two read INFO commandstats. */
+/* These two functions take the text of INFO commandstats. */
 bool redis_has_run(struct bytes commandstats, const char *command);
 bool redis_has_run_scripts(struct bytes commandstats);
 
 struct redis_counts {
     int64_t keys;
-    int64_t lasting; /* At least so many of them cannot expire. */
+    int64_t lasting; /* A lower bound on the keys that cannot expire. */
 };
 
-/* A database's line of INFO keyspace; zeros if there is none. */
+/* Returns a database's counts from INFO keyspace, or zeros if it has no line. */
 struct redis_counts redis_counts_of(struct bytes info, int64_t database);
 
 enum redis_sentinels {
     REDIS_SENTINELS_NONE,
-    REDIS_SENTINELS_POSSIBLE, /* It has subscribers and a replica, and refuses to tell more. */
+    /* The server has subscribers and a replica, and refuses PUBSUB NUMSUB. */
+    REDIS_SENTINELS_POSSIBLE,
     REDIS_SENTINELS_FOUND
 };
 
-/* Results as of redis_ask; it needs INFO. */
+/* Finds out whether Sentinel monitors the server. Needs INFO. Results are as for redis_ask. */
 int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinels);
 
 #endif

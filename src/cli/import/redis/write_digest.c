@@ -5,11 +5,12 @@
 #include "db/command.h"
 
 #define EXPORT_COMMANDS "flushall flushdb function restore"
-/* Redis counts the commands inside these on their own. */
+/* These are not counted, because Redis counts the commands inside them separately. */
 #define CONTAINER_COMMANDS "eval evalsha exec fcall"
 
-/* `name` is "set" or "xgroup|create". An unknown command may be a write. Blocking commands only
- * consume data, and are also counted when they time out on a closed server. */
+/* `name` has the form "set" or "xgroup|create". An unknown command counts as a write. Blocking
+ * commands do not: they only consume data, and Redis also counts them when they time out on a
+ * closed server. */
 static bool is_client_write(struct bytes name)
 {
     const struct bytes parent = resp_info_take(&name, '|');

@@ -5,8 +5,9 @@
 
 #include "base/bytes.h"
 
-/* Adds one master's text of INFO ALL to a digest that starts at 0; the order does not matter.
- * A server that has counted no write adds nothing. False: the text has no command statistics. */
+/* Adds one master's text of INFO ALL to a digest that starts at 0; the order of masters does not
+ * matter. A server that has counted no write adds nothing. Returns false if the text has no command
+ * statistics. */
 bool write_digest_add(uint32_t *digest, struct bytes info);
 
 #endif

@@ -12,13 +12,14 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-/* Between rounds of requests, and between commits. */
+/* The interval between rounds of requests, and between commits. */
 #define ROUND_MS 1000
-/* An idle cluster's commits only advance the watermark. They are at least so far apart. */
+/* The minimum interval between commits for an idle cluster, which only advance the watermark. */
 #define IDLE_COMMIT_MS 3000
 #define HOLD_MS        2000
 #define STALL_MS       10000
-/* At a stop: for the rest of the logs, and again for a job. */
+/* When stopping, the time allowed for background jobs to end, and again for reading the rest of the
+ * logs. */
 #define STOP_MS  5000
 #define SLICE_MS 50
 
@@ -72,7 +73,8 @@ bool archiver_store(struct archiver *archiver, int (*call)(struct archive_writer
     return false;
 }
 
-/* Tells the nodes what is committed. False if none has heard it. */
+/* Tells the nodes how far the archive is committed, so that they retain their logs from there on.
+ * Returns false if no node was reached. */
 static bool hold_log(struct archiver *archiver)
 {
     const int result = log_client_hold(&archiver->log, buf_bytes(&archiver->catalog->positions),
@@ -106,7 +108,7 @@ static void note_progress(struct archiver *archiver, bool is_answered)
     }
 }
 
-/* One round of requests. True if the nodes have more. */
+/* Sends one round of requests for log entries. Returns true if the nodes have more. */
 static bool read_logs(struct archiver *archiver)
 {
     archiver->has_advanced = false;
@@ -138,8 +140,9 @@ static bool read_logs(struct archiver *archiver)
     return result == Q_OK && log_tracker_has_more(archiver->tracker);
 }
 
-/* On S3, idle commits become a quarter of the idle time apart, which keeps under 10,000 PUTs a day.
- * Format 1 cannot reach that, because its lease alone takes 8,640. */
+/* Returns the minimum time between commits. On S3 it grows to a quarter of the time for which the
+ * cluster has been idle, which stays under 10,000 PUTs a day. Format 1 cannot achieve that, because
+ * its lease alone takes 8,640. */
 static uint64_t idle_interval_ms(const struct archiver *archiver)
 {
     const uint64_t idle_ms = minus_u64(archiver->committed_at_ms, archiver->changed_at_ms);
@@ -187,11 +190,11 @@ static void follow_logs(struct archiver *archiver)
             return;
         }
         if (clock_monotonic_ms() >= archiver->hold_at_ms) {
-            (void)hold_log(archiver); /* The next report replaces it. */
+            (void)hold_log(archiver); /* On failure, the next report replaces this one. */
         }
         if (archiver->has_new_map && archiver->has_advanced) {
             archiver->has_new_map = false;
-            cluster_learn_members(archiver->client); /* In time, every node may be replaced. */
+            cluster_learn_members(archiver->client); /* Over time, every node may be replaced. */
         }
         archiver_start_job(archiver);
         archiver_save_retention(archiver, false);
@@ -228,7 +231,7 @@ static void stop(struct archiver *archiver)
         return;
     }
     archiver_store_catalog(archiver, true);
-    (void)hold_log(archiver); /* Otherwise the nodes hold a little more. */
+    (void)hold_log(archiver); /* On failure, the nodes retain a little more log. */
     archiver_save_retention(archiver, true);
     if (archiver->committed_ms == 0) {
         cluster_error(archiver->client, "stopped: no time can be restored yet");
@@ -238,7 +241,7 @@ static void stop(struct archiver *archiver)
     }
 }
 
-/* False after a message. The caller closes the archiver in any case. */
+/* Prints an error and returns false on failure. The caller closes the archiver in either case. */
 static bool open_archiver(struct archiver *archiver,
                           const struct backup_request *request,
                           struct object_store *store)
@@ -316,7 +319,8 @@ enum cli_exit archiver_run(const struct backup_request *request,
     const enum cli_exit code = archiver.has_failed ? CLI_ERROR : CLI_OK;
     archiver_clear_health(&archiver);
     if (archiver.job != NULL || archiver.reread != NULL) {
-        _Exit((int)code); /* The job waits for an answer, and uses what an exit would free. */
+        /* A job's thread still waits for an answer, and uses what exit() would free. */
+        _Exit((int)code);
     }
     close_archiver(&archiver);
     return code;

@@ -13,7 +13,7 @@ static uint64_t hash_file(const char *path, uint64_t seed)
     }
     uint8_t contents[256];
     const size_t size = fread(contents, 1, sizeof contents, file);
-    (void)fclose(file); /* It was only read. */
+    (void)fclose(file); /* Read-only, so no data can be lost. */
     return size > 0 ? hash_bytes_seeded(bytes_of(contents, size), seed) : seed;
 }
 

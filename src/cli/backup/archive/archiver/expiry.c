@@ -1,4 +1,5 @@
-/* Loads and stores the archiver's retention, announces its changes, and lets bases expire. */
+/* Loads and stores the archiver's retention settings, announces changes to them, and drops the base
+ * backups that have expired. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver/boot_clock.h"
@@ -15,7 +16,7 @@
 #define SAVES_PER_RETENTION 16
 #define SAVE_RETRY_MS       UINT64_C(10000)
 
-/* In the largest unit that is exact, such as "7 days". */
+/* Formats a duration in the largest unit that is exact, such as "7 days". */
 static const char *duration_text(uint64_t duration_ms, char out[DURATION_TEXT_SIZE])
 {
     static const struct {
@@ -73,8 +74,9 @@ static void advance_retention(struct archiver *archiver)
     }
 }
 
-/* The object before a damaged one may be outdated, so its retention is only the default, and gets
- * a grace period. Returns that default, or 0. */
+/* Falls back to the retention object before a damaged one. That object may be outdated, so its
+ * period serves only as the default, and takes effect after a grace period. Returns that period, or
+ * 0. */
 static uint64_t load_previous(struct archiver *archiver)
 {
     struct retention previous;
@@ -94,7 +96,7 @@ bool archiver_open_retention(struct archiver *archiver)
     struct archive *archive = archiver->writer.archive;
     struct retention *retention = &archiver->retention;
     const uint64_t boot = boot_clock_id();
-    /* Without an id, no earlier process shares the clock. */
+    /* Without a boot id, use a unique value, so that no earlier process's clock is comparable. */
     archiver->boot = boot != 0 ? boot : clock_monotonic_us() | 1;
     retention_init(retention, archiver->catalog, read_clock(archiver));
     uint64_t wanted_ms = archiver->options.retain_ms;
@@ -128,7 +130,8 @@ void archiver_save_retention(struct archiver *archiver, bool is_urgent)
     const uint64_t now_ms = clock_monotonic_ms();
     const uint64_t share_ms = retention->retain_ms / SAVES_PER_RETENTION;
     const uint64_t interval_ms = share_ms < HOUR_MS ? share_ms : HOUR_MS;
-    /* The age of the first base decides nothing, so an idle archive stores no ages. */
+    /* The age of the first base decides nothing, so an archive with one base need not store
+     * ages. */
     const bool has_ages = retention->mark_count > 1 || retention->pending_ms != 0;
     const bool is_due = is_urgent || now_ms >= archiver->retention_saved_at_ms + interval_ms;
     if (!(archiver->is_retention_unsaved || (has_ages && is_due)) ||
@@ -137,7 +140,8 @@ void archiver_save_retention(struct archiver *archiver, bool is_urgent)
     }
     struct archive *archive = archiver->writer.archive;
     int result = retention_store_save(archive, retention, &archiver->retention_number);
-    /* Nothing would show the loss of the newest object, so the one before it must agree with it. */
+    /* Store a change twice. The loss of the newest object would go unnoticed, so the one before it
+     * must agree with it. */
     if (result == Q_OK && archiver->is_retention_unsaved) {
         result = retention_store_save(archive, retention, &archiver->retention_number);
     }

@@ -16,7 +16,7 @@
 #define HEADING   "quorate-archive-health "
 #define TEXT_SIZE 100
 
-/* False with errno. Otherwise `out` has the start of the file. */
+/* Reads the start of the file into `out`. Returns false on failure, with errno set. */
 static bool read_text(const char *path, char out[TEXT_SIZE])
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -24,7 +24,7 @@ static bool read_text(const char *path, char out[TEXT_SIZE])
         return false;
     }
     const ssize_t size = read(fd, out, TEXT_SIZE - 1);
-    (void)close(fd); /* It was only read. */
+    (void)close(fd); /* Read-only, so no data can be lost. */
     out[size > 0 ? size : 0] = '\0';
     return size >= 0;
 }
@@ -34,7 +34,7 @@ static bool has_heading(const char *text)
     return strncmp(text, HEADING, strlen(HEADING)) == 0;
 }
 
-/* Takes a number and the separator after it. 0 if there is none. */
+/* Consumes a number and the separator after it. Returns the number, or 0 if there is none. */
 static uint64_t take_time(const char **text)
 {
     const size_t size = strcspn(*text, " \n");
@@ -44,7 +44,8 @@ static uint64_t take_time(const char **text)
     return is_read ? (uint64_t)at_ms : 0;
 }
 
-/* Zeroed if the text is from before this machine's boot. */
+/* Parses the file's text. Returns zeroed times if it was written before this machine's last
+ * boot. */
 static struct archive_health health_of(const char *text)
 {
     char start[TEXT_SIZE];

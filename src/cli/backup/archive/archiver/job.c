@@ -14,11 +14,11 @@ struct archive_job {
     pthread_t thread;
     atomic_bool is_cancelled;
     atomic_bool is_done;
-    /* The rest is the thread's until it is done. */
+    /* The job's thread owns the remaining fields until `is_done` is set. */
     struct archive_task task;
     struct backup_request request;
     struct locator locator;
-    struct archive archive; /* With a store of its own. */
+    struct archive archive; /* Has its own handle of the object store. */
 };
 
 static bool may_continue(void *context)
@@ -49,7 +49,8 @@ static bool is_previous_intact(struct archive_job *job)
     return result == Q_OK;
 }
 
-/* The base's time is that of its shards, because the archiver's clock may be wrong. */
+/* Fills in the base's id, time and sizes from its manifest. The time is that of the shards, because
+ * the archiver's clock may be wrong. */
 static bool describe_base(struct archive_job *job)
 {
     char error[ARCHIVE_ERROR_SIZE];
@@ -73,13 +74,15 @@ static bool describe_base(struct archive_job *job)
     return true;
 }
 
-/* A full base lets older ones expire, so even the files that it shares with them are read. */
+/* Verifies the new base. A full base lets older ones expire, so even the files that it shares with
+ * them are read. */
 static bool verify_base(struct archive_job *job)
 {
     const struct archive_task *task = &job->task;
     json_t *known = json_object();
     if (!task->base.is_full && task->previous_base != 0) {
-        (void)base_files_stat(&job->archive, task->previous_base, known); /* Or more is read. */
+        /* On failure, more files are read. */
+        (void)base_files_stat(&job->archive, task->previous_base, known);
     }
     catalog_add_base(&job->archive.catalog, &task->base);
     const int result = base_files_verify(&job->archive, task->base.number, known);
@@ -111,7 +114,8 @@ static bool take_base(struct archive_job *job)
     return is_taken;
 }
 
-/* An expiry rule of a bucket, for example, deletes files that the catalog still covers. */
+/* Checks that the latest bases' files and the log after them still exist. A bucket's expiry rule,
+ * for example, may delete files that the catalog still covers. */
 static int check_files(struct archive_job *job)
 {
     struct archive *archive = &job->archive;
@@ -198,15 +202,16 @@ struct archive_job *archive_job_start(const struct backup_request *request,
     job->locator = *request->client.locator;
     job->archive.store = object_store_at(archive->store, "");
     catalog_copy(&job->archive.catalog, &archive->catalog);
-    job->request = (struct backup_request){.client = request->client,
-                                           .storage = request->storage,
-                                           .skips_users = true, /* Group 0 has them. */
-                                           .may_refer = true,
-                                           .takes_rows = task->base.is_full,
-                                           .only_leaderless = !task->base.is_full,
-                                           .on_cut = check_snapshot,
-                                           .on_progress = may_continue,
-                                           .context = job};
+    job->request =
+        (struct backup_request){.client = request->client,
+                                .storage = request->storage,
+                                .skips_users = true, /* The rows of group 0 include the users. */
+                                .may_refer = true,
+                                .takes_rows = task->base.is_full,
+                                .only_leaderless = !task->base.is_full,
+                                .on_cut = check_snapshot,
+                                .on_progress = may_continue,
+                                .context = job};
     job->request.client.locator = &job->locator;
     job->request.client.http = job->locator.address;
     if (pthread_create(&job->thread, NULL, run_job, job) != 0) {
@@ -226,7 +231,7 @@ bool archive_job_finish(struct archive_job *job, struct archive_task *out_task)
     if (!job->is_done) {
         return false;
     }
-    (void)pthread_join(job->thread, NULL); /* It is joinable. */
+    (void)pthread_join(job->thread, NULL); /* Cannot fail: the thread is joinable. */
     *out_task = job->task;
     free_job(job);
     return true;

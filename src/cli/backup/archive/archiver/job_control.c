@@ -1,5 +1,5 @@
-/* Starts the archiver's jobs, and commits their results. Bases and upkeep take turns, and rereading
- * runs beside them. */
+/* Starts the archiver's background jobs (job.h), and commits their results. Base backups and upkeep
+ * alternate in one thread, and rereading runs in another. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver/private.h"
@@ -17,10 +17,11 @@
 #define REREAD_RETRY_MS    (UINT64_C(10) * 60 * 1000)
 #define ANNOUNCE_WAIT_MS   UINT64_C(10000)
 #define HEALTH_MS          UINT64_C(500)
-/* After so many failed bases in a row, following the logs no longer counts as progress. */
+/* After this many failed bases in a row, following the logs no longer counts as progress. */
 #define UNHEALTHY_BASES 3
 
-/* The watermark alone is in the past while the archiver catches up. */
+/* Estimates the current cluster time. The watermark alone would be in the past while the archiver
+ * catches up. */
 static uint64_t cluster_time_ms(const struct archiver *archiver)
 {
     const uint64_t complete_ms = log_tracker_complete_ms(archiver->tracker);
@@ -34,8 +35,8 @@ static void delay_next_base(struct archiver *archiver)
     archiver->base_at_ms = clock_monotonic_ms() + wait_ms;
 }
 
-/* An archive counts as a complete backup in the nodes' metrics when it has just got a base, or
- * needs none. So their alert fires while bases fail or hang. */
+/* Reports a complete backup to the nodes' metrics. This happens when a base has just been taken or
+ * none is needed, so the nodes' backup alert fires while bases fail or hang. */
 static void report_backup(struct archiver *archiver)
 {
     if (archiver->bases == BASES_PRESENT && clock_monotonic_ms() >= archiver->report_at_ms) {
@@ -53,7 +54,7 @@ static void finish_base(struct archiver *archiver, const struct archive_task *ta
     if (!task->has_succeeded || task->base.span != catalog_last_span(archiver->catalog)->number) {
         cluster_error(archiver->client, "%s was not completed, and will be taken again", folder);
         delay_next_base(archiver);
-        /* Garbage that is still there may be all that is in the way. */
+        /* If garbage remains, deleting it may free enough space, so no base is dropped yet. */
         if (task->lacked_room && !archiver->has_garbage) {
             if (archiver_spare_bases(archiver) > 0) {
                 archiver_drop_spare_bases(archiver);
@@ -65,7 +66,7 @@ static void finish_base(struct archiver *archiver, const struct archive_task *ta
         return;
     }
     if (task->base.time_ms > cluster_time_ms(archiver) + SCHEDULE_FUTURE_MS) {
-        delay_next_base(archiver); /* It does not count, and the next may be no better. */
+        delay_next_base(archiver); /* A base in the future is useless, and the next may be too. */
     } else {
         archiver->failed_bases = 0;
     }
@@ -101,7 +102,8 @@ static uint64_t last_full_base(const struct catalog *catalog)
     return full != NULL ? full->number : 0;
 }
 
-/* Only a new full base ends this state: a listing does not show what rereading has found. */
+/* Records that the latest bases or their log are damaged. Only a new full base ends this state,
+ * because upkeep only lists files and cannot see the damage that rereading has found. */
 static void note_loss(struct archiver *archiver)
 {
     const uint64_t base = last_full_base(archiver->catalog);
@@ -141,7 +143,7 @@ static void finish_reread(struct archiver *archiver, const struct archive_task *
         archiver->reread_at_ms =
             retry_at_ms < archiver->reread_at_ms ? retry_at_ms : archiver->reread_at_ms;
     } else if (task->replay_ns > task->known_replay_ns) {
-        /* That part of the log was archived before this process started. */
+        /* Add the cost of the log that was archived before this process started. */
         archiver->replay_ns += task->replay_ns - task->known_replay_ns;
         archiver->replay_before_ns += task->replay_ns - task->known_replay_ns;
     }
@@ -289,25 +291,27 @@ void archiver_start_job(struct archiver *archiver)
     if (archiver->job != NULL) {
         return;
     }
-    /* While the watermark stands still, a shard may have no leader, and a base would fail. */
+    /* While the watermark does not advance, a shard may have no leader, and a base would fail. */
     const bool may_take_base =
         archiver->tracker != NULL && archiver->has_advanced && now_ms >= archiver->base_at_ms;
     const enum schedule_need need = may_take_base ? needed_base(archiver) : SCHEDULE_NOTHING;
     if (may_take_base && need == SCHEDULE_NOTHING) {
         report_backup(archiver);
     }
-    /* They take turns: on a slow store, upkeep is due again by the time it ends. */
+    /* Bases and upkeep alternate: on a slow store, upkeep is due again by the time it ends. */
     const bool has_upkeep = is_upkeep_due(archiver, now_ms);
     if (need != SCHEDULE_NOTHING && (archiver->was_upkeep_last || !has_upkeep)) {
         start_base(archiver, need == SCHEDULE_FULL_BASE);
     } else if (has_upkeep && archiver_commit(archiver)) {
         start_upkeep(archiver);
     } else if (is_reread_due(archiver, now_ms) && archiver_commit(archiver)) {
-        start_reread(archiver); /* Never during a base, which may need the log that it reads. */
+        /* Never started during a base, which may need the log that it reads. */
+        start_reread(archiver);
     }
 }
 
-/* True if no job runs any more. A base is given up, because nothing is deleted beside one. */
+/* Returns true once the running job has ended. A base is cancelled, because nothing may be deleted
+ * while one is taken. */
 static bool end_job(struct archiver *archiver)
 {
     struct archive_task task;
@@ -323,12 +327,13 @@ static bool end_job(struct archiver *archiver)
         return true;
     }
     task.has_succeeded = false;
-    task.lacked_room = false; /* The caller makes room. */
+    task.lacked_room = false; /* The caller frees space. */
     finish_base(archiver, &task);
     return true;
 }
 
-/* The stored catalog may still name what is deleted here, but every retained time is whole. */
+/* The stored catalog may still name objects that are deleted here, but every retained time stays
+ * restorable. */
 bool archiver_make_room(struct archiver *archiver, const atomic_bool *is_cancelled)
 {
     struct archive *archive = archiver->writer.archive;
@@ -346,7 +351,7 @@ bool archiver_make_room(struct archiver *archiver, const atomic_bool *is_cancell
     if (had_job && archiver->was_upkeep_last) {
         return true;
     }
-    /* A base that has filled the store needs more room than its own files give back. */
+    /* A base that has filled the store needs more space than deleting its own files frees. */
     if (has_spare && (had_job || !archiver->has_garbage)) {
         archiver_drop_spare_bases(archiver);
     }
@@ -383,7 +388,7 @@ void archiver_report_health(struct archiver *archiver, bool has_progress)
 void archiver_clear_health(struct archiver *archiver)
 {
     if (archiver->options.health_file != NULL) {
-        /* Otherwise the last progress gets too old. */
+        /* If this fails, the recorded progress soon becomes too old anyway. */
         (void)archive_health_write(archiver->client, archiver->options.health_file,
                                    (struct archive_health){0}, true);
     }

@@ -1,4 +1,5 @@
-/* Stores what the log tracker delivers, and finds the flushes and drops in it. */
+/* Stores the log entries that the archiver's log tracker delivers, records the flushes and drops of
+ * keyspaces among them, and commits the archive. */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver/private.h"
@@ -9,9 +10,10 @@
 #include <inttypes.h>
 
 #define CLOCK_WARNING_MS 5000
-/* The nodes' cluster times differ by less, and a shard ignores a smaller step too. */
+/* Smaller backward steps of cluster time are ignored. The nodes' cluster times differ by less, and
+ * shards ignore such steps too. */
 #define STEP_BACK_MS 1000
-/* A command may be committed so long after it got its time. */
+/* The longest time from a command's timestamp to its commit. */
 #define IN_FLIGHT_MS 5000
 
 /* The least time between numbered catalogs on S3, where each request is paid for. */
@@ -23,7 +25,8 @@ static void add_event(struct archiver *archiver, struct catalog_event event)
     archive_writer_add_event(&archiver->writer, &event);
 }
 
-/* By the end of a round, group 0 has been read as far as the shards. */
+/* Adds the buffered flushes with their keyspace names. By the end of a round, group 0, which has
+ * the names, has been read as far as the shards. */
 static void add_flushes(struct archiver *archiver)
 {
     struct catalog_event event;
@@ -51,7 +54,8 @@ static void note_command(struct archiver *archiver,
     }
 }
 
-/* The clock may have gone back and caught up again while the archiver was stopped. */
+/* Checks the entry's time for a backward step. The cluster's clock may have gone back and caught up
+ * again while the archiver was stopped. */
 static void note_time(struct archiver *archiver,
                       const struct log_batch *batch,
                       const struct raft_entry *entry)
@@ -61,8 +65,8 @@ static void note_time(struct archiver *archiver,
     if (archiver->earliest_entry_ms == 0 || time_ms < archiver->earliest_entry_ms) {
         archiver->earliest_entry_ms = time_ms;
     }
-    /* The batch's offset may have been raised after the entry, so only the stamp is a sure limit.
-     */
+    /* The batch's time offset may have been raised after the entry, so only the raw timestamp is a
+     * sure upper bound. */
     const uint64_t rewind_ms = entry_rewind_ms(entry->payload, archiver->arguments);
     const uint64_t latest_ms = rewind_ms != 0 ? rewind_ms : stamp_ms;
     if (archiver->rewound_ms == 0 && latest_ms + IN_FLIGHT_MS < archiver->resumed_ms) {
@@ -149,7 +153,8 @@ void archiver_start_tracker(struct archiver *archiver)
     cluster_map_copy(archiver->map, log_tracker_map(archiver->tracker));
 }
 
-/* A cluster whose clocks jump ahead must neither claim the future nor expire the archive. */
+/* Limits a watermark to this machine's time, so that a cluster whose clocks jump ahead can neither
+ * mark future times as restorable nor make the archive expire. */
 static uint64_t limit_by_own_clock(struct archiver *archiver, uint64_t time_ms)
 {
     const uint64_t own_ms = clock_wall_ms();
@@ -231,7 +236,7 @@ void archiver_record_gap(struct archiver *archiver, const char *reason)
     if (archiver->job != NULL) {
         archive_job_cancel(archiver->job);
     }
-    (void)archiver_commit(archiver); /* The caller looks at has_failed. */
+    (void)archiver_commit(archiver); /* The caller checks has_failed. */
 }
 
 bool archiver_check_time(struct archiver *archiver)
@@ -244,8 +249,8 @@ bool archiver_check_time(struct archiver *archiver)
             log_tracker_has_more(archiver->tracker) ? archiver->earliest_entry_ms : 0;
         return false;
     }
-    /* The step was after the last round that advanced, and before the first command that shows it.
-     */
+    /* Estimate the time to which the clock went back. The step was after the last round that
+     * advanced, and before the first command that shows it. */
     const uint64_t unseen_ms = clock_monotonic_ms() - archiver->advanced_at_ms;
     uint64_t to_ms = now_ms > unseen_ms ? now_ms - unseen_ms : 0;
     if (archiver->earliest_entry_ms != 0 && archiver->earliest_entry_ms < to_ms) {

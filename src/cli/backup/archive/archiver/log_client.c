@@ -5,16 +5,17 @@
 #include "cli/connect/credentials.h"
 #include "cli/connect/http_client.h"
 
-/* The log is held for so long after the last report. */
+/* How long the nodes retain their logs after the last report. */
 #define HOLD_MS    ((uint64_t)24 * 3600 * 1000)
 #define REFRESH_MS 30000
-/* After a failure, the members and their addresses are fetched again, but not more often. */
+/* After a failure, the members and their addresses are fetched again, but at most once in this
+ * time. */
 #define REFRESH_SOON_MS 3000
-/* A node that hangs holds up all shards, so the timeout is short. It grows on a slow link. */
+/* A node that hangs delays all shards, so the timeout starts short. It grows on a slow link. */
 #define TIMEOUT_MS_MIN 2000
 #define TIMEOUT_MS_MAX 300000
 
-/* Fetches the members again if that is due, and keeps what is known of them. */
+/* Fetches the member list again if that is due, keeping each node's timeout and retry state. */
 static void update_nodes(struct log_client *client, bool is_urgent)
 {
     if (client->node_count > 0) {
@@ -22,7 +23,7 @@ static void update_nodes(struct log_client *client, bool is_urgent)
             client->refreshed_at_ms + (is_urgent ? REFRESH_SOON_MS : REFRESH_MS)) {
             return;
         }
-        (void)snapshot_client_refresh(client->snapshots); /* Else the last list is used. */
+        (void)snapshot_client_refresh(client->snapshots); /* On failure, the last list is used. */
     }
     client->refreshed_at_ms = clock_monotonic_ms();
     client->has_failure = false;
@@ -63,7 +64,7 @@ static bool call_node(struct log_client *client,
     return err == Q_OK;
 }
 
-/* The status is 0 without an answer. The caller owns the body. */
+/* The result's status is 0 if there was no answer. The caller owns the body. */
 static struct http_answer send_to_node(struct log_client *client,
                                        struct log_node *node,
                                        struct http_call call)
@@ -91,7 +92,7 @@ static struct http_answer send_to_node(struct log_client *client,
     return (struct http_answer){0};
 }
 
-/* Keeps a refusal in `refusal`, and frees any other answer. */
+/* Keeps the first 4xx answer in `refusal`, and frees any other answer. */
 static void note_answer(struct http_answer *answer, struct http_answer *refusal)
 {
     if (answer->status / 100 == 4 && refusal->status == 0) {
@@ -113,7 +114,7 @@ static void print_refusal(const struct log_client *client, const struct http_ans
     } else if (refusal->status == 404) {
         cluster_error(cluster, "an archive needs cluster version 4: upgrade the nodes first");
     } else {
-        (void)cluster_error_of(cluster, refusal->status, json); /* The caller has its own. */
+        (void)cluster_error_of(cluster, refusal->status, json); /* The exit code is not needed. */
     }
     if (refusal->status == 421) {
         cluster_error(cluster, "to archive that cluster, give its archiver a new destination");
@@ -121,7 +122,8 @@ static void print_refusal(const struct log_client *client, const struct http_ans
     json_decref(json);
 }
 
-/* One node may refuse because it is behind, so a refusal counts only if no other has served. */
+/* Returns the result of a round of calls. One node may refuse because it is behind, so a refusal
+ * counts only if no other node has served the call. */
 static int conclude(struct log_client *client, bool is_served, struct http_answer *refusal)
 {
     if (is_served) {
@@ -133,7 +135,7 @@ static int conclude(struct log_client *client, bool is_served, struct http_answe
     return is_served ? Q_OK : refusal->status != 0 ? Q_EINVAL : Q_EUNAVAILABLE;
 }
 
-/* A node checks the right before it rejects the empty body. */
+/* Sends an empty request: a node checks the permission before it rejects the body. */
 int log_client_check_right(struct log_client *client)
 {
     update_nodes(client, false);
@@ -187,8 +189,8 @@ int log_client_poll(struct log_client *client, struct log_tracker *tracker)
     return conclude(client, is_served, &refusal);
 }
 
-/* Nodes pass a report on, but one that begins or ends a hold goes to each, so that it is in force
- * on return. */
+/* Sends a report to one node, which passes it on. With `tells_all`, used when a hold begins or
+ * ends, sends it to every node, so that it is in force on return. */
 static int send_report(struct log_client *client,
                        const char *method,
                        struct bytes body,

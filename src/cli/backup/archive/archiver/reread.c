@@ -12,18 +12,20 @@
 
 #include <poll.h>
 
-/* A commit counts as so many more bytes, which bounds the rate of requests for small segments. */
+/* A commit counts as this many extra bytes, which bounds the rate of requests for small
+ * segments. */
 #define COMMIT_SIZE ((size_t)32 * 1024)
 #define SLICE_MS    50
 
 struct pace {
     uint64_t rate;
     const atomic_bool *is_cancelled;
-    uint64_t owed_size; /* Read, and not yet waited for. */
+    uint64_t owed_size; /* Bytes read for which the reader has not slept yet. */
     uint64_t paid_at_ms;
 };
 
-/* Time in which the store was slow is not made up for, so there is no burst after it. */
+/* Sleeps as needed to keep the rate, and returns false if cancelled. Time in which the store was
+ * slow earns no credit, so no burst follows it. */
 static bool keep_pace(void *context, size_t size)
 {
     struct pace *pace = context;

@@ -1,5 +1,6 @@
-/* Rereads what a restore of the latest time needs, at a bounded rate: the last full base, the last
- * leaderless one, and the log after the full one. */
+/* Detects damage in an archive by rereading, at a bounded rate, what a restore of the latest time
+ * needs: the last full base, the last base of the leaderless keyspaces, and the log after the full
+ * base. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_ARCHIVER_REREAD_H
 #define Q_CLI_BACKUP_ARCHIVE_ARCHIVER_REREAD_H
 
@@ -7,8 +8,9 @@
 
 #include <stdatomic.h>
 
-/* `rate` is in bytes a second. Q_EAGAIN: it was cancelled. After another failure, archive_error
- * names the object. *out_replay_ns is the cost of the log (schedule.h). */
+/* `rate` is in bytes per second. Returns Q_EAGAIN if cancelled. After any other failure,
+ * archive_error names the object at fault. *out_replay_ns is the estimated time to replay the log
+ * (schedule.h). */
 int archive_reread(struct archive *archive,
                    uint64_t rate,
                    const atomic_bool *is_cancelled,

@@ -9,7 +9,8 @@ static uint64_t expected_size(const struct catalog_base *full, uint64_t cluster_
     return full->rows_size + growth;
 }
 
-/* The catalog gives a lower bound, for the time after a restart until the log has been reread. */
+/* Returns the replay cost of the log since `full`. After a restart, `counted_ns` is too low until
+ * the log has been reread, so the catalog's counters supply a lower bound. */
 static uint64_t replay_cost_ns(const struct catalog *catalog,
                                const struct catalog_base *full,
                                uint64_t counted_ns)
@@ -20,7 +21,8 @@ static uint64_t replay_cost_ns(const struct catalog *catalog,
     return counted_ns > bound_ns ? counted_ns : bound_ns;
 }
 
-/* The steps' part of the cost is not counted apart, so it is what the stored bytes leave of it. */
+/* Returns the extra cost of cache misses. The steps' share of `replay_ns` is not counted
+ * separately, so it is taken to be what remains after subtracting the cost of the stored bytes. */
 static uint64_t miss_cost_ns(const struct catalog *catalog,
                              const struct catalog_base *full,
                              uint64_t replay_ns)

@@ -1,29 +1,31 @@
-/* When an archive needs a new base. Does no I/O. */
+/* Decides when an archive needs a new base backup. Does no I/O. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_ARCHIVER_SCHEDULE_H
 #define Q_CLI_BACKUP_ARCHIVE_ARCHIVER_SCHEDULE_H
 
 #include "cli/backup/archive/format/catalog.h"
 
-/* The cost of replaying a log, from `make bench NAME=archive`: for each command or pair of
- * arguments, and for each byte before compression. Loading a base costs as much for each byte. */
+/* The cost of replaying a log, from `make bench NAME=archive`: per step (a command, or a pair of
+ * its arguments), and per byte before compression. Loading a base has the same cost per byte. */
 #define SCHEDULE_STEP_NS UINT64_C(15000)
 #define SCHEDULE_BYTE_NS UINT64_C(25)
-/* With more data than a restore caches, a step reads old rows from files, and costs this many
- * times as much. */
+/* With more data than a restore caches, a step reads old rows from files, and costs
+ * SCHEDULE_MISS_FACTOR times as much. */
 #define SCHEDULE_CACHED_SIZE (UINT64_C(32) * 1024 * 1024)
 #define SCHEDULE_MISS_FACTOR 4
-/* A full base is due once replaying the log since the last one costs more than the limit and, even
- * without those reads, so many times as much as the bytes of a new base. So large data is not
- * copied every few minutes. */
+/* A full base is due when replaying the log since the last one costs more than the limit and, not
+ * counting cache misses, this many times as much as loading a new base. The factor keeps large data
+ * from being copied every few minutes. */
 #define SCHEDULE_LOG_FACTOR 4
-/* A base that is further in the future was taken under a wrong clock, and restores nothing. */
+/* A base that is further in the future than this was taken under a wrong clock, and restores
+ * nothing. */
 #define SCHEDULE_FUTURE_MS (UINT64_C(60) * 1000)
 
 struct schedule_input {
     uint64_t now_ms;       /* Cluster time. */
-    uint64_t cluster_size; /* Of the Raft keyspaces, as the cluster reports it. */
+    uint64_t cluster_size; /* Bytes in the Raft keyspaces, as the cluster reports them. */
     bool has_leaderless;
-    uint64_t replay_ns; /* Of the log since the last full base. It may lack a part. */
+    /* Replay cost of the log since the last full base; may be too low after a restart. */
+    uint64_t replay_ns;
     uint64_t replay_limit_ms;
     uint64_t base_interval_ms;
     uint64_t leaderless_interval_ms;
@@ -33,7 +35,7 @@ enum schedule_need { SCHEDULE_NOTHING, SCHEDULE_FULL_BASE, SCHEDULE_LEADERLESS_B
 
 enum schedule_need schedule_next_base(const struct catalog *catalog,
                                       const struct schedule_input *input);
-/* The cost of a command entry. `scratch` has room for REQUEST_ARGS_MAX. */
+/* Returns the replay cost of a command entry. `scratch` has room for REQUEST_ARGS_MAX arguments. */
 uint64_t schedule_replay_ns(struct bytes payload, struct bytes *scratch);
 
 #endif

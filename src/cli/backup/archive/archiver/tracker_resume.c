@@ -3,7 +3,8 @@
 #include "base/err.h"
 #include "cli/backup/archive/format/objects.h"
 
-/* If an archive has any entries of an abandoned history, its last ones are among them. */
+/* How many segments to read. If an archive has any entries of an abandoned history, its last
+ * entries are among them. */
 #define SEGMENTS_MAX 16
 
 void archive_resume_tracker(struct archive *archive, struct log_tracker *tracker)
@@ -12,7 +13,7 @@ void archive_resume_tracker(struct archive *archive, struct log_tracker *tracker
     const struct catalog_base *base =
         catalog_base_at(catalog, catalog_last_span(catalog), ARCHIVE_LATEST, true);
     if (base == NULL) {
-        return; /* The base that is still to come replaces all that the span has. */
+        return; /* The span has no base yet, and its first base supersedes its entries. */
     }
     const uint64_t end = catalog->format == 2 ? catalog->item_end : catalog->end.segment;
     const uint64_t first = end > SEGMENTS_MAX ? end - SEGMENTS_MAX : 0;

@@ -1,4 +1,5 @@
-/* Reminds a resumed log tracker of the archive's last entries, by which it detects a fork. */
+/* Gives a resumed log tracker the last entries of the archive, so that it can detect whether the
+ * cluster's log has forked from the archived one. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_ARCHIVER_TRACKER_RESUME_H
 #define Q_CLI_BACKUP_ARCHIVE_ARCHIVER_TRACKER_RESUME_H
 

@@ -2,12 +2,13 @@
 
 #include "base/err.h"
 
-/* Larger segments gain little from a pack, and would be transferred twice more. */
+/* A folder with more bytes is not packed: its segments would gain little, and be transferred twice
+ * more. */
 #define PACK_SIZE_MAX (UINT64_C(256) * 1024 * 1024)
 
 struct deletion {
     struct object_store *store;
-    const char *end; /* The first name that stays; NULL = none. */
+    const char *end; /* The first name to keep; NULL = delete all. */
     const char *spared;
     const atomic_bool *is_cancelled;
     int result;
@@ -56,7 +57,7 @@ int archive_delete_log(struct archive *archive, const atomic_bool *is_cancelled)
 
 /* ---- lost segments ---- */
 
-/* The first segment of those from which the latest time is restored. */
+/* Returns the first segment that a restore of the latest time needs. */
 static uint64_t first_current_segment(const struct catalog *catalog)
 {
     const struct catalog_base *full =
@@ -82,7 +83,7 @@ static bool note_segment(void *context, const struct object_entry *entry)
     return search->next < search->end;
 }
 
-/* Looks for the segments from *next to the end of their folder, and advances it. */
+/* Checks that the segments from *next to the end of their folder exist, and advances *next. */
 static int check_folder(struct archive *archive, uint64_t *next)
 {
     char name[ARCHIVE_NAME_SIZE];
@@ -127,7 +128,8 @@ static bool count_object(void *context, const struct object_entry *entry)
     return true;
 }
 
-/* Each segment is verified: in a pack, its damage would also hide those after it. */
+/* Copies a folder's segments into one pack. Each segment is verified, because damage inside a pack
+ * would also hide the segments after it. */
 static int write_pack(struct archive *archive, uint64_t pack, const atomic_bool *is_cancelled)
 {
     char name[ARCHIVE_NAME_SIZE];

@@ -6,7 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* The first segment of a void, and the one behind its last. */
+/* A void (a range of uncommitted segments) is encoded as its first segment and its exclusive
+ * end. */
 #define VOID_SIZE    16
 #define FLAG_REBUILT 1U
 #define FLAG_FINAL   2U
@@ -339,7 +340,7 @@ uint64_t catalog_latest_ms(const struct catalog *catalog)
     return 0;
 }
 
-/* ---- the chain ---- */
+/* ---- the chain of segments in format 2 ---- */
 
 uint64_t catalog_first_segment(const struct catalog *catalog)
 {

@@ -6,11 +6,13 @@
 
 #include <stdio.h>
 
-/* An archiver may delete an object between the listing that names it and its reading. */
+/* Loading is retried, because an archiver may delete an object after it was listed and before it is
+ * read. */
 #define LOAD_ATTEMPTS 5
-/* The search for the last commit gives up after so many unreadable segments. */
+/* The search for the last commit gives up after this many unreadable segments. */
 #define DAMAGED_SEGMENTS_MAX 100
-/* So many segments after an unreadable one are asked whether it was empty. */
+/* How many segments after an unreadable one are tried, to learn from a header whether it was
+ * empty. */
 #define EMPTY_SEARCH_MAX 16
 
 static bool is_damage(int result)
@@ -20,7 +22,7 @@ static bool is_damage(int result)
 
 /* ---- listings ---- */
 
-/* Each is one more than the highest number that was listed, or 0. */
+/* Each field is one more than the highest number listed for that kind of object, or 0. */
 struct listed {
     uint64_t packs;
     uint64_t folders;
@@ -85,7 +87,7 @@ int chain_find_catalog(struct archive *archive, uint64_t *out_number)
 
 /* ---- the last commit ---- */
 
-/* Makes the archive's error the reason why its end is unproven. */
+/* Turns the archive's error into the warning that its end is unproven. */
 static void warn_of_end(struct archive *archive)
 {
     (void)snprintf(archive->end_warning, sizeof archive->end_warning,
@@ -94,8 +96,9 @@ static void warn_of_end(struct archive *archive)
     archive->is_damaged = true;
 }
 
-/* Applies the commit in segment `number`, if it has one. A SEGMENT_HEADER_PROGRESS needs its full
- * link first: if the catalog does not have that, the result is Q_EAGAIN. */
+/* Applies the commit in segment `number`, if it has one. A SEGMENT_HEADER_PROGRESS builds on an
+ * earlier SEGMENT_HEADER_FULL, its "full link". Returns Q_EAGAIN if that has not been applied to
+ * the catalog yet. */
 static int apply_segment(struct archive *archive, uint64_t number, struct segment_header *out_link)
 {
     char name[ARCHIVE_NAME_SIZE];
@@ -120,7 +123,8 @@ static int apply_segment(struct archive *archive, uint64_t number, struct segmen
     return result;
 }
 
-/* Sets *number to the segment that is at fault. */
+/* Applies the commit in segment *number, after its full link if needed. On damage, sets *number to
+ * the segment at fault. */
 static int apply_with_full_link(struct archive *archive, uint64_t *number)
 {
     struct segment_header link = {0};
@@ -144,7 +148,8 @@ static int apply_with_full_link(struct archive *archive, uint64_t *number)
                : result;
 }
 
-/* Searches backwards from the end of the store to that of the catalog, which may be zeroed. */
+/* Searches for the last commit, backwards from the last stored segment to the end of the catalog,
+ * which may be zeroed. */
 static int find_last_commit(struct archive *archive)
 {
     uint64_t number = 0;
@@ -166,7 +171,8 @@ static int find_last_commit(struct archive *archive)
 
 /* ---- catalogs ---- */
 
-/* A numbered catalog replaces only one of the same archive. */
+/* Loads catalog `number`. A numbered catalog is accepted only if it has the archive id of the one
+ * loaded before. */
 static int load_catalog(struct archive *archive, uint64_t number)
 {
     char name[ARCHIVE_NAME_SIZE];
@@ -189,7 +195,7 @@ static int load_catalog(struct archive *archive, uint64_t number)
 
 static int load_chain(struct archive *archive, uint64_t catalog_number)
 {
-    if (archive->catalog.format == 1) { /* A late request of an archiver that wrote format 1. */
+    if (archive->catalog.format == 1) { /* Overwritten by a late request of a format 1 archiver. */
         catalog_deinit(&archive->catalog);
         (void)archive_decode_result(archive, ARCHIVE_CATALOG, Q_ECORRUPT);
         warn_of_end(archive);
@@ -205,7 +211,8 @@ static int load_chain(struct archive *archive, uint64_t catalog_number)
     const bool is_final = archive->catalog.is_final;
     archive->catalog.is_final = false;
     result = find_last_commit(archive);
-    /* The first numbered catalog is written before the first link. */
+    /* The first numbered catalog is written before the first segment of format 2, so one must
+     * exist. */
     if (result == Q_OK && catalog_number == 0 && !archive->is_damaged &&
         archive->catalog.end.segment > known_end) {
         (void)snprintf(archive->error, sizeof archive->error,
@@ -241,7 +248,8 @@ static int load_once(struct archive *archive)
     if (result != Q_OK) {
         return result;
     }
-    if (archive->catalog.format == 1 && number == 0) { /* Its catalog is the commit. */
+    /* In format 1, this catalog is the commit. */
+    if (archive->catalog.format == 1 && number == 0) {
         archive->proven_ms = catalog_latest_ms(&archive->catalog);
         archive->is_end_recorded = true;
         return Q_OK;
@@ -271,7 +279,8 @@ int chain_load(struct archive *archive)
 
 /* ---- reading the log ---- */
 
-/* False if the segment cannot be read, or is void. */
+/* Reads `item_end` from a segment's header. Returns false if the segment cannot be read, or is
+ * void. */
 static bool read_item_end(struct archive *archive, uint64_t number, uint64_t *out_item_end)
 {
     if (number >= archive->catalog.end.segment) {

@@ -106,7 +106,8 @@ int envelope_read(struct bytes in, struct envelope_place place, struct buf *out_
     if (result != Q_EPROTO) {
         return result;
     }
-    /* If the checksum fits format 2, the format field is damaged and not a later release's. */
+    /* If the checksum matches with the format set to 2, the format field is damaged, and the object
+     * is not from a later release. */
     struct buf copy = {0};
     buf_append(&copy, bytes_of(in.data, FORMAT_AT));
     buf_append_uint(&copy, 2, 2);

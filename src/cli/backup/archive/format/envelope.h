@@ -1,6 +1,6 @@
-/* The envelope of every object that an archive adds to its bases: format version, LZ4 and a
- * checksum (docs/formats/archive.md). The checksum also covers the object's place, so an object of
- * another archive or with another number is refused. */
+/* The envelope that wraps an archive's catalogs, segments and event pages: a format version, LZ4
+ * compression and a checksum (docs/formats/archive.md). The checksum also covers the object's place
+ * (struct envelope_place), so an object of another archive or with another number is refused. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_FORMAT_ENVELOPE_H
 #define Q_CLI_BACKUP_ARCHIVE_FORMAT_ENVELOPE_H
 
@@ -9,27 +9,28 @@
 #define ARCHIVE_FORMAT 2
 
 #define ENVELOPE_HEAD_SIZE ((size_t)14)
-/* A full segment and the largest log entry fit. */
+/* Large enough for a full segment plus the largest log entry. */
 #define ENVELOPE_BODY_SIZE_MAX ((size_t)64 * 1024 * 1024)
 #define ENVELOPE_SIZE_MAX      (ENVELOPE_BODY_SIZE_MAX + ENVELOPE_BODY_SIZE_MAX / 128)
 
 enum envelope_kind { ENVELOPE_CATALOG = 1, ENVELOPE_SEGMENT = 2, ENVELOPE_EVENTS = 3 };
 
-/* A catalog's id is 0. An envelope of format 2 holds its id, and is read with any if this is 0. */
+/* Where an object belongs. `archive_id` is 0 for a catalog. An envelope of format 2 stores its
+ * archive id, and reading with an `archive_id` of 0 accepts any. */
 struct envelope_place {
     enum envelope_kind kind;
     uint64_t archive_id;
     uint64_t number;
-    bool is_format_2; /* For writing. */
+    bool is_format_2; /* Used only when writing. */
 };
 
 void envelope_write(struct buf *out, struct envelope_place place, struct bytes body);
 
-/* These two return Q_OK, Q_EPROTO for a later format, or Q_ECORRUPT. */
+/* envelope_size and envelope_read return Q_OK, Q_EPROTO for a later format, or Q_ECORRUPT. */
 
-/* The size of the whole envelope that begins with `head`. */
+/* Computes the size of the whole envelope that begins with `head`. */
 int envelope_size(struct bytes head, size_t *out_size);
-/* Replaces the contents of `out_body`. */
+/* Verifies and decompresses an envelope, replacing the contents of `out_body`. */
 int envelope_read(struct bytes in, struct envelope_place place, struct buf *out_body);
 
 #endif

@@ -138,7 +138,7 @@ int archive_get_segment(struct archive *archive, uint64_t number, struct buf *ou
     result =
         object_reader_open(archive->store, archive_pack_name(number / ARCHIVE_PACK_SEGMENTS, name),
                            0, OBJECT_TO_END, &pack);
-    if (result != Q_OK) { /* Without a pack, the error goes on naming the segment. */
+    if (result != Q_OK) { /* If there is no pack either, keep the error that names the segment. */
         return result == Q_ENOTFOUND ? result : archive_store_result(archive, result);
     }
     struct buf stored = {0};

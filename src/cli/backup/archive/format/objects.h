@@ -1,4 +1,5 @@
-/* The objects of an archive: their names, and how they are read. Private to this folder. */
+/* Names, reads and writes the objects of an archive in its object store. Private to
+ * cli/backup/archive. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_FORMAT_OBJECTS_H
 #define Q_CLI_BACKUP_ARCHIVE_FORMAT_OBJECTS_H
 
@@ -14,7 +15,7 @@
 #define ARCHIVE_LOG      "log/"
 
 #define ARCHIVE_NAME_SIZE 64
-/* Segments in a folder, and in the pack that may replace it. */
+/* The number of segments in a folder, and in the pack object that may replace the folder. */
 #define ARCHIVE_PACK_SEGMENTS UINT64_C(1000)
 /* The longest time between the commits of an idle cluster. */
 #define ARCHIVE_IDLE_MS_MAX UINT64_C(10000)
@@ -23,31 +24,33 @@ struct archive {
     struct object_store *store; /* Borrowed. */
     struct catalog catalog;
     char error[ARCHIVE_ERROR_SIZE];
-    char end_warning[ARCHIVE_ERROR_SIZE]; /* Empty = none. */
-    bool is_damaged;     /* The warning names a catalog or a segment that cannot be read. */
-    bool has_lost_end;   /* That is a segment behind the last commit that could be read. */
-    uint64_t stored_end; /* Of format 2: behind the last segment that the store had at opening. */
-    /* At opening: the last time for which a stored catalog vouches, so that the loss of any entry
-     * up to it would show; 0 = none. */
+    /* Why the archive's end is unproven; empty if no doubt. */
+    char end_warning[ARCHIVE_ERROR_SIZE];
+    bool is_damaged;     /* `end_warning` names a catalog or a segment that cannot be read. */
+    bool has_lost_end;   /* The unreadable object is a segment after the last readable commit. */
+    uint64_t stored_end; /* In format 2: one past the last segment that the store had at opening. */
+    /* As of opening: the last time that a stored catalog covers, so that the loss of any entry up
+     * to it would be detected; 0 = none. */
     uint64_t proven_ms;
-    bool
-        is_end_recorded; /* At opening: that catalog also shows that nothing was committed later. */
+    bool is_end_recorded; /* As of opening: a stored catalog shows that nothing was committed later.
+                           */
 };
 
-/* All four return `out`. Names sort by their numbers. Catalog 0 is ARCHIVE_CATALOG. */
+/* These four functions write an object's or folder's name, and return `out`. Names sort by their
+ * numbers. Catalog 0 is ARCHIVE_CATALOG. */
 const char *archive_object_name(enum envelope_kind kind,
                                 uint64_t number,
                                 char out[ARCHIVE_NAME_SIZE]);
 const char *archive_pack_name(uint64_t pack, char out[ARCHIVE_NAME_SIZE]);
-const char *archive_pack_folder(uint64_t pack, char out[ARCHIVE_NAME_SIZE]); /* With a slash. */
+const char *archive_pack_folder(uint64_t pack, char out[ARCHIVE_NAME_SIZE]); /* Ends in a slash. */
 const char *archive_base_folder(uint64_t number, char out[ARCHIVE_FOLDER_SIZE]);
 
 struct envelope_place archive_place(const struct archive *archive,
                                     enum envelope_kind kind,
                                     uint64_t number);
 
-/* Both return `result`, and set the archive's error unless that is Q_OK. The first is for a call of
- * the store, and the second for the decoding of an object. */
+/* Both return `result`, and set the archive's error unless it is Q_OK. Use archive_store_result
+ * after a call of the store, and archive_decode_result after decoding an object. */
 int archive_store_result(struct archive *archive, int result);
 int archive_decode_result(struct archive *archive, const char *name, int result);
 

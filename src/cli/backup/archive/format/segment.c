@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "cli/backup/format/leb128.h"
 
-/* An item begins with a tag: its own, or the entry's kind and whether its position follows. */
+/* An item begins with a tag byte. For an entry, the tag is the entry's kind, plus TAG_HAS_POSITION
+ * if its shard, index and term follow. */
 #define TAG_WATERMARK    0U
 #define TAG_CHECKSUM     0x7EU
 #define TAG_HAS_POSITION 0x80U

@@ -1,8 +1,9 @@
-/* The body of a log segment: entries of any groups, watermarks and checksums
- * (docs/formats/archive.md).
+/* Encodes and decodes the body of an archive's log segment: entries of any groups, watermarks and
+ * checksums (docs/formats/archive.md).
  *
- * An entry is stored as its difference to the one before, so that most take three to five bytes
- * besides their payload. */
+ * An entry is stored as its difference from the previous one, so that most take three to five bytes
+ * besides their payload.
+ */
 #ifndef Q_CLI_BACKUP_ARCHIVE_FORMAT_SEGMENT_H
 #define Q_CLI_BACKUP_ARCHIVE_FORMAT_SEGMENT_H
 
@@ -16,16 +17,17 @@ struct segment_writer {
     struct archive_entry last;
 };
 
-/* `item` is not ARCHIVE_END. */
+/* Appends an item, whose kind must not be ARCHIVE_END. */
 void segment_write(struct segment_writer *writer, const struct archive_item *item);
 
-/* Zeroed, except for `in`. */
+/* The caller sets `in`, and zeroes the rest. */
 struct segment_reader {
     struct reader in;
     struct archive_entry last;
 };
 
-/* The item is ARCHIVE_END after the last one. False if the body is malformed. */
+/* Reads the next item, which is ARCHIVE_END after the last one. Returns false if the body is
+ * malformed. */
 bool segment_read(struct segment_reader *reader, struct archive_item *out_item);
 
 #endif

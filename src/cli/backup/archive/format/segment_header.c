@@ -33,7 +33,8 @@ uint64_t segment_header_fingerprint(const struct catalog *catalog)
     return hash;
 }
 
-/* A link holds the state before its own segment, whose hash and size it cannot know. */
+/* A header holds the catalog's state before its own segment, whose hash and size are not known
+ * yet. */
 void segment_header_write(struct buf *out,
                           enum segment_header_kind kind,
                           const struct catalog *catalog)
