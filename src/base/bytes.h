@@ -1,7 +1,7 @@
 /* A borrowed run of bytes, passed by value. Keys and values are never C strings.
  *
- * A `struct bytes` owns nothing: it is valid until the call returns unless the function that hands
- * it out says longer.
+ * A `struct bytes` owns nothing: it is valid until the call returns unless the function that
+ * returns it documents a longer lifetime.
  */
 #ifndef Q_BASE_BYTES_H
 #define Q_BASE_BYTES_H
@@ -58,7 +58,7 @@ static inline int bytes_compare(struct bytes a, struct bytes b)
     return a.size < b.size ? -1 : a.size > b.size;
 }
 
-/* Equal to an ASCII word, ignoring case. `upper` must be in upper case. */
+/* True if `a` equals the ASCII word `upper`, ignoring case. `upper` must be in upper case. */
 bool bytes_equal_word(struct bytes a, const char *upper);
 
 /* Copies the bytes into a C string, truncated to fit. `size` is at least 1. */

@@ -7,7 +7,7 @@
 #ifndef Q_BASE_CHECK_H
 #define Q_BASE_CHECK_H
 
-/* Lives in base/os: prints the failed expression on stderr and aborts. */
+/* Prints the failed expression on stderr and aborts. Defined in base/os/heap.c. */
 _Noreturn void check_failed(const char *file, int line, const char *expr);
 
 #define Q_CHECK(expr) ((expr) ? (void)0 : check_failed(__FILE__, __LINE__, #expr))

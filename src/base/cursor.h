@@ -9,7 +9,8 @@
 
 #include "base/bytes.h"
 
-/* An integer is copied as it lies in memory: one move, where a loop over its bytes stays a loop. */
+/* Integers are copied with memcpy in host byte order. That compiles to one move, whereas a loop
+ * over the bytes would stay a loop. */
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "only little-endian machines so far");
 
 struct reader {
@@ -43,7 +44,7 @@ static inline bool reader_is_done(const struct reader *r)
     return !r->failed && r->at == r->end;
 }
 
-/* Borrowed from the reader's input. */
+/* The result borrows from the reader's input. */
 static inline struct bytes read_bytes(struct reader *r, size_t size)
 {
     if (r->failed || size > reader_left(r)) {

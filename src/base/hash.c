@@ -2,11 +2,12 @@
 
 #include "base/inline.h"
 
-/* Inlined so that the object needs nothing from outside (scripts/purity.sh). */
+/* xxHash is inlined so that this object file has no external references (scripts/purity.sh). */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-/* XXH3 has separate code for each range of sizes. That for most keys is small enough to inline. */
+/* XXH3 has separate code for each range of input sizes. The code for this range, which covers most
+ * keys, is small enough to inline. */
 #define INLINE_SIZE_MIN 9
 #define INLINE_SIZE_MAX 32
 

@@ -1,4 +1,4 @@
-/* How long something took, often: counts by size, in steps that suit people and alarms. */
+/* A histogram of durations, with fixed buckets ("steps") at round values that suit alerts. */
 #ifndef Q_BASE_HISTOGRAM_H
 #define Q_BASE_HISTOGRAM_H
 
@@ -7,9 +7,9 @@
 
 #define HISTOGRAM_STEPS 16
 
-/* Zeroed: nothing so far. */
+/* A zeroed histogram is empty. */
 struct histogram {
-    uint64_t counts[HISTOGRAM_STEPS + 1]; /* The last one: longer than every step. */
+    uint64_t counts[HISTOGRAM_STEPS + 1]; /* The last counts durations above all steps. */
     uint64_t sum_us;
 };
 

@@ -7,7 +7,8 @@
 /* A node of the cluster: its number in the cluster map, from 1. 0 means "none". Never reused. */
 typedef uint32_t node_id;
 #define NODE_NONE ((node_id)0)
-/* Ids of links from here on are not those of nodes: whoever is at that address. */
+/* Link ids from this value on do not name cluster members. Such a link leads to whichever process
+ * is at its address. */
 #define LINK_NONMEMBER_FIRST ((node_id)1 << 31)
 
 /* A replication group (a shard); also the stream id of its records in the log. From 1. */

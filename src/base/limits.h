@@ -1,21 +1,20 @@
-/* Every limit of the system, with the reason for its size. Each has a test on it and one past it.
- *
- * Limits a user may change are defaults here and options in server/config/options.
- */
+/* The limits that several layers share, with the reasons for their sizes. Each is tested at the
+ * limit and just past it. For a limit that users may change, the default is here and the option in
+ * server/config/options. */
 #ifndef Q_BASE_LIMITS_H
 #define Q_BASE_LIMITS_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* Nodes in the static list = voters of the one group. Raft gains nothing past 7. */
+/* Nodes in the static list that founds a cluster; all of them vote. Raft gains nothing past 7. */
 #define NODES_MAX 7
 /* Voters of one configuration of a group; a joint one has two sets of them. */
 #define VOTERS_MAX 7
 /* Members of a group: voters of both halves of a joint configuration, and learners. */
 #define REPLICAS_MAX 16
-/* Nodes that a cluster may have at a time: its map is one message, and every node may talk to every
- * other. */
+/* Nodes in a cluster at one time. The cluster map must fit into one message, and every node may
+ * talk to every other. */
 #define CLUSTER_NODES_MAX 128
 
 /* Client data. A new Raft keyspace takes values of VALUE_SIZE_MAX. VALUE_SIZE_DEFAULT is for
@@ -32,10 +31,12 @@
 #define BITMAP_SIZE_MAX ((size_t)512 * 1024 * 1024)
 /* A large bitmap is stored, backed up and imported in chunks of this size. */
 #define BITMAP_CHUNK_SIZE ((size_t)4096)
-/* As many arguments as release 0.1.0 decodes. Also the limit in leaderless keyspaces, where each
- * key is a request of its own, and the least that a memory budget allows. */
+/* The number of arguments that release 0.1.0 can decode. It is also the limit in leaderless
+ * keyspaces, where each key is a separate request, and the lowest limit that a memory budget can
+ * impose. */
 #define REQUEST_ARGS_FEW ((size_t)1 << 16)
-/* A time to live in ms: added to the largest time there is (2^48 ms) it does not overflow. */
+/* The longest time to live, in ms. Adding it to the largest timestamp (2^48 ms) does not
+ * overflow. */
 #define TTL_MS_MAX (INT64_MAX - (INT64_C(1) << 48))
 
 /* One AppendEntries message carries at most this, or one entry. */
@@ -43,44 +44,45 @@
 /* Window of unacknowledged AppendEntries per follower. */
 #define INFLIGHT_MESSAGES_MAX 256
 #define INFLIGHT_BYTES_MAX    ((size_t)8 * 1024 * 1024)
-/* Proposals accepted but not committed, bytes per group: past it clients are told BUSY. */
+/* Bytes of uncommitted proposals per group. Beyond this, clients get BUSY. */
 #define UNCOMMITTED_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* Requests in flight in a node, encoded, in sum: past it clients are told BUSY. Their number alone
- * would let 65,536 of the largest in. */
+/* Total encoded size of a node's requests in flight. Beyond this, clients get BUSY. The limit on
+ * their number alone would admit 65,536 requests of the largest size. */
 #define WAITING_BYTES_MAX ((size_t)256 * 1024 * 1024)
-/* Records that wait for the log device: past it entries from peers are dropped, as on a network.
- * Each leader has its own window, and with thousands of groups a disk that hangs would fill the
- * memory. */
+/* Bytes of records that wait for the log device. Beyond this, entries from peers are dropped as if
+ * the network had lost them. Each leader has its own window, so with thousands of groups a hung
+ * disk would otherwise fill the memory. */
 #define LOG_PENDING_MAX ((size_t)256 * 1024 * 1024)
 /* The log on disk for absent members may reach this size however small the data is. */
 #define LOG_RETAIN_MIN ((uint64_t)1024 * 1024 * 1024)
-/* From this size on, a write of the log is given time at that rate before the disk counts as hung.
- */
+/* A log write of at least LOG_WRITE_LARGE bytes gets extra time, at the rate LOG_BYTES_PER_MS_MIN,
+ * before the disk counts as hung. */
 #define LOG_WRITE_LARGE      ((uint64_t)1024 * 1024)
 #define LOG_BYTES_PER_MS_MIN ((uint64_t)16 * 1024)
-/* Messages to peers that wait for the log device: while it hangs each heartbeat adds one. Past it
- * they are lost, as on a network. */
+/* Messages to peers that wait for a log sync. While the disk hangs, each heartbeat adds one. Beyond
+ * this limit they are dropped as if the network had lost them. */
 #define GATED_MESSAGES_MAX 4096
-/* Entries applied in one go, so that a loop turn stays short. */
+/* Bytes of entries applied in one batch, so that a turn of the event loop stays short. */
 #define APPLY_BYTES_MAX ((size_t)1024 * 1024)
-/* Replies of entries applied in one go: past it they are delivered first. A transaction of a few
- * bytes may read 32 MiB. */
+/* Bytes of replies in one batch of applied entries. Beyond this, the replies are delivered before
+ * more is applied. A transaction of a few bytes may read 32 MiB. */
 #define APPLY_REPLIES_MAX ((size_t)32 * 1024 * 1024)
-/* Replies of reads in one turn of the loop, and one more: the rest waits for the next one.
- * Thousands of clients that ask for large values at once must not keep heartbeats and others
- * waiting. */
+/* Bytes of read replies in one turn of the event loop; one reply may pass the limit. Further reads
+ * wait for the next turn, so that thousands of clients that read large values do not delay
+ * heartbeats and other clients. */
 #define READ_REPLIES_MAX ((size_t)4 * 1024 * 1024)
-/* What entries applied in one go may write: past it that is handed to the engine first. */
+/* Bytes that one batch of applied entries may write. Beyond this, the writes go to the engine
+ * before more is applied. */
 #define APPLY_WRITES_MAX ((size_t)64 * 1024 * 1024)
-/* What one transaction may write, and how many commands in it may look for some member of a set: a
- * few bytes may append to the largest strings again and again. */
+/* Limits of one transaction: the bytes that it may write, and the number of its SPOP commands. A
+ * short transaction could otherwise append to the largest strings again and again. */
 #define TRANSACTION_WRITES_MAX ((size_t)128 * 1024 * 1024)
 #define TRANSACTION_POPS_MAX   1000
 /* Log kept in memory and on disk behind the applied index for followers that lag. */
 #define LOG_KEEP_BYTES ((size_t)64 * 1024 * 1024)
 
-/* Hashed by each replica for one checksum entry, a minute at most: a shard of 10 GiB is gone
- * through in a day. */
+/* Bytes that each replica hashes for one checksum entry. At one entry a minute, a shard of 10 GiB
+ * is covered in a day. */
 #define CHECKSUM_STEP_BYTES ((size_t)8 * 1024 * 1024)
 
 /* One frame between nodes: the largest request plus its headers. */

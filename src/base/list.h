@@ -16,7 +16,7 @@ struct list {
 
 #define LIST_ITEM(node, type, field) ((type *)(void *)((char *)(node)-offsetof(type, field)))
 
-/* Also makes a link that is in no list, which list_remove accepts. */
+/* Initializes an empty list, or a link that is in no list. list_remove accepts such a link. */
 static inline void list_init(struct list *list)
 {
     list->next = list;

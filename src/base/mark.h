@@ -1,17 +1,14 @@
-/* Reachability marks: named places of the production code that a campaign must reach.
+/* Reachability marks: named places in the production code that a simulation campaign (a run over
+ * many seeds) must reach.
  *
- * DESIGN
+ * A test proves nothing about code that it never reaches, and a change of workloads or faults can
+ * remove coverage unnoticed. So rare code paths have names, and `quorate-sim --require-marks` fails
+ * if no seed has reached one of them.
  *
- * A test that never gets to a place proves nothing about it, and nobody sees that it does not: load
- * and faults change, and a checker goes quiet. So rare places have a name here, and
- * `quorate-sim --require-marks` fails when one of them was not reached in any seed.
- *
- * Q_MARK(NAME) sets the mark's byte in one table, if it is not set yet: a load on a path that is
- * rare. It is compiled into every build, so that the simulator judges the very objects that the
- * server is made of. Marks tell the campaign something and the program nothing: no code of the
- * product reads the table. docs/decisions/0012 says why pure rooms may write it.
- *
- * Their table is base/mark_rows.h.
+ * Q_MARK(NAME) sets the mark's byte in a global table unless it is set already, which costs one
+ * load on a rare path. Marks are compiled into every build, so that the simulator tests the same
+ * object files that the server uses. No product code reads the table. docs/decisions/0012 says why
+ * the pure layers may write it. base/mark_rows.h lists the marks.
  */
 #ifndef Q_BASE_MARK_H
 #define Q_BASE_MARK_H
@@ -28,13 +25,14 @@ enum mark {
         MARK_COUNT
 };
 
-/* The code is here. */
+/* Records that this place was reached. */
 #define Q_MARK(name) mark_hit(MARK_##name)
-/* The code is here and `condition`, which must have no effects, is true. */
+/* Records that this place was reached with `condition` true. `condition` must have no side
+ * effects. */
 #define Q_MARK_IF(name, condition) ((condition) ? mark_hit(MARK_##name) : (void)0)
 
-/* One byte a mark, not 0 once it was reached. Written by any thread; relaxed, because nothing
- * follows from the order. */
+/* One byte per mark, nonzero once the mark was reached. Any thread may write it. Accesses are
+ * relaxed, because their order does not matter. */
 extern unsigned char mark_table[MARK_COUNT];
 
 static inline void mark_hit(enum mark mark)
@@ -44,7 +42,8 @@ static inline void mark_hit(enum mark mark)
     }
 }
 
-/* For campaigns: forgets all marks; copies which were reached since; their names. */
+/* For the simulator: clear all marks, read which were reached since, and get a mark's name and
+ * description. */
 void marks_clear(void);
 void marks_read(bool out_reached[MARK_COUNT]);
 const char *mark_name(enum mark mark);

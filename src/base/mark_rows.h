@@ -1,7 +1,6 @@
-/* The table of reachability marks (base/mark.h): a name, and what it means to be there. Each is
- * used in exactly one place of src/ (scripts/tidy.py looks); one that the simulator cannot reach
- * does not belong here.
- */
+/* The table of reachability marks (base/mark.h). Each row has a name and describes the situation
+ * that the mark stands for. Each mark is used in exactly one place in src/, which scripts/tidy.py
+ * checks. A mark that the simulator cannot reach does not belong here. */
 #ifndef Q_BASE_MARK_ROWS_H
 #define Q_BASE_MARK_ROWS_H
 
@@ -22,7 +21,7 @@
     X(BOOT_CLUSTER_FORGOTTEN, "all nodes of a known cluster are found empty")                      \
     X(BOOT_REMEMBERED, "a node starts with the map it had stored")                                 \
     X(HLC_COUNTS, "the hybrid clock counts on because the wall clock is behind")                   \
-    /* node: life, recovery, replica */                                                            \
+    /* node: lifecycle, startup, replica */                                                        \
     X(RESUME_GRACE_ENDS, "a node takes part though not all the others have answered")              \
     X(ROLLBACK_START_LOST, "a directory is refused: a later start of it is remembered")            \
     X(ROLLBACK_TERM_LOST, "a directory is refused: a later term of it is remembered")              \

@@ -14,7 +14,7 @@ static inline uint64_t max_u64(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* The lower of two limits or times, of which 0 means none. */
+/* The lower of two limits or times, where 0 means "no limit". */
 static inline uint64_t min_nonzero(uint64_t a, uint64_t b)
 {
     return a != 0 && (b == 0 || a < b) ? a : b;

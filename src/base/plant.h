@@ -1,8 +1,10 @@
-/* The switch of planted bugs, which exist only in the patches of tests/mutants.
+/* Selects a planted bug: a deliberate defect that checks whether the tests catch it. Planted bugs
+ * exist only in the patches in tests/mutants.
  *
- * A patch adds `if (Q_PLANT(B01)) { wrong thing }`. The build with QUORATE_PLANTS applies them all
- * and chooses one at run time (`quorate-sim --plant B01`, or QUORATE_PLANT=B01). base/plants.def
- * lists them. */
+ * A patch adds `if (Q_PLANT(B01)) { wrong thing }`. The build with QUORATE_PLANTS applies all
+ * patches and activates one at run time (`quorate-sim --plant B01`, or QUORATE_PLANT=B01).
+ * base/plants.def lists them.
+ */
 #ifndef Q_BASE_PLANT_H
 #define Q_BASE_PLANT_H
 
@@ -18,7 +20,8 @@ enum plant {
 
 extern enum plant plant_active; /* Defined in plant.c; set once before anything runs. */
 #define Q_PLANT(name) (plant_active == PLANT_##name)
-/* For NONDETCLOCK: a clock that no simulator knows of. In the patch of base/os/clock.c. */
+/* A real clock that bypasses the simulator, for the planted bug NONDETCLOCK. The patch of
+ * base/os/clock.c defines it. */
 unsigned long long plant_clock_ns(void);
 #endif
 

@@ -1,5 +1,5 @@
-/* Copies and comparisons for keys and elements. Any size works; the usual ones take two overlapping
- * moves instead of a call. */
+/* Fast copying and comparison of short byte strings, such as keys and elements. Any size works;
+ * common sizes take two overlapping moves instead of a call. */
 #ifndef Q_BASE_SHORT_BYTES_H
 #define Q_BASE_SHORT_BYTES_H
 

@@ -7,13 +7,15 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
-/* A certificate that is not valid yet becomes so without a change of its file. */
+/* A failed load is retried, because a certificate that is not valid yet becomes valid without a
+ * change of its file. */
 #define RETRY_MS        60000
 #define WARN_EVERY_MS   ((uint64_t)3600 * 1000)
 #define WARN_AHEAD_DAYS 14
 #define DAY_S           86400
 
-/* Changes when a file is written or replaced, or a symbolic link leads elsewhere. */
+/* Returns a hash that changes when a file is written or replaced, or a symbolic link gets a new
+ * target. */
 static uint64_t stamp_files(const struct tls_config *config)
 {
     const char *paths[] = {config->ca, config->cert, config->key, config->serving_cert,

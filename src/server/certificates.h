@@ -1,8 +1,8 @@
-/* The certificates, keys and CAs of a running cell: loads and reloads them.
+/* Loads and reloads the TLS certificates, keys and CAs of a running node.
  *
  * The files are reloaded on SIGHUP, and when they have changed and then stayed the same for one
- * more look, so a certificate and a key that are copied one after the other are read together.
- * One file that cannot be used leaves all old ones in force.
+ * more check, so that a certificate and a key that are copied one after the other are read
+ * together. If any file is unusable, all old ones stay in use.
  */
 #ifndef Q_SERVER_CERTIFICATES_H
 #define Q_SERVER_CERTIFICATES_H
@@ -13,11 +13,11 @@
 struct certificates {
     const struct tls_config *config; /* Borrowed. */
     struct tls_policy peers;         /* Its context is owned; NULL without a node certificate. */
-    struct tls_policy clients;       /* Likewise; NULL without TLS. */
-    uint64_t loaded_stamp;           /* Of the files when they were last read, */
-    uint64_t seen_stamp;             /* ... and when they were last looked at. */
-    uint64_t retry_at_ms;            /* While is_failing. */
-    uint64_t warn_at_ms;             /* Of the coming expiry. */
+    struct tls_policy clients;       /* Its context is owned; NULL without TLS. */
+    uint64_t loaded_stamp;           /* Hash of the files' metadata at the last load. */
+    uint64_t seen_stamp;             /* Hash of the files' metadata at the last check. */
+    uint64_t retry_at_ms;            /* When to load again, while `is_failing`. */
+    uint64_t warn_at_ms;             /* When to check next for certificates that expire soon. */
     bool is_failing;
 };
 
@@ -28,11 +28,13 @@ bool certificates_open(struct certificates *certificates,
                        size_t error_size);
 void certificates_close(struct certificates *certificates);
 
-/* For listeners and links; NULL where they have no TLS. Borrowed. */
+/* Return the borrowed TLS policy for peer links or client listeners, or NULL if those have no
+ * TLS. */
 const struct tls_policy *certificates_for_peers(const struct certificates *certificates);
 const struct tls_policy *certificates_for_clients(const struct certificates *certificates);
 
-/* The "node" certificate, the first to expire of its "ca"s, or the "serving" certificate. */
+/* An expiry time. `name` is "node" (the node certificate), "ca" (the first of its CAs to expire) or
+ * "serving" (the certificate shown to clients). */
 struct certificate_expiry {
     const char *name;
     int64_t unix_s;
@@ -40,13 +42,14 @@ struct certificate_expiry {
 
 #define CERTIFICATE_EXPIRIES_MAX 3
 
-/* Of the certificates that are in use. Returns their count. */
+/* Lists the expiry times of the certificates in use, and returns their count. */
 size_t certificates_expiries(const struct certificates *certificates,
                              struct certificate_expiry out[CERTIFICATE_EXPIRIES_MAX]);
 
-/* These do nothing without TLS. */
+/* Reloads the files. Does nothing without TLS. */
 void certificates_reload(struct certificates *certificates);
-/* About twice a second. */
+/* Reloads changed files and warns of expiry. Call it about twice a second. Does nothing without
+ * TLS. */
 void certificates_watch(struct certificates *certificates);
 
 #endif

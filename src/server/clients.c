@@ -1,4 +1,5 @@
-/* Connections of clients are sessions: net's table of functions, filled by front's. */
+/* The client listeners of a node. Connects each client connection (net) to a session (front), by
+ * implementing net's callbacks with front's functions. */
 #include "base/err.h"
 #include "base/os/log.h"
 #include "front/http/overflow.h"
@@ -6,9 +7,9 @@
 
 #include <stdio.h>
 
-/* A client that reuses its connection sooner keeps it, however many others want one. */
+/* An HTTP connection that is reused within this time is never evicted to make room for another. */
 #define HTTP_EVICT_AFTER_MS 1000
-/* Enough for a client that sends request after request to send the next one. */
+/* Long enough for a client that sends requests back to back to send its next one. */
 #define HTTP_LINGER_MS 500
 
 #define RESP_OVERRUN                                                                               \
@@ -51,7 +52,8 @@ static void *opened(void *context, struct connection *connection, const char *pe
         return session_new(&listener->server->front, listener->kind, peer, clients_wake,
                            connection);
     }
-    /* The limit is one for all listeners; each looks at its own connections only. */
+    /* The limit covers all RESP listeners together, but each listener counts only its own
+     * connections. */
     if (resp_clients(listener->server) >= listener->server->config.connections_max) {
         return NULL;
     }
@@ -149,14 +151,14 @@ static void closed(void *session)
     session_free(session);
 }
 
-/* What one connection too many is told. */
+/* Returns the reply to a connection that exceeds the connection limit. */
 static const char *refusal_of(enum session_kind kind)
 {
     switch (kind) {
     case SESSION_RESP: return "-ERR max number of clients reached\r\n";
     case SESSION_HTTP:
         return "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
-    case SESSION_RING: return ""; /* Thrift has a word for it only in answer to a call. */
+    case SESSION_RING: return ""; /* Thrift can send an error only in reply to a call. */
     }
     return "";
 }
@@ -190,7 +192,7 @@ struct connection_owner clients_owner(
 struct connection_limits clients_limits(enum session_kind kind)
 {
     struct connection_limits limits = connection_limits_default();
-    limits.finishes_at_eof = kind == SESSION_RESP; /* Or a subscriber that has gone would stay. */
+    limits.finishes_at_eof = kind == SESSION_RESP; /* Else a dead subscriber would stay. */
     if (kind == SESSION_HTTP) {
         limits.overflow_max = HTTP_OVERFLOW_MAX;
         limits.evict_after_ms = HTTP_EVICT_AFTER_MS;
@@ -244,7 +246,8 @@ void server_adopt_client(void *context, size_t listener, int fd)
     listener_adopt(server->resp[listener].listener, fd);
 }
 
-/* To each cell in turn, but for those that take none now. The first takes them at any time. */
+/* Passes new clients to the cells round-robin, skipping cells that take none at the moment. The
+ * first cell always takes them. */
 static void distribute_client(void *context, int fd)
 {
     struct client_listener *listener = context;
@@ -344,7 +347,8 @@ static int open_http_listeners(struct server *server, char *error, size_t error_
         struct client_listener *listener = &server->http[i];
         listener->kind = server->config.http[i].kind;
         listener->dialect = server->config.http[i].dialect;
-        /* The native pages are for probes and people; a profile's port is what all clients use. */
+        /* The native HTTP port serves only probes and people; a profile's port serves all
+         * clients. */
         listener->connections_max =
             listener->dialect == &http_native ? HTTP_CLIENTS_MAX : server->config.connections_max;
         result = open_listener(server, listener, &server->config.http[i].listen, error, error_size);

@@ -4,7 +4,7 @@
 
 #include "front/http/console/console.h"
 
-/* Ends with one whose path is NULL, which is all there is with QUORATE_CONSOLE=OFF. */
+/* Ends with an entry whose path is NULL. With QUORATE_CONSOLE=OFF that is the only entry. */
 extern const struct console_file console_files[];
 
 #endif

@@ -1,13 +1,14 @@
-/* How a running node is told things and how it stops.
+/* Signal handling, periodic housekeeping and orderly shutdown of a running node.
  *
- * TERM or INT: leadership is handed over while everything is still served; then nothing more is
- * read, what was read is answered, and the loop ends. Each of the two has half of drain-ms. One who
- * was leader stays a moment longer, because the others still owe it the news: what they forwarded
- * to it must be answered, or their clients hear "outcome unknown". So does one that has leaderless
- * replicas. A second TERM or INT skips the rest. HUP reloads, USR1 logs the state.
+ * On TERM or INT the node first transfers leadership while it still serves. Then it drains: it
+ * reads no more requests, answers those it has read, and ends its loop. Each phase has half of
+ * drain-ms. A former leader stays a moment longer, because peers may still forward requests to it,
+ * and their clients would otherwise get "outcome unknown". A node with leaderless replicas also
+ * stays. A second TERM or INT stops the node at once. HUP reloads certificates and log settings;
+ * USR1 logs the node's state.
  *
- * Every cell of a process gets each signal. One that is drained stays until all are, for their
- * requests may need its shards. The first speaks to systemd.
+ * Every cell of a process gets each signal. A drained cell stays until all are drained, because
+ * their requests may need its shards. Only the first cell notifies systemd.
  */
 #include "base/os/clock.h"
 #include "base/os/log.h"
@@ -23,9 +24,9 @@
 #include <time.h>
 
 #define HOUSEKEEPING_MS 500
-/* How many heartbeats a former leader stays: the new one has told everybody by then. */
+/* A former leader stays for this many heartbeats, by when all nodes know the new leader. */
 #define STAY_HEARTBEATS 3
-/* While stopping, how often to look whether the node is done; nothing announces that. */
+/* Interval at which a stopping node checks whether it is done; no event signals that. */
 #define STOP_LOOK_MS 10
 
 static const int watched[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1};
@@ -119,7 +120,7 @@ void server_advance_stop(struct server *server)
 {
     if (server->stage == SERVER_SERVING && server->place.cell > 0 &&
         exchange_stage(server->place.exchange, 0) == CELL_ENDED) {
-        start_stopping(server, SIGTERM); /* The signal came before this cell watched for it. */
+        start_stopping(server, SIGTERM); /* This cell started too late for the signal. */
     }
     if (server->stage == SERVER_SERVING) {
         return;
@@ -181,7 +182,7 @@ static void notify_systemd(struct server *server)
     }
 }
 
-/* The process never leaves the "C" locale, whose names HTTP uses. */
+/* The process always uses the "C" locale, which has the day and month names that HTTP requires. */
 static void update_http_date(struct front *front)
 {
     const time_t now = (time_t)(clock_wall_ms() / 1000);
@@ -209,12 +210,13 @@ static void on_housekeeping(uv_timer_t *timer)
     server_sample_links(server, uv_now(timer->loop));
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {
-        /* Readers that are slow, and not slow enough to be closed, must not keep it for ever. */
+        /* Readers that are slow, but not slow enough to be closed, must not hold the memory
+         * forever. */
         budget_make_room(&server->client_memory);
     }
     update_http_date(&server->front);
     history_recorder_tick(server);
-    if (server->watchdog_ms > 0) { /* On every tick: one may come early, and be the last in time. */
+    if (server->watchdog_ms > 0) { /* On every tick, since a skipped one could be too late. */
         notify_send("WATCHDOG=1");
     }
 }

@@ -1,4 +1,4 @@
-/* The program: looks its command up and runs it. */
+/* The entry point: looks up the subcommand and runs it. */
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
@@ -26,7 +26,8 @@ static void print_usage(FILE *out)
                        "  quorate status -o json\n");
 }
 
-/* Arguments of `docker run IMAGE` replace the image's `serve`, so its flags may come first. */
+/* Arguments of `docker run IMAGE` replace the image's `serve` argument, so a flag of `serve` is
+ * accepted in place of a command. */
 static bool is_flag_of_serve(const char *word)
 {
     if (strncmp(word, "--", 2) != 0) {
@@ -42,7 +43,8 @@ static bool is_flag_of_serve(const char *word)
     return false;
 }
 
-/* Among the flags that may come first. `flag` is without its dashes and its value. */
+/* Suggests one of the flags that may stand in place of a command. `flag` has no dashes and no
+ * value. */
 static struct suggestion suggest_flag(const char *flag)
 {
     struct suggestion suggestion = {.typed = flag, .prefix = "--"};

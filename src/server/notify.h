@@ -1,8 +1,5 @@
-/* What systemd wants to hear (sd_notify), without its library: one datagram per message.
- *
- * Everything is a courtesy: without NOTIFY_SOCKET, or when the datagram does not go through,
- * nothing happens.
- */
+/* Sends systemd notifications (the sd_notify protocol) without its library, one datagram per
+ * message. This is best effort: nothing happens if NOTIFY_SOCKET is unset or the send fails. */
 #ifndef Q_SERVER_NOTIFY_H
 #define Q_SERVER_NOTIFY_H
 
@@ -11,7 +8,8 @@
 /* `text` as sd_notify takes it: "READY=1", "STATUS=...", "WATCHDOG=1", "STOPPING=1". */
 void notify_send(const char *text);
 
-/* How often WATCHDOG=1 is due (half of what systemd allows); 0: nobody watches this process. */
+/* Returns the interval for WATCHDOG=1 (half of systemd's timeout), or 0 if this process has no
+ * watchdog. */
 uint64_t notify_watchdog_ms(void);
 
 #endif

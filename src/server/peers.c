@@ -1,5 +1,6 @@
-/* The node's messages: outgoing ones go to the peer's link, incoming frames to the node.
- * Between the cells of a process the exchange stands in for the links. */
+/* Connects the node to its peers: outgoing messages go to the peer's link, and incoming frames go
+ * to the node. Between the cells of one process, the in-memory exchange (threads/exchange.h)
+ * replaces the links. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -17,8 +18,8 @@ static uint64_t cluster_id(void *context)
     return node_cluster_id(server->node->ctx);
 }
 
-/* Until the cluster is known, numbers are those of this node's list, and others may have another
- * list. */
+/* Until the cluster is known, the node's id is only its position in its own list of nodes. Peers
+ * may have a different list, so the id is not sent. */
 static node_id self(void *context)
 {
     const struct server *server = context;
@@ -29,13 +30,15 @@ static void refused(void *context, node_id peer)
 {
     struct server *server = context;
     node_peer_refused(server->node->groups, peer);
-    /* A proxy or firewall in front of a running peer refuses too, but leaves its own link open. */
+    /* A proxy or firewall in front of a running peer also refuses, but then the peer's link to this
+     * node stays open. */
     if (!peer_input_is_connected(server->peer_input, peer)) {
         node_peer_exited(server->node->groups, peer);
     }
 }
 
-/* It may be a peer that has restarted, and that is answered only over a link of our own. */
+/* The new connection may come from a restarted peer. Answers to it need this node's own link, so
+ * all links redial. */
 static void accepted(void *context)
 {
     const struct server *server = context;
@@ -67,7 +70,7 @@ static void receive_local(void *context, const struct frame *frame)
     }
 }
 
-/* ---- links follow what the node knows of its cluster ---- */
+/* ---- keeping the links in step with the node's list of peers ---- */
 
 static struct server_link *find_link(const struct server *server, node_id id)
 {
@@ -179,8 +182,9 @@ static bool is_connected(const struct server_link *link)
     return link->is_local || (link->link != NULL && peer_link_is_connected(link->link));
 }
 
-/* A member is known by its nonce: after a start at another address the map has the old one, until
- * the cells have talked. Of a nonmember there is only the address. */
+/* Returns whether the peer is a running cell of this process. A member is matched by its nonce,
+ * because after a start at another address the map has the old address until the cells have talked.
+ * A nonmember is matched by its address. */
 static bool find_cell(const struct server *server, const struct node_link *wanted, size_t *out_cell)
 {
     if (server->endpoint == NULL) {
@@ -197,7 +201,7 @@ static bool find_cell(const struct server *server, const struct node_link *wante
     return cell < server->config.cell_count && exchange_stage(place->exchange, cell) != CELL_ENDED;
 }
 
-/* NULL when it cannot be dialled. */
+/* Returns NULL if the address is malformed. */
 static struct peer_link *dial(struct server *server, const struct node_link *wanted)
 {
     struct peer_link_options options = {
@@ -214,7 +218,7 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
         .shares = shares,
     };
     if (!address_parse(wanted->address, &options.address)) {
-        /* The node judges addresses before it takes them into its map. */
+        /* Not expected: the node validates addresses before they enter its map. */
         log_event(LOG_WARN, "peer_address_bad", "node=%u address=\"%s\"", wanted->id,
                   wanted->address);
         return NULL;
@@ -228,7 +232,8 @@ static size_t place_in_lab(const struct server *server, const struct address *pe
                            server->config.cell_port_step);
 }
 
-/* Both sides close their links, so nothing crosses a partition of the lab in either direction. */
+/* True if a network partition simulated by `quorate dev` (the lab) separates this node from the
+ * peer. Both sides close their links, so nothing crosses it in either direction. */
 static bool is_cut(const struct server *server, const struct node_link *wanted)
 {
     struct address address;
@@ -236,7 +241,7 @@ static bool is_cut(const struct server *server, const struct node_link *wanted)
            lab_separates(server->partition, place_in_lab(server, &address), server->lab_place);
 }
 
-/* Takes a link that is still wanted over into `out`, or dials a new one. */
+/* Moves the existing link into `out` if it is still valid, or else makes a new one. */
 static void make_link(struct server *server,
                       const struct node_link *wanted,
                       struct server_link *out)
@@ -256,8 +261,9 @@ static void make_link(struct server *server,
     (void)snprintf(out->address, sizeof out->address, "%s", wanted->address);
 }
 
-/* A node that gets another table of peers, because it was let into a cluster, begins with nobody
- * connected. Links that were up before and go on would never say so, and local ones never do. */
+/* Tells the node which links are up. When a node is admitted to a cluster, it gets a new table of
+ * peers in which none is connected. Links that stay up send no new connect event, and local links
+ * never send one. */
 static void notify_connected(struct server *server)
 {
     for (size_t i = 0; i < node_link_count(server->node->links); i++) {
@@ -280,7 +286,8 @@ void server_follow_peers(struct server *server)
     }
     server->partition = partition;
     server->peers_version = version;
-    node_watch_links(server->node->control, send_back, reset_link); /* The node may be a new one. */
+    /* The node may have restarted. */
+    node_watch_links(server->node->control, send_back, reset_link);
     const size_t count = node_link_count(server->node->links);
     struct server_link *links = heap_alloc((count + 1) * sizeof *links);
     for (size_t i = 0; i < count; i++) {
@@ -303,7 +310,7 @@ void server_follow_peers(struct server *server)
     heap_free(old);
     notify_connected(server);
     if (server->endpoint != NULL) {
-        loop_again(server->loop); /* No event of a socket follows a new local link. */
+        loop_again(server->loop); /* A new local link causes no socket event. */
     }
 }
 
@@ -345,7 +352,8 @@ void server_close_peers(struct server *server)
         control_link_close(&server->links[i].control);
         peer_link_close(server->links[i].link);
     }
-    /* After the links, so that none breaks with its carrier and tells the node. */
+    /* Closed after the links, so that a link that shares an incoming connection does not report a
+     * break to the node. */
     peer_input_close(server->peer_input);
     heap_free(server->links);
     server->links = NULL;

@@ -136,7 +136,7 @@ static struct probe *open_socket(struct loop *loop, const char *question, const 
     return probe;
 }
 
-/* `text` gets the node's line; with false, the reason that there is none. */
+/* Puts the node's answer into `text`. After false, `text` says why there was no answer. */
 static bool query_node(const char *question,
                        const char *name,
                        int timeout_ms,

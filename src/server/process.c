@@ -21,8 +21,8 @@
 struct process {
     struct config config;
     struct exchange *exchange;               /* NULL with one cell. */
-    struct server *cells[PROCESS_CELLS_MAX]; /* Owned, until a thread has it; NULL = it has left. */
-    uint64_t nonces[PROCESS_CELLS_MAX];      /* read_nonce, also of cells that are not started. */
+    struct server *cells[PROCESS_CELLS_MAX]; /* Owned until its thread starts; NULL = removed. */
+    uint64_t nonces[PROCESS_CELLS_MAX]; /* From read_nonce, also for cells that are not started. */
     atomic_uint compaction_reasons;
     struct process_memory memory;
 };
@@ -32,7 +32,8 @@ static void log_as(const struct config *config, size_t cell)
     log_set_cell(config->cell_count > 1 ? (unsigned)cell + 1 : 0);
 }
 
-/* Of the directory of that cell; 0 when there is none, or it cannot be read. */
+/* Returns the nonce (random identity) stored in the cell's directory, or 0 if it is missing or
+ * unreadable. */
 static uint64_t read_nonce(const struct config *config, size_t cell)
 {
     char path[sizeof config->data_directory];
@@ -56,7 +57,8 @@ static bool is_replaced(const struct cluster_map *map, node_id id)
     return false;
 }
 
-/* The other replicas cannot fill a new one: there are none, or they are no majority. */
+/* True if the shard cannot rebuild node `id`'s replica: it has no other replica or, under Raft, the
+ * others are no majority. */
 static bool depends_on(const struct cluster_map *map, const struct cluster_shard *shard, node_id id)
 {
     const size_t enough = cluster_shard_is_leaderless(map, shard) ? 2 : 3;
@@ -73,7 +75,8 @@ static bool is_indispensable(const struct cluster_map *map, node_id id)
     return depends_on(map, &map->root, id);
 }
 
-/* A member's directory is not there. An empty cell at its address would take its place for good. */
+/* Checks a member cell whose directory is missing. An empty cell at its address would replace that
+ * member permanently. */
 static int check_lost_cell(const struct config *config,
                            const struct cluster_map *map,
                            const struct cluster_node *member,
@@ -103,7 +106,7 @@ static int check_lost_cell(const struct config *config,
     return Q_OK;
 }
 
-/* A member that is simply not started would leave its shards a replica short. */
+/* Refuses to start without a member cell of this process, since its shards would lack a replica. */
 static int check_further_cell(const struct process *process,
                               const struct cluster_map *map,
                               const struct cluster_node *member,
@@ -128,7 +131,7 @@ static int check_further_cell(const struct process *process,
     return Q_OK;
 }
 
-/* Is this the process that the map of its first cell describes? */
+/* Checks that the process has the cells that the first cell's cluster map lists for it. */
 static int check_against_map(const struct process *process, char *error, size_t error_size)
 {
     const struct node_context *ctx = process->cells[0]->node->ctx;
@@ -168,7 +171,8 @@ static int open_cell(struct process *process, size_t cell, char *error, size_t e
     log_as(&process->config, cell);
     const int result = server_new(&place, &process->cells[cell], error, error_size);
     if (result == Q_OK) {
-        process->nonces[cell] = read_nonce(&process->config, cell); /* It may be new. */
+        /* May have just been created. */
+        process->nonces[cell] = read_nonce(&process->config, cell);
     }
     return result;
 }
@@ -176,8 +180,9 @@ static int open_cell(struct process *process, size_t cell, char *error, size_t e
 static int open_further_cell(struct process *process, size_t cell, char *error, size_t error_size)
 {
     char directory[sizeof process->config.data_directory];
-    (void)cell_config_directory(&process->config, cell, directory, sizeof directory); /* It fits. */
-    /* The cells before it have taken space, and it may be on a disk of its own. */
+    /* The path fits. */
+    (void)cell_config_directory(&process->config, cell, directory, sizeof directory);
+    /* Check again: earlier cells have used space, and this directory may be on its own disk. */
     if (!data_directory_has_space(process->config.data_directory) ||
         !data_directory_has_space(directory)) {
         (void)snprintf(error, error_size, "too little disk space is free for %s", directory);
@@ -228,7 +233,7 @@ int process_new(const struct config *config,
     process->config.connections_max = clients_possible(config->connections_max, config->cell_count);
     if (config->cell_count > 1) {
         process->exchange = exchange_new(config->cell_count);
-        /* All that jansson keeps for the whole process. */
+        /* Set jansson's process-wide state before the threads start. */
         json_set_alloc_funcs(heap_alloc_raw, heap_free);
         json_object_seed(0);
     }
@@ -260,7 +265,8 @@ static void *run_cell(void *context)
 {
     struct server *server = context;
     log_as(&server->config, server->place.cell);
-    struct allocator_trimmer *trimmer = NULL; /* With a budget, the first cell's serves all. */
+    /* With a memory budget, the first cell trims for all. */
+    struct allocator_trimmer *trimmer = NULL;
     if (server->place.process->memory.size == 0) {
         allocator_take_own_arena();
         trimmer = allocator_trimmer_new(server->loop, 0);

@@ -12,7 +12,7 @@
 #include <sys/auxv.h>
 #include <unistd.h>
 
-/* Shells report a process that a signal has ended with this plus the signal's number. */
+/* For a process ended by a signal, shells report this value plus the signal's number. */
 #define SIGNAL_EXIT_BASE 128
 
 static volatile sig_atomic_t is_stop_normal;
@@ -30,7 +30,8 @@ static bool is_run_by_loader(void)
 void program_init(void)
 {
     if (is_run_by_loader()) {
-        /* These are built into glibc. The system's other modules were made for another libc. */
+        /* These NSS sources are built into glibc. The system's other NSS modules were built for
+         * another libc. */
         (void)__nss_configure_lookup("hosts", "files dns");
         (void)__nss_configure_lookup("passwd", "files");
     }

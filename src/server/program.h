@@ -7,16 +7,16 @@
 
 /* Call before any thread starts. */
 void program_init(void);
-/* The kernel discards the signals for which a container's first process has no handler, so this
- * sets one for SIGTERM and SIGINT. Call it again after libuv has stopped watching them. */
+/* The kernel discards signals for which a container's first process (PID 1) has no handler, so this
+ * installs one for SIGTERM and SIGINT. Call it again after libuv has stopped watching them. */
 void program_catch_stop(void);
 /* False if the signal is ignored, or a command handles it. */
 bool program_ends_on_signal(int number);
-/* A container's first process then exits with 0 on a SIGTERM or SIGINT that it does not handle. */
+/* Makes a container's first process exit with 0 on a SIGTERM or SIGINT that no command handles. */
 void program_expect_stop(void);
-/* A path for execve. The new process may be named "exe". */
+/* Returns this program's path for execve. The new process may be named "exe". */
 const char *program_path(void);
-/* The same file under its real name, which `ps` shows. Empty if it is unknown. */
+/* Writes this program's resolved path, whose name `ps` shows. Empty if it is unknown. */
 void program_real_path(char *out, size_t size);
 
 #endif

@@ -1,4 +1,4 @@
-/* `quorate serve`: settings, then the running cells, then the exit code. */
+/* `quorate serve`: reads the settings, runs the node's cells, and returns the exit code. */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
@@ -30,12 +30,12 @@
 
 #define SPACE_LOG_EVERY 10 /* Seconds. */
 
-/* What a reload needs again. */
+/* The command line and environment, kept for reloads and restarts. */
 struct invocation {
     int argc;
     char *const *argv;
     char *const *environment;
-    bool rejoins; /* After its removal, by --auto-join. */
+    bool rejoins; /* --auto-join: join again after a removal. */
 };
 
 static bool load(const struct invocation *invocation,
@@ -50,8 +50,8 @@ static bool load(const struct invocation *invocation,
                         error_size);
 }
 
-/* SIGHUP: of all settings only the logging ones can change under way. Each cell reloads its
- * certificates itself. */
+/* Handles SIGHUP. Only the log settings can change at run time. Each cell reloads its own
+ * certificates. */
 static void reload(void *context)
 {
     struct options options;
@@ -68,8 +68,8 @@ static void reload(void *context)
     options_deinit(&options);
 }
 
-/* Nothing of this process may be used any more: what it holds in memory may differ from what the
- * disk holds. A new one reads the disk. */
+/* Replaces this process with a new one of the same command. The state in memory may differ from
+ * that on disk and must not be used; the new process reads the disk. */
 static void start_again(void *context)
 {
     const struct invocation *invocation = context;
@@ -86,8 +86,8 @@ static void start_again(void *context)
     log_event(LOG_ERROR, "start_again_failed", "reason=\"%s\"", strerror(errno));
 }
 
-/* Restarts a removed node on an empty directory. The old one is kept: a node that was removed
- * while it was down may hold leaderless writes that no other has. Returns only on failure. */
+/* Restarts a removed node on an empty directory. The old one is kept: a node that was removed while
+ * it was down may hold leaderless writes that no other node has. Returns only on failure. */
 static void rejoin(struct invocation *invocation, const struct config *config)
 {
     char aside[PATH_MAX + 32];
@@ -104,7 +104,8 @@ static void rejoin(struct invocation *invocation, const struct config *config)
     start_again(invocation);
 }
 
-/* For a second at least. `waited_s` counts on across calls. False: a signal says to stop. */
+/* Waits at least a second, until the disk has space. `waited_s` accumulates across calls. Returns
+ * false after a stop signal. */
 static bool wait_for_space(const struct config *config, const char *reason, unsigned *waited_s)
 {
     struct standby *standby = standby_new(config, "this node waits for space on its disk");
@@ -121,7 +122,8 @@ static bool wait_for_space(const struct config *config, const char *reason, unsi
     return goes_on;
 }
 
-/* Q_EAGAIN: a signal came while it waited with damaged data. */
+/* Opens the process, first healing damaged data if that is configured. Returns Q_EAGAIN if a stop
+ * signal arrived while it waited with damaged data. */
 static int open_healing(const struct config *config,
                         struct process **out_process,
                         char *error,
@@ -149,7 +151,8 @@ static int open_healing(const struct config *config,
     return result;
 }
 
-/* A full disk is somebody's work in progress: whoever makes room must not have to start us, too. */
+/* Opens the process, and waits while the disk is full, so that an operator who frees space need not
+ * also restart the node. */
 static int open_process(const struct config *config,
                         struct process **out_process,
                         char *error,
@@ -239,7 +242,7 @@ static void restore_process_name(void)
 {
     char name[16] = "";
     if (prctl(PR_GET_NAME, name) == 0 && strcmp(name, "exe") == 0) {
-        (void)prctl(PR_SET_NAME, "quorate"); /* It is for ps and top only. */
+        (void)prctl(PR_SET_NAME, "quorate"); /* Only affects ps and top. */
     }
 }
 
@@ -253,7 +256,8 @@ static int run(struct invocation *invocation, const struct config *config)
                       mismatch);
         return EXIT_ERROR;
     }
-    /* Until the node handles them, and while it waits for space, they must not end it. */
+    /* These signals must not end the process before the node handles them, or while it waits for
+     * space. */
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGUSR1, SIG_IGN);
     restore_process_name();
@@ -322,7 +326,7 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     if (profile_chosen(&options) != NULL && profile_chosen(&options)->run != NULL) {
         unused_settings_warn(&options);
         options_print_warnings(&options);
-        cli_tls_turn_off(); /* It asks its own nodes. */
+        cli_tls_turn_off(); /* It connects only to its own nodes. */
         code = profile_chosen(&options)->run(&options);
         goto out;
     }

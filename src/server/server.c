@@ -62,7 +62,8 @@ static uint64_t cpu_ms(void *context)
 static void log_start(void *context)
 {
     struct server *server = context;
-    /* Messages to peers go first: their way is longer, and the log thread may take this core. */
+    /* Send to peers before waking the log thread: their path is longer, and the thread may take
+     * this core. */
     worker_start(server->log_thread, LOOP_PEERS);
 }
 
@@ -72,7 +73,7 @@ static void flush(void *context)
     loop_flush(server->loop, LOOP_PEERS);
 }
 
-/* In the log thread. */
+/* Runs in the log thread. */
 static int execute_log_job(void *context)
 {
     struct server *server = context;
@@ -158,7 +159,7 @@ static void run_turn(void *context)
     memory_host_turn(server);
     row_limit_turn(server, began_us / 1000);
     if (group_commit_is_on(server->node->groups)) {
-        loop_yield(server->loop); /* The clients and peers that it polls for may share its core. */
+        loop_yield(server->loop); /* The clients and peers it waits for may share this core. */
     }
     server_follow_idle_timeout(server);
     pace_store(server);
@@ -180,7 +181,7 @@ static void run_turn(void *context)
             server->hooks.start_again(server->hooks.context);
         } else if (health == Q_EGONE && server->config.node.starts_over &&
                    removed_data_is_pending(server->config.data_directory)) {
-            loop_flush(server->loop, LOOP_CLIENTS); /* One of them may have asked for this. */
+            loop_flush(server->loop, LOOP_CLIENTS); /* A client may have requested the removal. */
             server->hooks.start_again(server->hooks.context);
         }
         _exit(EXIT_ERROR);
@@ -209,7 +210,8 @@ static uint64_t next_deadline(void *context)
     return at_ms;
 }
 
-/* Every client is a descriptor; the soft limit of 1024 is for programs that use select. */
+/* Every client needs a file descriptor. The default soft limit of 1024 exists for programs that use
+ * select, so it can be raised. */
 size_t clients_possible(size_t wanted, size_t cell_count)
 {
     struct rlimit limit;
@@ -217,9 +219,9 @@ size_t clients_possible(size_t wanted, size_t cell_count)
         return wanted;
     }
     limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE, &limit); /* Else the soft limit stays; looked at next. */
+    (void)setrlimit(RLIMIT_NOFILE, &limit); /* On failure the soft limit stays; it is read next. */
     (void)getrlimit(RLIMIT_NOFILE, &limit);
-    /* The engine's files, peers, the log. */
+    /* Reserved for the engine's files, peers, the log and HTTP clients. */
     const rlim_t reserved = cell_count * (512 + HTTP_CLIENTS_MAX + HTTP_OVERFLOW_MAX);
     const rlim_t possible = limit.rlim_cur > reserved + 64 ? limit.rlim_cur - reserved : 64;
     if (wanted <= possible) {
@@ -291,14 +293,15 @@ static void open_users(struct server *server)
     const struct password_hasher hasher =
         password_worker_init(&server->password_worker, server->loop);
     (void)directory_new(&server->front, &hasher, server->config.skips_auth,
-                        bytes_of_text(server->config.admin_password)); /* The front has it. */
+                        bytes_of_text(server->config.admin_password)); /* Stored in `front`. */
     if (server->config.skips_auth) {
         log_event(LOG_WARN, "auth_skipped", "reason=\"%s\"",
                   "--skip-auth: whoever reaches this node may do everything");
     }
 }
 
-/* A cluster that has formed does not change by its list. Whoever tried should hear of it. */
+/* Warns if the configured list of nodes differs from the members. The list has no effect once the
+ * cluster has formed. */
 static void compare_list(const struct server *server)
 {
     const struct node_options *options = &server->config.node;
@@ -361,7 +364,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
 {
     uint64_t seeds[2];
     if (getrandom(seeds, sizeof seeds, 0) != (ssize_t)sizeof seeds) {
-        /* Identities are drawn from it: two nodes with one seed would take each other's. */
+        /* The node's identity comes from the seed, so two nodes must never share a seed. */
         (void)snprintf(error, error_size, "the system has no random numbers");
         return Q_EIO;
     }
@@ -491,7 +494,7 @@ int server_new(const struct server_place *place,
     return Q_OK;
 }
 
-/* "host:port" of the address and the port that was bound, or "-" when there is no such door. */
+/* Prints "host:port" with the port that was bound, or "-" if the listener is not open. */
 static void print_listener(const struct address *address,
                            const struct client_listener *listener,
                            char out[280])

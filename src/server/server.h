@@ -1,15 +1,13 @@
-/* One running node: everything real around it, from the data directory to the sockets.
+/* Runs one node on the real system: data directory, storage engines, threads and sockets.
  *
- * DESIGN
+ * The node sees these only through node/env.h. Here its clock is the system's, its log jobs run in
+ * the log thread, its messages go through peer links, and its clients come from listeners. All of
+ * this runs on one event loop. Each turn steps the node once (node_turn), and then writes its
+ * output to peers and clients.
  *
- * The node knows nothing of all this (node/env.h). Here its clock is the system's, its log jobs run
- * in the log thread, its messages go through peer links, and its clients are the connections of two
- * listeners. All of it lives on one loop; per turn the node is stepped once (node_turn), then what
- * it wants to say to peers and to clients is written.
- *
- * A node whose log or engine failed must not go on for a moment longer: the process ends at once
- * with code 1 and without a single destructor, any of which might wait for the broken disk. Only a
- * full disk is no reason to stay away: the process starts anew and waits for space.
+ * If the log or the engine fails, the process exits at once with code 1 and runs no destructor,
+ * since any of them might wait for the broken disk. After a full disk, the process instead restarts
+ * and waits for space.
  */
 #ifndef Q_SERVER_SERVER_H
 #define Q_SERVER_SERVER_H
@@ -21,17 +19,17 @@
 struct exchange;
 struct server;
 
-/* Which cell of its process it is (process.h). */
+/* The server's position among the cells of its process (process.h). */
 struct server_place {
     const struct config *process;    /* Borrowed. */
-    struct exchange *exchange;       /* Borrowed; NULL = it is the only one. */
+    struct exchange *exchange;       /* Borrowed; NULL if the process has one cell. */
     size_t cell;                     /* From 0. */
-    const uint64_t *nonces;          /* Borrowed; of each cell's directory. Fixed once they run. */
+    const uint64_t *nonces;          /* Borrowed: each cell's nonce. Constant once the cells run. */
     atomic_uint *compaction_reasons; /* Borrowed; see struct rocks_settings. */
     struct process_memory *memory;   /* Borrowed. */
 };
 
-/* Opens the data directory, recovers, and listens to peers. The caller owns the result:
+/* Opens the data directory, replays the log, and listens for peers. The caller owns the result:
  * server_free. On failure `error` says what to do; Q_ELOCKED, Q_EINVAL, Q_EIO, Q_ENOSPC,
  * Q_ECORRUPT, Q_EEXIST. */
 int server_new(const struct server_place *place,
@@ -41,16 +39,16 @@ int server_new(const struct server_place *place,
 struct server_hooks {
     void *context;
     void (*reload)(void *context); /* SIGHUP. */
-    /* After a full disk, damage or a removal: puts a new process of the same command in this one's
-     * place. Returns only when it cannot; the process ends then. */
+    /* Replaces this process with a new one of the same command, after a full disk, damage or a
+     * removal. Returns only on failure; the process then ends. */
     void (*start_again)(void *context);
 };
 
 /* Before server_run, which may be called by another thread. */
 void server_watch_signals(struct server *server, const struct server_hooks *hooks);
-/* Serves until SIGTERM or SIGINT came and what was begun is finished. */
+/* Serves until SIGTERM or SIGINT has arrived and the requests in progress are finished. */
 void server_run(struct server *server);
-/* Makes everything durable and lets go of it. NULL is fine. */
+/* Makes all data durable and frees the server. NULL is fine. */
 void server_free(struct server *server);
 
 #endif

@@ -20,13 +20,13 @@
 
 struct standby {
     struct http_dialect dialect; /* First, so that a session's dialect is its struct standby. */
-    struct env env;              /* A clock. */
+    struct env env;              /* Provides only a clock. */
     struct front front;
     struct certificates certificates;
     struct loop *loop;
     struct listener *listener; /* NULL when the address is taken. */
     struct probe *probe;
-    struct probe *may_stop; /* NULL during a start, which a stop hook waits for. */
+    struct probe *may_stop; /* NULL during startup, so a stop hook waits. */
     uv_signal_t signals[2];
     bool is_stopping;
     const char *message;

@@ -1,4 +1,5 @@
-/* A process that cannot start its node yet: alive for supervisors, and ready for nobody.
+/* Keeps a process that cannot start its node yet alive for supervisors, while reporting that it is
+ * not ready.
  *
  * It answers the probe socket, systemd's watchdog and /livez. Every other HTTP request gets 503
  * with the reason. TERM and INT end the wait.
@@ -11,16 +12,16 @@
 struct standby;
 struct standby_thread;
 
-/* `message` is static, and says what is wrong. The caller owns the result. Cannot fail: without its
- * port the log still says everything. */
+/* `message` is static, and says what is wrong. The caller owns the result. Never fails: if the HTTP
+ * port cannot be opened, the reason is still in the log. */
 struct standby *standby_new(const struct config *config, const char *message);
 /* Serves for a second, with `detail` in its answers. False: a signal says to stop. */
 bool standby_serve(struct standby *standby, const char *detail);
 void standby_free(struct standby *standby);
 
-/* Answers like a standby, from a thread, while this one loads the data. It begins after a second,
- * so a quick start opens its ports only once. It leaves signals and systemd alone. `config` is
- * borrowed. The caller owns the result. */
+/* Runs a standby in a new thread while the calling thread loads the data. The standby opens its
+ * ports only after a second, so that a quick start opens them only once. It handles neither signals
+ * nor systemd. `config` is borrowed. The caller owns the result. */
 struct standby_thread *standby_thread_new(const struct config *config);
 /* The ports are free when this returns. */
 void standby_thread_free(struct standby_thread *thread);

@@ -1,12 +1,13 @@
-/* Ordered key-value storage under the state machines: one interface, three engines.
+/* Ordered key-value storage under the state machines: one interface for RocksDB, the write-back
+ * cache and an in-memory engine.
  *
  * Keys are compared as unsigned bytes. A batch is atomic. Nothing here is durable by itself: an
  * engine keeps a *persisted prefix* of the batches written to it (RocksDB: what was flushed from
  * the memtables, its own WAL being off), and after a crash exactly such a prefix is left. The node
- * replays its own log above the applied index that it stores in each batch.
- * All calls come from the owner's thread; RocksDB may be written and flushed by one other thread
- * instead, as store/cache/write_cache.h does, and others read through engine_reader_new.
- * Returns: Q_OK, Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
+ * replays its own log above the applied index that it stores in each batch. All calls come from the
+ * owner's thread; RocksDB may be written and flushed by one other thread instead, as
+ * store/cache/write_cache.h does, and others read through engine_reader_new. Returns: Q_OK,
+ * Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
  */
 #ifndef Q_STORE_ENGINE_H
 #define Q_STORE_ENGINE_H
@@ -21,7 +22,7 @@ struct ingester;
 enum engine_operation_kind {
     ENGINE_PUT,
     ENGINE_DELETE,
-    ENGINE_DELETE_RANGE /* [key, value): value holds the end key; nothing when it is not above. */
+    ENGINE_DELETE_RANGE /* Deletes [key, value): `value` is the end key. May be empty. */
 };
 
 struct engine_operation {
@@ -36,22 +37,22 @@ struct engine_value {
     void *pin;
 };
 
-/* Where a read stopped that was not to wait for the disk. Keys are borrowed. */
+/* The key at which a read stopped because it must not wait for the disk. Keys are borrowed. */
 struct engine_miss {
     struct bytes key;
     bool is_scan;
-    struct bytes to; /* Of the scan; empty = no end. */
+    struct bytes to; /* End of the scan; empty = no end. */
 };
 
 struct engine_ops {
     int (*get)(struct engine *engine, struct bytes key, struct engine_value *out_value);
     void (*value_release)(struct engine_value *value);
     int (*write)(struct engine *engine, const struct engine_operation *operations, size_t count);
-    /* The value as of the persisted prefix: what would be there after a crash now. Q_EIO when
-     * making more of it persistent has failed in the background. */
+    /* Reads the value in the persisted prefix, which is what would remain after a crash now.
+     * Returns Q_EIO if a background flush has failed. */
     int (*get_persisted)(struct engine *engine, struct bytes key, struct engine_value *out_value);
-    /* Starts making everything written so far persistent; `wait` until it is. Q_EBUSY, without
-     * `wait` only: too much of that is under way, ask again later. */
+    /* Starts making everything written so far persistent, and with `wait` blocks until it is.
+     * Without `wait` it may return Q_EBUSY: too many flushes are in progress; try again later. */
     int (*flush)(struct engine *engine, bool wait);
     struct engine_snapshot *(*snapshot_new)(struct engine *engine);
     void (*snapshot_free)(struct engine *engine, struct engine_snapshot *snapshot);
@@ -60,8 +61,8 @@ struct engine_ops {
                   struct engine_snapshot *snapshot,
                   struct bytes key,
                   struct engine_value *out_value);
-    /* Iterates [from, to) in order; an empty `to` means no end; snapshot NULL = the newest state
-     * when made. The bounds are copied. */
+    /* Iterates over [from, to) in order; an empty `to` means no end. With `snapshot` NULL it sees
+     * the state at its creation. The bounds are copied. */
     struct engine_iterator *(*iterator_new)(struct engine *engine,
                                             struct engine_snapshot *snapshot,
                                             struct bytes from,
@@ -72,13 +73,15 @@ struct engine_ops {
     struct bytes (*iterator_key)(const struct engine_iterator *iterator);
     struct bytes (*iterator_value)(const struct engine_iterator *iterator);
     int (*iterator_error)(const struct engine_iterator *iterator); /* Q_OK or why it ended. */
-    /* The deleted rows that it has stepped over since the last call. May be NULL. */
+    /* Counts the deleted rows that the iterator has stepped over since the last call. May be
+     * NULL. */
     uint64_t (*iterator_take_skipped)(struct engine_iterator *iterator);
     void (*iterator_free)(struct engine_iterator *iterator);
-    /* What the last failure was, with the file it was in, as far as the engine knows; "" when there
-     * was none. Borrowed until the next call. */
+    /* Describes the last failure, with its file if known; "" if there was none. Borrowed until the
+     * next call. */
     const char *(*error_text)(const struct engine *engine);
-    /* Values, iterators and snapshots are given back before. May make everything persistent. */
+    /* All values, iterators and snapshots must be released first. May make everything
+     * persistent. */
     void (*close)(struct engine *engine);
     /* May be NULL: use engine_prefetch. */
     void (*prefetch)(struct engine *engine, const struct bytes *keys, size_t count);
@@ -88,18 +91,18 @@ struct engine_ops {
     struct engine *(*reader_new)(struct engine *engine);
 };
 
-/* Every implementation begins with this. */
+/* The first member of every engine's own struct. */
 struct engine {
     const struct engine_ops *ops;
-    struct ingester *ingester; /* Set and owned by the engine's owner; NULL = it is in memory. */
-    struct trial *trial;       /* Borrowed; NULL unless it lacks rows (db/machine/trial.h). */
+    struct ingester *ingester; /* Set and owned by the engine's owner; NULL = in memory. */
+    struct trial *trial; /* Borrowed; NULL unless the engine lacks rows (db/machine/trial.h). */
 };
 
 #define ROCKS_CACHE_SIZE_DEFAULT ((size_t)64 * 1024 * 1024)
 
 /* RocksDB in `directory` (absolute). On failure `error` says what and where. */
 int rocks_open(const char *directory, struct engine **out_engine, char *error, size_t error_size);
-/* As rocks_open, for reading alone: writes and flushes fail, and no file below it changes. */
+/* Like rocks_open, but read-only: writes and flushes fail, and no file in the directory changes. */
 int rocks_open_to_read(const char *directory,
                        struct engine **out_engine,
                        char *error,
@@ -107,11 +110,13 @@ int rocks_open_to_read(const char *directory,
 
 /* In memory, for the simulator and tests. Keeps an undo journal since the last flush. */
 struct engine *memory_engine_new(void);
-/* The power failed: rolls back to a persisted prefix. `keep` of the batches written since the last
- * flush survive (0 = none; clamped), as when the engine had flushed on its own just after them. */
+/* Simulates a power failure by rolling back to a persisted prefix. The first `keep` batches since
+ * the last flush survive (0 = none; clamped), as if the engine had flushed by itself just after
+ * them. */
 void memory_engine_crash(struct engine *engine, size_t keep);
-/* A new engine that begins with what this one holds now, all of it persisted. They share memory, so
- * this takes no time, but neither sees what the other writes later. The caller closes both. */
+/* Returns a new engine that starts with this engine's current contents, all persisted. The two
+ * share memory, so this takes constant time, but neither sees the other's later writes. The caller
+ * closes both. */
 struct engine *memory_engine_branch(const struct engine *engine);
 /* Batches written since the last flush. */
 size_t memory_engine_unflushed(const struct engine *engine);
@@ -135,8 +140,8 @@ static inline int engine_get_at(struct engine *engine,
 
 #define ENGINE_PREFETCH_MAX 32
 
-/* A hint that these keys, at most ENGINE_PREFETCH_MAX, are about to be read: their misses of the
- * processor's cache then overlap. It does no I/O and changes nothing. */
+/* Hints that these keys, at most ENGINE_PREFETCH_MAX, are about to be read, so that their CPU cache
+ * misses overlap. Does no I/O and changes nothing. */
 static inline void engine_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
 {
     if (engine->ops->prefetch != NULL) {
@@ -150,9 +155,10 @@ static inline bool engine_may_have(struct engine *engine, struct bytes key)
     return engine->ops->may_have == NULL || engine->ops->may_have(engine, key);
 }
 
-/* A handle that takes snapshots of the engine, one at a time, which another thread may read with
- * `get_at` and iterators. One thread uses the handle at a time, and the owner's takes and frees the
- * snapshots. Values do not outlive their snapshot. An engine without threads is its own reader. */
+/* Returns a handle for reading the engine from another thread. The handle takes one snapshot at a
+ * time, which that thread may read with `get_at` and iterators. Only one thread uses the handle at
+ * a time, and the engine owner's thread takes and frees the snapshots. Values do not outlive their
+ * snapshot. An engine without threads is its own reader. */
 static inline struct engine *engine_reader_new(struct engine *engine)
 {
     return engine->ops->reader_new != NULL ? engine->ops->reader_new(engine) : engine;

@@ -1,16 +1,16 @@
-/* The few file operations the store needs, as a table that the simulator replaces.
+/* The file operations that the store needs, as a table of functions that the simulator replaces.
  *
- * Paths are relative to the data directory the table was made for. Every function returns Q_OK or
- * Q_EIO, Q_ENOSPC, Q_ENOTFOUND, Q_EEXIST; none retries anything: a failed sync in particular must
- * never be retried (the kernel has already dropped the dirty pages; fsync failures, ATC'20).
- * Calls may come from any thread, but never two at once on one file.
+ * Paths are relative to the data directory that the table was made for. Every function returns
+ * Q_OK, Q_EIO, Q_ENOSPC, Q_ENOTFOUND or Q_EEXIST. None retries. In particular a failed sync must
+ * never be retried, because the kernel has already dropped the dirty pages (see the paper on fsync
+ * failures, USENIX ATC 2020). Calls may come from any thread, but never two at once on one file.
  */
 #ifndef Q_STORE_FILE_H
 #define Q_STORE_FILE_H
 
 #include "base/bytes.h"
 
-struct file; /* An open file; its contents are the implementation's. */
+struct file; /* An open file; each implementation defines it. */
 
 struct files {
     void *context;
@@ -42,9 +42,9 @@ struct files {
                 void *visit_context);
 };
 
-/* The real thing, below `directory` (absolute), which must be there already: NULL when it cannot be
- * opened (errno says why). Files are made 0600, directories 0700. The caller owns it:
- * os_files_free, after closing every file. */
+/* The real file system below `directory` (absolute), which must exist. Returns NULL and sets errno
+ * if it cannot be opened. Files are created with mode 0600, and directories with 0700. The caller
+ * frees the result with os_files_free, after closing every file. */
 struct files *os_files_new(const char *directory);
 void os_files_free(struct files *files);
 

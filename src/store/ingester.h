@@ -18,18 +18,19 @@
 
 struct ingester {
     struct flusher worker;  /* Runs jobs away from the owner's thread. */
-    uint64_t part_size_min; /* Smaller parts are not worth a file each. */
+    uint64_t part_size_min; /* Smaller parts are not worth a separate file. */
 
-    /* The following block, so they are for jobs. They return the errors of an engine. */
+    /* The following functions block, so call them in jobs. They return an engine's errors. */
 
-    /* Starts a part, in place of any file of its name. No part may be open. */
+    /* Starts a part, replacing any file of that name. No other part may be open. */
     int (*begin_part)(struct ingester *ingester, uint32_t number);
     int (*put)(struct ingester *ingester, struct bytes key, struct bytes value);
     /* Closes the part, which has at least one row, and syncs it. */
     int (*end_part)(struct ingester *ingester);
     /* Closes the open part, if there is one, without completing it. */
     void (*abandon_part)(struct ingester *ingester);
-    /* Undoes what an interrupted `ingest` has written into a part. NULL if it writes nothing. */
+    /* Undoes what an interrupted `ingest` has written into a part. NULL if `ingest` never does
+     * that. */
     int (*restore_part)(struct ingester *ingester, uint32_t number);
     /* Adds the first `count` parts to the cleared range, atomically. Their files may be gone
      * afterwards. The rows are persistent after the engine's next flush at the latest. */
@@ -40,7 +41,8 @@ struct ingester {
     /* Deletes the keys [from, to). Q_EAGAIN, only without `wait`: call again later. The owner must
      * not write them before `reopen`. */
     int (*clear)(struct ingester *ingester, struct bytes from, struct bytes to, bool wait);
-    /* Ends what `clear` began, once no job runs. Reads then find the ingested rows. */
+    /* Ends the state that `clear` began; no job may be running. Reads then find the ingested
+     * rows. */
     void (*reopen)(struct ingester *ingester);
     void (*destroy)(struct ingester *ingester);
 };
@@ -49,8 +51,9 @@ struct ingester {
  * arguments are borrowed. The caller owns the result. */
 struct ingester *memory_ingester_new(struct engine *engine, struct files *files);
 
-/* For a table in front of rocks_open_below_cache, both borrowed: parts are RocksDB's table files.
- * `directory` is the absolute data directory. The caller owns the result. */
+/* For the write-back cache `table` in front of an engine from rocks_open_below_cache; both are
+ * borrowed. The parts are RocksDB's table files. `directory` is the absolute data directory. The
+ * caller owns the result. */
 struct ingester *rocks_ingester_new(struct engine *table,
                                     struct engine *rocks,
                                     const char *directory,

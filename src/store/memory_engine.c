@@ -10,7 +10,7 @@
 #include "base/os/heap.h"
 #include "store/engine.h"
 
-/* A key with its value, shared by all nodes that copy each other. */
+/* A key with its value, shared by all copies of a node. */
 struct pair {
     size_t references;
     uint64_t priority;
@@ -87,7 +87,8 @@ static struct tree *tree_ref(struct tree *tree)
     return tree;
 }
 
-/* Takes dead nodes apart from a list instead of recursing: a tree's depth has no hard limit. */
+/* Drops a reference. Frees dead nodes through a list instead of recursion, because a tree's depth
+ * has no hard limit. */
 static void tree_unref(struct tree *tree)
 {
     if (tree == NULL || --tree->references > 0) {
@@ -125,7 +126,7 @@ static struct tree *tree_copy(const struct tree *tree)
     return tree_new(tree->pair);
 }
 
-/* Two new trees of the keys below `key` and of the others. `tree` stays as it is. */
+/* Makes two new trees: one of the keys below `key`, and one of the others. `tree` is unchanged. */
 static void tree_split(struct tree *tree,
                        struct bytes key,
                        struct tree **out_below,
@@ -161,7 +162,8 @@ static bool is_above(const struct pair *a, const struct pair *b)
     return bytes_compare(key_of(a), key_of(b)) < 0;
 }
 
-/* A new tree of both, every key of `a` being below every key of `b`. They stay as they are. */
+/* Returns a new tree with the keys of `a` and `b`, which are unchanged. Every key of `a` must be
+ * below every key of `b`. */
 static struct tree *tree_join(struct tree *a, struct tree *b)
 {
     struct tree *root = NULL;

@@ -1,5 +1,6 @@
-/* The ingester of the simulator and of tests. A part is its rows, each a sized key and a sized
- * value, and then the hash of those, seeded with the part's number. */
+/* The ingester (store/ingester.h) for the simulator and tests. A part file has its rows, each a
+ * length-prefixed key and a length-prefixed value, followed by their hash, seeded with the part's
+ * number. */
 #include "base/cursor.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -17,7 +18,7 @@ struct memory_ingester {
     struct files *files;
     struct file *file; /* Owned: the open part, or NULL. */
     uint32_t number;
-    struct buf rows; /* Owned: of the open part. */
+    struct buf rows; /* Owned: the rows of the open part. */
     int job_result;
 };
 

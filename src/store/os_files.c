@@ -1,3 +1,4 @@
+/* Implements struct files (store/file.h) on the real file system. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -37,7 +38,8 @@ static int err_of_errno(void)
     }
 }
 
-/* Paths come from the program, never from a user: an escape from the data directory is our bug. */
+/* Paths come from the program, never from a user, so one that leaves the data directory is a
+ * bug. */
 static void check_path(const char *path)
 {
     Q_CHECK(path[0] != '/');
@@ -72,7 +74,7 @@ static void os_close(void *context, struct file *file)
 {
     (void)context;
     if (file != NULL) {
-        /* What had to be durable was synced before, so there is nothing to do about an error. */
+        /* Errors are ignored: whatever had to be durable has been synced already. */
         (void)close(file->fd);
         heap_free(file);
     }
@@ -159,7 +161,7 @@ static int os_remove(void *context, const char *path)
     return unlinkat(directory_fd(context), path, 0) == 0 ? Q_OK : err_of_errno();
 }
 
-/* The number of an open descriptor of a directory, or -1 with errno. */
+/* Returns a descriptor of the directory, or -1 with errno set. */
 static int open_directory(void *context, const char *path)
 {
     check_path(path);
@@ -178,7 +180,7 @@ static int os_make_directory(void *context, const char *path)
     }
     const int fd = open_directory(context, path);
     if (fd < 0) {
-        return Q_EIO; /* There is something of that name, and it is no directory. */
+        return Q_EIO; /* The name exists, but is not a directory. */
     }
     (void)close(fd);
     return Q_OK;

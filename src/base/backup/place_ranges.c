@@ -2,7 +2,8 @@
 
 #include "base/check.h"
 
-/* In the first byte of a bound, above the counts of shared (3 bits) and own bytes (4 bits). */
+/* Flag in the first byte of a bound: the bound ends a range. The lower bits count the bytes shared
+ * with the previous bound (3 bits) and the bytes that follow (4 bits). */
 #define ENDS_RANGE 0x80u
 
 uint64_t place_between(uint64_t low, uint64_t high)

@@ -64,7 +64,7 @@ void record_write_end(struct writer *w, const struct record *record)
 
 /* ---- reading ---- */
 
-/* False: it is announced larger than any value. Else the reader fails when it is not whole. */
+/* Returns false if the declared size exceeds VALUE_SIZE_MAX. A truncated value sets `r->failed`. */
 static bool read_value(struct reader *r, struct bytes *out_value)
 {
     const uint32_t size = read_u32(r);
@@ -83,7 +83,7 @@ static void end_key(struct record_reader *reader, struct record *record, uint64_
     reader->digest += digest;
 }
 
-/* False when the element is not what a compound record must have in its place. */
+/* Returns false if the element is not valid at this position of a compound record. */
 static bool fits_compound(struct record_reader *reader, struct bytes element)
 {
     if (reader->values_due > 0) {
@@ -121,7 +121,7 @@ static int read_element(struct record_reader *reader, struct reader *r, struct r
     return Q_OK;
 }
 
-/* Of a key; its kind has been read. */
+/* Reads a key's record, after its kind byte. */
 static int read_key(struct record_reader *reader, struct reader *r, struct record *record)
 {
     const uint8_t *const start = r->at - 1;

@@ -1,4 +1,4 @@
-/* Which record represents a leaderless value, or a hash whose fields expire
+/* Chooses the backup record that represents a leaderless value, or a hash whose fields expire
  * (docs/formats/backup.md).
  *
  * Such a value consists of parts: strings (several are siblings, each with its own expiry time),
@@ -14,21 +14,21 @@
 
 #include "base/backup/record.h"
 
-/* Of one part: a descriptor, a field and its value. */
+/* The most elements of one part: a descriptor, a field and its value. */
 #define RECORD_PART_ELEMENTS_MAX 3
 
 struct record_part {
-    enum record_kind kind; /* STRING, or the kind of collection that it is an element of. */
+    enum record_kind kind; /* STRING, or the kind of the part's collection. */
     uint64_t expires_ms;   /* STRING, HASH: since 1970; 0 = never. */
     struct bytes name;     /* HASH: the field. */
     struct bytes value;
 };
 
-/* The parts of one value, counted. Begins all zero. */
+/* Counts of the parts of one value. Starts zeroed. */
 struct record_shape {
     uint64_t strings;
     uint64_t expiring_strings;
-    uint64_t newest_expires_ms; /* Of the last string. */
+    uint64_t newest_expires_ms; /* Expiry time of the newest string. */
     uint64_t fields;
     uint64_t expiring_fields; /* Only in a Raft keyspace, where a value has one type. */
     uint64_t members;

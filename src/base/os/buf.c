@@ -9,7 +9,8 @@
 #include <stdio.h>
 
 #define CAPACITY_FIRST 256
-/* Under a memory budget, a buffer of this size grows without holding its contents twice. */
+/* Under a memory budget, contents of at least this size are moved with pages_move when the buffer
+ * grows, so that they are never resident twice. */
 #define MOVE_SIZE_MIN ((size_t)3 * 1024 * 1024)
 
 void buf_deinit(struct buf *buf)
@@ -66,7 +67,8 @@ static void grow_capacity(struct buf *buf, size_t capacity)
 Q_NOINLINE static void slide_or_grow(struct buf *buf, size_t size)
 {
     const size_t used = buf_size(buf);
-    /* Sliding down is cheaper than growing once at least half of the memory was taken. */
+    /* Moving the contents to the front is cheaper than growing, once at least as many bytes were
+     * consumed as remain. */
     if (buf->start >= used && buf->capacity - used >= size) {
         if (used > 0) {
             memcpy(buf->data, buf->data + buf->start, used);
@@ -82,8 +84,8 @@ Q_NOINLINE static void slide_or_grow(struct buf *buf, size_t size)
     buf->end = used;
 }
 
-/* Apart, so that what nearly always happens instead is a few instructions. Most calls are for the
- * first use of a buffer that lives for one command. */
+/* Not inlined, so that the fast path of buf_reserve stays a few instructions. Most calls are for
+ * the first use of a buffer that lives for one command. */
 Q_NOINLINE static void make_room(struct buf *buf, size_t size)
 {
     if (buf->capacity == 0 && size <= CAPACITY_FIRST) {

@@ -16,7 +16,8 @@ struct buf {
 void buf_deinit(struct buf *buf);
 /* Forgets the contents, keeps the memory. */
 void buf_clear(struct buf *buf);
-/* Forgets the contents, and frees memory above `capacity_max` or the limit of buf_limit_kept. */
+/* Empties the buffer, and frees its memory if the capacity exceeds `capacity_max` or the limit set
+ * by buf_limit_kept. */
 void buf_recycle(struct buf *buf, size_t capacity_max);
 /* Lowers what buf_recycle keeps, in the whole process. Call it before any thread starts. */
 void buf_limit_kept(size_t capacity_max);
@@ -58,8 +59,8 @@ void buf_trim(struct buf *buf, size_t size);
 /* Drops bytes from the end until `size` are left; size <= buf_size(buf). */
 void buf_chop_to(struct buf *buf, size_t size);
 
-/* A spare is an empty buffer that keeps its room for whoever needs one next. This takes that room
- * away, if there is any: the caller owns the result. */
+/* A spare is an empty buffer whose memory is kept for reuse. This takes the spare's memory, if it
+ * has any. The caller owns the result. */
 static inline struct buf buf_take_spare(struct buf *spare)
 {
     const struct buf taken = *spare;
@@ -67,7 +68,8 @@ static inline struct buf buf_take_spare(struct buf *spare)
     return taken;
 }
 
-/* As buf_deinit, but room of up to `capacity_max` bytes goes to a spare that has none. */
+/* Like buf_deinit, but gives the memory to `spare` if that has none and the capacity is at most
+ * `capacity_max`. */
 static inline void buf_leave_spare(struct buf *buf, struct buf *spare, size_t capacity_max)
 {
     if (spare->data != NULL || buf->capacity > capacity_max) {

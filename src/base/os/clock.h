@@ -1,4 +1,4 @@
-/* The real clocks. Only base/os, net and server may look at them. */
+/* The system's real clocks. Only base/os, net and server may read them. */
 #ifndef Q_BASE_OS_CLOCK_H
 #define Q_BASE_OS_CLOCK_H
 

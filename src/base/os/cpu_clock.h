@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdint.h>
 
-/* Of a thread that is running; 0 when the system does not tell. */
+/* `thread` must be running. Both return 0 if the system does not report the time. */
 uint64_t cpu_clock_us(pthread_t thread);
 uint64_t cpu_clock_ms(pthread_t thread);
 

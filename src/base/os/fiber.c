@@ -19,7 +19,8 @@
 #define STACK_SIZE ((size_t)8 * 1024 * 1024)
 #define GUARD_SIZE ((size_t)256 * 1024)
 
-/* The fiber or its caller. The fields after `registers` are for the sanitizers. */
+/* The execution context of the fiber or of its caller. The fields after `registers` are for the
+ * sanitizers. */
 struct side {
     ucontext_t registers;
     const void *stack;
@@ -47,7 +48,8 @@ static void finish_switch(struct side *here, struct side *from)
 #endif
 }
 
-/* This does what swapcontext does, about which AddressSanitizer prints a warning. */
+/* Equivalent to swapcontext, which is avoided because AddressSanitizer prints a warning about
+ * it. */
 static void switch_sides(struct side *from, struct side *to)
 {
     volatile bool has_left = false;
@@ -63,7 +65,7 @@ static void switch_sides(struct side *from, struct side *to)
         from->sanitizer_state = __tsan_get_current_fiber();
         __tsan_switch_to_fiber(to->sanitizer_state, 0);
 #endif
-        (void)setcontext(&to->registers); /* It does not return. */
+        (void)setcontext(&to->registers); /* Does not return. */
     }
     finish_switch(from, to);
 }

@@ -16,7 +16,8 @@ struct hash_table {
     struct hash_entry **buckets;
     size_t bucket_count;
     size_t count;
-    /* In: for a table that fills and drains all the time. A power of two, or 0. */
+    /* Set by the user: the fewest buckets to keep, for a table that fills and drains all the time.
+     * A power of two, or 0. */
     size_t buckets_min;
 };
 
@@ -25,14 +26,15 @@ void hash_table_deinit(struct hash_table *table);
 void hash_table_add(struct hash_table *table, struct hash_entry *entry, uint64_t hash);
 /* The entry must be in the table. */
 void hash_table_remove(struct hash_table *table, const struct hash_entry *entry);
-/* The chain that has all entries with this hash, the newest first, and others; NULL when it is
- * empty. */
+/* Returns the chain that holds all entries with this hash, newest first, or NULL if it is empty.
+ * The chain may also hold entries with other hashes. */
 struct hash_entry *hash_table_chain(const struct hash_table *table, uint64_t hash);
-/* The first entry of a bucket at or after *place, which it sets to that bucket; NULL = none. */
+/* Returns the first entry of the first nonempty bucket at or after *place, and sets *place to that
+ * bucket. NULL if there is none. */
 struct hash_entry *hash_table_next_chain(const struct hash_table *table, size_t *place);
 
-/* An entry that knows its table, for an owner that is in a table only at times. Zeroed = in none.
- */
+/* An entry that records which table it is in, for objects that are not always in a table. Zeroed =
+ * in no table. */
 struct hash_link {
     struct hash_entry entry;
     struct hash_table *table;

@@ -1,5 +1,5 @@
-/* The process heap. Running out of memory stops the process with a clear message: a node that
- * cannot allocate cannot keep its promises, and its peers go on without it. */
+/* Allocation from the process heap. Running out of memory stops the process with a clear message: a
+ * node that cannot allocate cannot work correctly, and its peers continue without it. */
 #ifndef Q_BASE_OS_HEAP_H
 #define Q_BASE_OS_HEAP_H
 

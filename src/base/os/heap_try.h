@@ -1,5 +1,5 @@
-/* Memory for code that runs in other people's programs: when there is none, the caller is told, and
- * the process goes on. (base/os/heap.h stops it.) */
+/* Allocation that may fail, for library code that runs in other programs. These functions return
+ * NULL when memory runs out, whereas those of base/os/heap.h stop the process. */
 #ifndef Q_BASE_OS_HEAP_TRY_H
 #define Q_BASE_OS_HEAP_TRY_H
 

@@ -37,7 +37,8 @@ static const char *level_name(enum log_level level)
     return "error";
 }
 
-/* A line that is being made. What does not fit is dropped, but END_SIZE bytes are always free. */
+/* A log line under construction. Text that does not fit is dropped; END_SIZE bytes always stay
+ * free. */
 struct fields {
     char text[2048];
     size_t size;
@@ -74,7 +75,8 @@ static size_t add_character(struct fields *fields, struct bytes text, bool is_qu
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"
-/* Where the format's own `quote` lands in the formatted text: as far as its prefix prints. */
+/* Returns the offset in the formatted text of `quote`, a quote character in `format`, by formatting
+ * the part of `format` before it. SIZE_MAX if `quote` is NULL. */
 static size_t locate_quote(const char *format, const char *quote, va_list arguments)
 {
     if (quote == NULL) {
@@ -90,7 +92,8 @@ static size_t locate_quote(const char *format, const char *quote, va_list argume
 }
 #pragma GCC diagnostic pop
 
-/* The quotes of `format` delimit values; those that come from its arguments are escaped there. */
+/* Adds the formatted text `raw`. Quotes in `format` delimit values; quotes that arguments bring
+ * into such a value are escaped. */
 static void add_formatted(struct fields *fields,
                           struct bytes raw,
                           const char *format,

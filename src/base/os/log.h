@@ -13,7 +13,8 @@ enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_OFF };
 /* Process-wide; defaults: LOG_INFO, logfmt. The simulator switches it off. */
 void log_configure(enum log_level lowest, bool json);
 
-/* Events of the calling thread begin with cell=NUMBER from now on; 0 = they do not. */
+/* Prefixes the calling thread's events with cell=NUMBER, which identifies one of the nodes of a
+ * process with --cells. 0 = no prefix. */
 void log_set_cell(unsigned number);
 
 /* `format` gives the key=value part; quote values that may hold spaces: reason="%s". Quotes

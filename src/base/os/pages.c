@@ -17,13 +17,13 @@ void *pages_new(size_t size)
         (void)fprintf(stderr, "quorate: out of memory (%zu bytes wanted); stopping\n", size);
         abort();
     }
-    (void)madvise(pages, size, MADV_NOHUGEPAGE); /* Without it a little more memory is used. */
+    (void)madvise(pages, size, MADV_NOHUGEPAGE); /* A failure only costs some memory. */
     return pages;
 }
 
 void pages_discard(void *pages, size_t offset, size_t size)
 {
-    (void)madvise((char *)pages + offset, size, MADV_DONTNEED); /* Else they stay in use. */
+    (void)madvise((char *)pages + offset, size, MADV_DONTNEED); /* On failure the pages stay. */
 }
 
 void pages_move(void *to, void *from, size_t size)
@@ -43,6 +43,6 @@ void pages_move(void *to, void *from, size_t size)
 void pages_free(void *pages, size_t size)
 {
     if (pages != NULL) {
-        (void)munmap(pages, size); /* Fails only for what is no mapping. */
+        (void)munmap(pages, size); /* Fails only for an invalid mapping. */
     }
 }

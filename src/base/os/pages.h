@@ -1,4 +1,4 @@
-/* Large scratch memory that is seldom used in full: it takes only the pages that are written. */
+/* Large scratch memory that is seldom used in full. Only the pages that are written take up RAM. */
 #ifndef Q_BASE_OS_PAGES_H
 #define Q_BASE_OS_PAGES_H
 
@@ -6,10 +6,11 @@
 
 /* Zero-filled. The caller owns it: pages_free. Never NULL, as heap_alloc. */
 void *pages_new(size_t size);
-/* Gives the pages of that part back; it reads as zeros again. `offset` is a multiple of 64 KiB. */
+/* Returns the pages of the range to the system; it then reads as zeros. `offset` is a multiple of
+ * 64 KiB. */
 void pages_discard(void *pages, size_t offset, size_t size);
-/* As memcpy, but the pages of the source, which is any memory that is about to be freed, are given
- * back on the way. So the bytes do not take memory twice. */
+/* Like memcpy, but returns the source's pages to the system while copying, so that the bytes are
+ * never resident twice. The source may be any memory that is about to be freed. */
 void pages_move(void *to, void *from, size_t size);
 /* NULL is fine. */
 void pages_free(void *pages, size_t size);

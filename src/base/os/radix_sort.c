@@ -10,7 +10,7 @@
 
 #define DIGIT_BITS 8
 #define BUCKETS    (1u << DIGIT_BITS)
-/* So few items are sorted by insertion. */
+/* Up to this many items are sorted by insertion. */
 #define FEW_ITEMS 16
 
 struct range {

@@ -21,7 +21,8 @@ static void place_timer(struct timer_heap *heap, size_t place, struct timer *tim
     timer->place = place;
 }
 
-/* Puts the timer into the free place, or as far above or below it as the order demands. */
+/* Puts the timer into the vacant position `place`, then moves it up or down until the heap is
+ * ordered. */
 static void sift_timer(struct timer_heap *heap, size_t place, struct timer *timer)
 {
     while (place > 1 && is_before(timer, timer_at(heap, place / 2))) {

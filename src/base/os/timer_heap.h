@@ -9,7 +9,7 @@
 /* Embedded in its owner. Zeroed = not set. */
 struct timer {
     uint64_t due_ms;
-    uint64_t rank; /* In, while not set: of timers that are due together, the lowest is first. */
+    uint64_t rank; /* Set by the user while the timer is not set. Breaks ties: lowest first. */
     size_t place;  /* In the heap, from 1; 0 = not set. */
 };
 

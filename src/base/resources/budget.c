@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "base/resources/ledger.h"
 
-/* One holder may take so much of what is left; 64 such steps leave a third of it. */
+/* One holder may take 1/SHARE of what is left. After 64 holders have done so, a third remains. */
 #define SHARE 64
-/* This part of it is for what was begun before, or cannot wait. */
+/* 1/RESERVE of the limit is kept for replies that have started or cannot wait. */
 #define RESERVE 8
 
 void budget_init(struct budget *budget, size_t limit)
@@ -63,8 +63,9 @@ static size_t list_candidates(const struct budget *budget,
     return count;
 }
 
-/* A client that reads also looks stalled after a short pause, its own or the node's. It has then
- * moved later than those that never read, so only the older half of the stalled are compared. */
+/* A client that reads can also look stalled after a short pause, its own or the node's. But it has
+ * made progress more recently than clients that never read, so only the older half of the stalled
+ * holders are compared. */
 static struct budget_holder *choose_victim(const struct budget *budget, bool only_stalled)
 {
     struct budget_holder *candidates[BUDGET_CHOICE];
@@ -92,7 +93,8 @@ static size_t counted_size(const struct budget *budget)
     return budget->used - (budget->large != NULL ? charged_size(budget->large) : 0);
 }
 
-/* Stalled holders go first, unless closing them all would not bring the use down to `target`. */
+/* Evicts at most one holder. Prefers a stalled one, unless closing all stalled holders would not
+ * bring the use down to `target`. */
 static void dismiss_holders(struct budget *budget, size_t target, bool only_stalled)
 {
     const bool prefers_stalled =

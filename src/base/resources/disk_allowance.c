@@ -6,12 +6,13 @@
 /* A sync is slow above this multiple of the usual time plus the margin, which covers scheduling. */
 #define SLOW_FACTOR    3
 #define SLOW_MARGIN_US 10000
-/* The share is halved if slow syncs took this part of the time of an interval's syncs. */
+/* The share is halved if slow syncs took more than 1/SLOW_PART of an interval's sync time. */
 #define SLOW_PART 4
 /* The share grows by one percent in this time, so it recovers within 4 s. */
 #define GROWTH_MS 50
-/* The usual time follows a faster sync at once. It rises by this part of the difference in each
- * interval, so a disk that stays slow whatever the share is soon counts as normal. */
+/* The usual time drops to that of a faster sync at once. In each interval it rises by 1/RISE_PART
+ * of its distance to the interval's fastest sync, so a disk that stays slow at any share soon
+ * counts as normal. */
 #define RISE_PART 128
 
 static void end_interval(struct disk_allowance *allowance, uint64_t now_ms)

@@ -16,8 +16,8 @@ struct disk_allowance {
     uint64_t usual_us; /* The time of an undisturbed sync; 0 = unknown. */
     uint64_t interval_began_ms;
     uint64_t fastest_us; /* The fastest sync of this interval; 0 = it has had none. */
-    uint64_t total_us;   /* The time of all its syncs. */
-    uint64_t slow_us;    /* The time of its slow syncs. */
+    uint64_t total_us;   /* Total time of this interval's syncs. */
+    uint64_t slow_us;    /* Total time of this interval's slow syncs. */
     uint64_t cut_at_ms;  /* When the share was last halved. */
     unsigned withheld;   /* 100 minus the share at that time. */
 };

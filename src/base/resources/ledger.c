@@ -5,11 +5,12 @@
 
 #include <string.h>
 
-/* While a grant holds a compaction back, the room is this part of its usual size: each large row
- * that is flushed meanwhile adds to the memory of that compaction. */
+/* While a grant holds a compaction back, the room shrinks to 1/SMALL_ROOM_PART of its size, because
+ * each large row that is flushed meanwhile adds to the memory of that compaction. */
 #define SMALL_ROOM_PART 16
-/* An account keeps this part of its size, or the second one while a command wants memory. For that,
- * no account counts as larger than the third part of the capacity, or than ACCOUNT_MAX. */
+/* An account never shrinks below its floor: 1/FLOOR_PART of its size, or 1/URGENT_FLOOR_PART while
+ * a command wants memory. For this purpose its size is capped at 1/ACCOUNT_PART of the capacity,
+ * and at ACCOUNT_MAX. */
 #define FLOOR_PART        4
 #define URGENT_FLOOR_PART 16
 #define ACCOUNT_PART      5
@@ -18,13 +19,15 @@
  * With less, the result would be flushed in hundreds of tiny files, and compacted again and again.
  */
 #define SPILL_PART 10
-/* The limits leave this part of the capacity for growth between two ticks. A compaction of that
+/* The limits leave 1/SLACK_PART of the capacity for growth between two ticks. A compaction of that
  * size may run beside any command. */
 #define SLACK_PART       32
 #define MEASURE_EVERY_MS 100
-/* A command counts the bytes that it asks for. The allocator's size classes add up to this part. */
+/* A command counts the bytes that it requests. The allocator's size classes add at most
+ * 1/ROUNDING_PART to that. */
 #define ROUNDING_PART 4
-/* The longest wait of a compaction for the replies and rows that a large command has left. */
+/* The longest time that a compaction waits for a finished large command's replies and rows to be
+ * freed. */
 #define COMPACTION_DELAY_MS 1000
 
 /* ---- claims ---- */
@@ -64,7 +67,8 @@ static uint64_t granted_bytes(const struct memory_ledger *ledger)
     return bytes;
 }
 
-/* Not for the grant of a transaction, which needs the shards of those writers to go on. */
+/* True while a grant holds a compaction back. A transaction's grant does not count: the small room
+ * would stall writers in shards that the transaction needs in order to finish. */
 static bool has_small_room(const struct memory_ledger *ledger)
 {
     for (size_t i = 0; i < ledger->claim_count && ledger->compaction_wanted > 0; i++) {
@@ -76,7 +80,8 @@ static bool has_small_room(const struct memory_ledger *ledger)
     return false;
 }
 
-/* Also those that only the small room has made necessary. */
+/* Drops the claims that have lapsed, and those that fit into the room once it has its full size
+ * again. */
 static void drop_lapsed(struct memory_ledger *ledger)
 {
     const uint64_t room = has_small_room(ledger) ? 0 : ledger->room;
@@ -109,8 +114,9 @@ static bool fits_capacity(const struct memory_ledger *ledger, uint64_t bytes)
     return used_from(ledger, 0) + bytes <= ledger->capacity;
 }
 
-/* `allocated` are the resident bytes of a command without a grant. Those with one may not have used
- * it yet, so beside them the result is only a lower bound. */
+/* Sets LEDGER_OTHER to the resident bytes that no account or command explains. `allocated` is the
+ * memory of a command without a grant. Commands with a grant may not have used it yet, so while
+ * there are grants the measurement is only a lower bound. */
 static void measure_resident(struct memory_ledger *ledger, uint64_t allocated)
 {
     struct ledger_account *other = &ledger->accounts[LEDGER_OTHER];
@@ -178,7 +184,7 @@ static void set_terms(struct memory_ledger *ledger, uint64_t held, bool has_wait
         const bool is_due = has_waiter || ledger->tick_at_ms > ledger->compaction_due_ms;
         terms->start_max = is_due ? UINT64_MAX : minus_u64(fitting, ledger->room);
     } else {
-        /* Compactions go on during the long wait for slow clients. */
+        /* Compactions may continue while a claim waits for slow clients, which can take long. */
         const bool is_next = has_waiter && !ledger->accounts[LEDGER_CLIENTS].is_draining;
         terms->start_max = is_next ? 0 : UINT64_MAX;
     }
@@ -190,14 +196,15 @@ static bool is_compaction_over(const struct memory_ledger *ledger)
     return compaction->used > compaction->limit;
 }
 
-/* `beside` is kept free for other commands. */
+/* Recomputes all limits and applies them. `beside` bytes are kept free for other commands. */
 static void rebalance_accounts(struct memory_ledger *ledger, uint64_t beside)
 {
     const struct ledger_claim *waiter = first_waiting(ledger);
     const uint64_t held = max_u64(granted_bytes(ledger), ledger->taken);
     ledger->terms.is_urgent = held > 0 || waiter != NULL;
     set_limits(ledger, held + max_u64(beside, waiter != NULL ? waiter->bytes : 0), 0);
-    /* Small caches slow all shards, so they shrink only after the long waits. */
+    /* Small caches slow all shards, so caches shrink only after the long waits for compactions and
+     * slow clients. */
     struct ledger_account *compaction = &ledger->accounts[LEDGER_COMPACTION];
     compaction->is_draining = waiter != NULL && (is_compaction_over(ledger) ||
                                                  ledger->accounts[LEDGER_CLIENTS].is_draining);
@@ -231,7 +238,8 @@ static bool may_grant(const struct memory_ledger *ledger,
            is_drained(ledger, claim);
 }
 
-/* A compaction may grow until the terms forbid it, so the claim is judged again after that. */
+/* A compaction may grow until the new terms take effect, so the claim is checked again after
+ * that. */
 static bool try_grant(struct memory_ledger *ledger, struct ledger_claim *claim)
 {
     const uint64_t others = granted_bytes(ledger);
@@ -310,7 +318,7 @@ void ledger_tick(struct memory_ledger *ledger, uint64_t now_ms)
     set_room(ledger);
     rebalance_accounts(ledger, ledger->room_min);
     if (waiter != NULL) {
-        (void)try_grant(ledger, waiter); /* Its owner polls. */
+        (void)try_grant(ledger, waiter); /* The claim's owner polls for the result. */
     }
 }
 
@@ -352,7 +360,7 @@ bool ledger_reserve(struct memory_ledger *ledger,
                     uint64_t allocated)
 {
     if (bytes <= ledger_room(ledger, id)) {
-        (void)ledger_renew(ledger, id); /* It may need no grant. */
+        (void)ledger_renew(ledger, id); /* The command may have no grant. */
         return true;
     }
     if (ledger_is_waiting(ledger, id)) {

@@ -1,13 +1,15 @@
-/* The memory ledger of a node (docs/decisions/0161-memory-ledger.md). Pure, and for one thread.
+/* The memory ledger divides a node's memory budget among its consumers
+ * (docs/decisions/0161-memory-ledger.md). It does no I/O and is used by one thread.
  *
- * Caches, buffers and compactions each have an account. Its owner reports what it uses, and keeps
- * to the limit that the ledger gives it. The limits leave `room_min` bytes for any command.
+ * Caches, buffers and compactions each have an account. The account's owner reports its use, and
+ * keeps to the limit that the ledger sets. The limits leave `room_min` bytes free for any command.
  *
- * A larger command makes a claim. The ledger lowers the limits, and grants claims in order: when
- * one fits, or when nothing more can be freed for it. So the ledger delays, and never refuses.
+ * A command that needs more makes a claim. The ledger lowers the limits, and grants claims in
+ * order: when one fits, or when nothing more can be freed for it. So the ledger delays commands,
+ * but never refuses one.
  *
- * Waiting cannot deadlock. A claim waits only for flushes, compactions and slow clients, which end
- * without a claim, and for other grants. A grant lapses unless its command is running.
+ * Waiting cannot deadlock. A claim waits only for flushes, compactions and slow clients, which
+ * finish without a claim, and for other grants. A grant lapses unless its command is running.
  */
 #ifndef Q_BASE_RESOURCES_LEDGER_H
 #define Q_BASE_RESOURCES_LEDGER_H
@@ -17,39 +19,39 @@
 #include <stdint.h>
 
 #define LEDGER_TICK_MS 5
-/* A claim that its owner has not polled or renewed for so many ticks is dropped. */
+/* A claim is dropped if its owner has not polled or renewed it for this many ticks. */
 #define LEDGER_LAPSE_TICKS 100
 #define LEDGER_CLAIMS_MAX  64
 
 enum ledger_account_id {
-    /* These shrink, the last one first. */
+    /* These accounts shrink under memory pressure, the last one first. */
     LEDGER_CLIENTS,
     LEDGER_COMPACTION,
     LEDGER_BULK, /* Snapshots, transfers, reshards and backups. */
     LEDGER_LOG,
     LEDGER_WRITE_CACHE,
-    /* These keep their own fixed limits. */
+    /* These accounts have fixed limits of their own. */
     LEDGER_BLOCK_CACHE,
-    LEDGER_REQUESTS, /* In flight, and on their way to the log's disk. */
+    LEDGER_REQUESTS, /* Requests in flight, and records not yet written to the log. */
     LEDGER_HISTORIES,
     LEDGER_OTHER, /* Resident memory that no other account reports. */
     LEDGER_ACCOUNT_COUNT
 };
 
 struct ledger_account {
-    uint64_t max;     /* From the owner: its size while memory is ample. */
-    uint64_t used;    /* From the owner. */
-    bool is_draining; /* From the owner: it will soon free memory for the waiting claim. */
+    uint64_t max;     /* Set by the owner: the size while memory is ample. */
+    uint64_t used;    /* Set by the owner. */
+    bool is_draining; /* Set by the owner: it will soon free memory for the waiting claim. */
     uint64_t limit;
 };
 
 enum ledger_claim_kind {
-    CLAIM_ENTRY = 1,   /* By shard. */
-    CLAIM_READ,        /* By request. */
-    CLAIM_SCRIPT,      /* By request. */
-    CLAIM_TRANSACTION, /* By attempt. */
-    CLAIM_GATHERING,   /* The replies of several shards, by the request for the first one. */
-    CLAIM_INPUT        /* By socket. */
+    CLAIM_ENTRY = 1,   /* Numbered by shard. */
+    CLAIM_READ,        /* Numbered by request. */
+    CLAIM_SCRIPT,      /* Numbered by request. */
+    CLAIM_TRANSACTION, /* Numbered by attempt. */
+    CLAIM_GATHERING,   /* Replies of several shards; numbered by the first shard's request. */
+    CLAIM_INPUT        /* Numbered by socket. */
 };
 
 typedef uint64_t ledger_claim_id; /* 0 = none. */
@@ -67,10 +69,10 @@ struct ledger_claim {
     bool spills; /* See ledger_note_spill. */
 };
 
-/* What compactions may do. They run in another thread (store/rocks/compaction_gate.h). */
+/* Memory limits for compactions, which run in another thread (store/rocks/compaction_gate.h). */
 struct compaction_terms {
-    uint64_t start_max;  /* One that needs more does not begin. */
-    uint64_t growth_max; /* One that grows beyond this is suspended. */
+    uint64_t start_max;  /* A compaction that needs more does not start. */
+    uint64_t growth_max; /* A compaction that grows beyond this is suspended. */
     bool is_urgent;      /* A command wants memory, and may depend on a flush or a compaction. */
 };
 #define COMPACTION_UNLIMITED ((struct compaction_terms){UINT64_MAX, UINT64_MAX, false})
@@ -93,15 +95,15 @@ struct memory_ledger {
     struct ledger_host host;
     struct ledger_account accounts[LEDGER_ACCOUNT_COUNT];
     struct compaction_terms terms;
-    uint64_t compaction_wanted; /* From the host: by one that the terms hold back; 0 = none. */
-    uint64_t compaction_due_ms; /* A command has overtaken it, and it is next; 0 = not so. */
+    uint64_t compaction_wanted; /* Set by the host: bytes a held-back compaction needs, or 0. */
+    uint64_t compaction_due_ms; /* When a compaction that a command overtook may start; 0 = none. */
 
     struct ledger_claim claims[LEDGER_CLAIMS_MAX]; /* Oldest first. */
     size_t claim_count;
-    uint64_t taken; /* Until the next tick, by commands that cannot wait or have ended. */
+    uint64_t taken; /* Bytes held until the next tick by commands that cannot wait or have ended. */
     ledger_claim_id draining_for; /* The claim that only waits for accounts to drain; 0 = none. */
-    uint64_t drain_number;        /* Counts such waits. */
-    uint64_t drain_from_ms;       /* When the last one began. */
+    uint64_t drain_number;        /* Counts the waits for accounts to drain. */
+    uint64_t drain_from_ms;       /* When the last such wait began. */
     uint64_t tick_at_ms;
     uint64_t measure_at_ms;
     uint64_t waits_total;
@@ -126,17 +128,19 @@ const char *ledger_account_name(enum ledger_account_id id);
 /* While memory is unused, any command may take this part of the command limit without a claim. */
 #define LEDGER_ROOM_PART 4
 
-/* What the command with this claim, which may be 0, can take without asking. */
+/* Returns the bytes that the command with claim `id`, which may be 0, can use without a further
+ * reservation. */
 uint64_t ledger_room(const struct memory_ledger *ledger, ledger_claim_id id);
-/* Claims `bytes`, of which `allocated` exist. After false the command has no grant: it frees what
- * it can, and tries again when ledger_is_waiting turns false. */
+/* Claims `bytes`, of which the command has already allocated `allocated`. After false the command
+ * has no grant: it frees what it can, and tries again when ledger_is_waiting returns false. */
 bool ledger_reserve(struct memory_ledger *ledger,
                     ledger_claim_id id,
                     uint64_t bytes,
                     uint64_t allocated);
-/* For a command that ledger_reserve has put off. Keeps its place in the queue. */
+/* Polls a claim for which ledger_reserve returned false. Polling keeps the claim's place in the
+ * queue. */
 bool ledger_is_waiting(struct memory_ledger *ledger, ledger_claim_id id);
-/* Keeps the grant of a command that is making progress. False: it has none. */
+/* Renews the grant of a command that is making progress. Returns false if it has no grant. */
 bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id);
 /* For a command that can pause. If its grant holds a compaction back, the claim waits again, behind
  * that compaction, and the result is true. */
@@ -146,9 +150,9 @@ bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id);
 void ledger_note_spill(struct memory_ledger *ledger, ledger_claim_id id);
 /* An unknown claim is fine. */
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id);
-/* Frees what can go at once, for a step that cannot wait. */
+/* Frees whatever memory can be freed immediately, for a step that needs `bytes` and cannot wait. */
 void ledger_take(struct memory_ledger *ledger, uint64_t bytes);
-/* Frees what can go at once, and measures the bytes that are unused then. */
+/* Frees whatever memory can be freed immediately, and returns the capacity that is then unused. */
 uint64_t ledger_unused(struct memory_ledger *ledger);
 
 #endif

@@ -22,7 +22,7 @@ struct address {
 };
 
 /* Splits `text`; a bare ":port" gives the host "0.0.0.0". False when it is malformed, the port is
- * missing or above 65535, or the host is too long. Port 0 ("any") is let pass. */
+ * missing or above 65535, or the host is too long. Port 0 ("any") is accepted. */
 bool address_parse(const char *text, struct address *out_address);
 
 /* Like address_parse, but ignores surrounding blanks, accepts only characters that a host can have,
@@ -34,7 +34,7 @@ const char *address_read(struct bytes text, uint16_t default_port, struct addres
  * after the last one. An empty text is a list of one empty entry. */
 bool address_list_take(const char **rest, struct bytes *out_entry);
 
-/* By its text alone, without a lookup: `localhost`, 127.x.x.x or ::1. */
+/* True if `host` is `localhost`, 127.x.x.x or ::1. Does no name lookup. */
 bool address_names_loopback(const char *host);
 
 /* The inverse of address_parse. */

@@ -16,7 +16,7 @@ void base64_encode(struct bytes in, uint8_t *out)
     }
 }
 
-/* -1: it is none. */
+/* Returns -1 if `c` is not a base64 digit. */
 static int digit_of(uint8_t c)
 {
     if (c >= 'A' && c <= 'Z') {
@@ -52,7 +52,7 @@ bool base64_decode(struct bytes text, uint8_t *out, size_t *out_size)
             out[size++] = (uint8_t)(bits >> (6 - 2 * (i % 4)));
         }
     }
-    /* What is left over of the last digit says nothing: it must be zero. */
+    /* The unused low bits of the last digit must be zero. */
     const uint32_t rest = digits % 4 == 2 ? bits & 15U : digits % 4 == 3 ? bits & 3U : 0U;
     *out_size = size;
     return rest == 0;

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-/* Bytes of text that so many bytes become. */
+/* Returns the length of the encoding of `size` bytes. */
 static inline size_t base64_size(size_t size)
 {
     return (size + 2) / 3 * 4;
@@ -12,8 +12,8 @@ static inline size_t base64_size(size_t size)
 
 /* `out` has room for base64_size(in.size). */
 void base64_encode(struct bytes in, uint8_t *out);
-/* `out` has room for text.size / 4 * 3. False when it is no base64, or not the one text that
- * base64_encode makes of these bytes. */
+/* `out` has room for text.size / 4 * 3. Returns false unless `text` is canonical base64, as
+ * base64_encode would produce it. */
 bool base64_decode(struct bytes text, uint8_t *out, size_t *out_size);
 
 #endif

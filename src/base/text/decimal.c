@@ -1,14 +1,14 @@
 #include "base/text/decimal.h"
 
-#define DECIMALS     17 /* Digits behind the point. */
+#define DECIMALS     17 /* Fractional digits. */
 #define EXPONENT_MAX 99
 
-#define TEXT_MAX 5120 /* As Redis; more digits than this mean nothing. */
+#define TEXT_MAX 5120 /* The longest input, as in Redis. */
 /* 10^20 in units of 10^-17. Twice as much still fits 128 bits. */
 #define LIMIT ((decimal)INT64_C(1000000000000000000) * 10 * INT64_C(1000000000000000000))
 
-/* Digits, at most one point among them: an integer and how many digits are behind the point. Those
- * that cannot matter are counted, not kept. */
+/* The digits of a number as an integer, and how many of them follow the point. Digits beyond the
+ * precision are dropped and only adjust `behind_point`. */
 struct digits {
     decimal value;
     int behind_point;
@@ -35,7 +35,7 @@ static bool take_digit(struct digits *digits, uint8_t c)
     return true;
 }
 
-/* What is behind the E: "+3", "-3", "3"; at most two digits mean anything. */
+/* Reads the text after the E: "+3", "-3" or "3". The magnitude is capped at EXPONENT_MAX. */
 static bool read_exponent(struct bytes text, int *out_exponent)
 {
     const bool has_sign = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
@@ -84,7 +84,7 @@ bool decimal_read(struct bytes text, decimal *out_value)
 
 bool decimal_add(decimal a, decimal b, decimal *out_sum)
 {
-    const decimal sum = a + b; /* Both are far from the end of 128 bits. */
+    const decimal sum = a + b; /* Cannot overflow: both are below LIMIT. */
     *out_sum = sum;
     return sum < LIMIT && sum > -LIMIT;
 }

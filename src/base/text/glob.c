@@ -52,7 +52,7 @@ bool glob_matches(struct bytes pattern, struct bytes text, enum glob_case how)
 {
     size_t p = 0;
     size_t t = 0;
-    /* Where to go on after a mismatch: behind the last star, one byte of text later. Earlier stars
+    /* After a mismatch, matching resumes after the last star, one byte of text later. Earlier stars
      * need no second try, because the last one can absorb whatever they could. */
     bool has_star = false;
     size_t star_pattern = 0;

@@ -6,15 +6,15 @@
 
 enum glob_case {
     GLOB_EXACT,          /* SCAN MATCH. */
-    GLOB_ESCAPED_RANGES, /* The same up to release 0.3.0: an escaped byte may begin a range. */
+    GLOB_ESCAPED_RANGES, /* SCAN MATCH up to release 0.3.0: an escaped byte may begin a range. */
     GLOB_IGNORE_CASE     /* ASCII; CONFIG GET, COMMAND LIST. */
 };
 
 /* True when the whole text matches. At most O(pattern * text) steps, no recursion. */
 bool glob_matches(struct bytes pattern, struct bytes text, enum glob_case how);
 
-/* The pattern of `text` itself. `out` has room for twice as many bytes; returns how many there are.
- */
+/* Writes a pattern that matches exactly `text`, and returns its size. `out` has room for 2 *
+ * text.size bytes. */
 size_t glob_quote(struct bytes text, uint8_t *out);
 
 #endif

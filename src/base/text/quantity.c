@@ -36,7 +36,7 @@ static bool is_digit(uint8_t c)
     return c >= '0' && c <= '9';
 }
 
-/* Takes the longest prefix that is all digits, or has none. */
+/* Takes the longest prefix of digits if `of_digits`, else the longest prefix without digits. */
 static struct bytes take_run(struct bytes *rest, bool of_digits)
 {
     size_t size = 0;
@@ -73,7 +73,7 @@ static bool take_term(struct bytes *rest, struct term *out_term)
         if (fraction.size == 0 || fraction.size > FRACTION_DIGITS_MAX) {
             return false;
         }
-        (void)digits_to_number(fraction, &term.fraction); /* So few digits fit. */
+        (void)digits_to_number(fraction, &term.fraction); /* Nine digits cannot overflow. */
         for (size_t i = 0; i < fraction.size; i++) {
             term.scale *= 10;
         }
@@ -83,7 +83,7 @@ static bool take_term(struct bytes *rest, struct term *out_term)
     return !has_point || term.unit.size > 0;
 }
 
-/* Rounded down. */
+/* Returns the term's fraction times `factor`, rounded down. */
 static uint64_t fraction_times(const struct term *term, uint64_t factor)
 {
     return factor / term->scale * term->fraction +
@@ -95,7 +95,7 @@ static wide term_times(const struct term *term, uint64_t factor)
     return (wide)term->whole * factor + fraction_times(term, factor);
 }
 
-/* 0: there is no such unit. */
+/* Returns the unit's size in bytes, or 0 for an unknown unit. */
 static uint64_t size_factor(struct bytes unit)
 {
     if (unit.size == 0 || bytes_equal_word(unit, "B")) {
@@ -115,7 +115,7 @@ static uint64_t size_factor(struct bytes unit)
     return 0;
 }
 
-/* In microseconds. 0: there is no such unit. */
+/* Returns the unit's length in microseconds, or 0 for an unknown unit. */
 static uint64_t duration_factor(struct bytes unit)
 {
     for (size_t i = 0; unit.size > 0 && i < sizeof duration_units / sizeof duration_units[0]; i++) {

@@ -1,8 +1,8 @@
 /* Sizes, durations and booleans as people write them in flags, variables and files.
  *
  * Case does not matter, and blanks may stand between a number and its unit. A number is decimal,
- * with no sign or separators. It may have a fraction only with a unit, because a bare "1.000" is a
- * thousand to some of its writers.
+ * with no sign or separators. It may have a fraction only with a unit, because a bare "1.000" means
+ * one thousand in some countries.
  */
 #ifndef Q_BASE_TEXT_QUANTITY_H
 #define Q_BASE_TEXT_QUANTITY_H
@@ -20,9 +20,9 @@
  * 1024 in every spelling. A fraction of a byte is dropped. False: not a size, or 2^64 or more. */
 bool quantity_parse_size(struct bytes text, uint64_t *out_size);
 
-/* "5000", "5s", "1.5 min", "1h30m", "90d", as a count of `unit`, which a bare number is in too. The
- * units are us, ms, s, m, h, d and w, or their names. False: not a duration, not a whole count of
- * `unit`, or 2^64 microseconds or more. */
+/* Parses "5000", "5s", "1.5 min", "1h30m" or "90d" into a count of `unit`. A bare number is taken
+ * to be in `unit`. The units are us, ms, s, m, h, d and w, or their names. False: not a duration,
+ * not a whole count of `unit`, or 2^64 microseconds or more. */
 bool quantity_parse_duration(struct bytes text, uint64_t unit, uint64_t *out_count);
 
 /* true, yes, on or 1; false, no, off or 0. */

@@ -51,7 +51,7 @@ static int64_t read_fraction_ms(struct reader *r)
     return ms;
 }
 
-/* Takes the rest of the text if it is that word, in any case. */
+/* Takes the rest of the text if it equals `lower_case`, ignoring case. */
 static bool take_last_word(struct reader *r, const char *lower_case)
 {
     const size_t size = strlen(lower_case);
@@ -155,7 +155,7 @@ static const char *read_time_on(
     if (minutes < 0) {
         return "the time is before 1970";
     }
-    /* A leap second has no number of its own. */
+    /* Unix time has no leap seconds, so second 60 becomes the last millisecond of the minute. */
     *out_ms = (uint64_t)(minutes * 60000 + (second < 60 ? second * 1000 + fraction_ms : 59999));
     return NULL;
 }
@@ -202,7 +202,7 @@ const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
     if (take_name(&r, "Mon Tue Wed Thu Fri Sat Sun ") > 0) {
         return read_date_output(r, out_ms);
     }
-    const bool has_prefix = take_char(&r, "@"); /* As date(1) takes it. */
+    const bool has_prefix = take_char(&r, "@"); /* date(1) accepts @ before a Unix time. */
     const bool is_date = reader_left(&r) > 4 && r.at[4] == '-';
     return has_prefix || (at_digit(&r) && !is_date) ? read_unix_time(r, out_ms)
                                                     : read_date_and_time(r, out_ms);

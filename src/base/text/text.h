@@ -21,7 +21,7 @@ enum text_encoding {
  * first character that is ASCII. A zeroed decoder is at the start of a file. */
 struct text_decoder {
     enum text_encoding encoding;
-    uint8_t held[4]; /* Of a mark or character that is not complete. */
+    uint8_t held[4]; /* Bytes of an incomplete mark or character. */
     size_t held_size;
     bool has_begun;      /* A character of UTF-16 has been decoded. */
     const char *problem; /* NULL, or why the input is not text. Nothing is decoded after it. */
@@ -33,7 +33,7 @@ size_t text_decoder_push(struct text_decoder *decoder,
                          uint8_t out[TEXT_DECODED_SIZE_MAX]);
 size_t text_decoder_finish(struct text_decoder *decoder, uint8_t out[TEXT_DECODED_SIZE_MAX]);
 
-/* For a text that is in memory as a whole. Never TEXT_UNDECIDED. */
+/* Detects the encoding of a complete text. Never returns TEXT_UNDECIDED. */
 enum text_encoding text_encoding_of(struct bytes text);
 /* `text` without a UTF-8 byte order mark at its start. */
 struct bytes text_skip_mark(struct bytes text);

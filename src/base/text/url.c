@@ -11,7 +11,7 @@ static const struct {
     {"VALKEYS", URL_RESP, true}, {"HTTP", URL_HTTP, false},  {"HTTPS", URL_HTTP, true},
 };
 
-/* text.size when there is none. */
+/* Returns the index of the first `wanted`, or text.size if there is none. */
 static size_t find_char(struct bytes text, uint8_t wanted)
 {
     size_t at = 0;
@@ -26,7 +26,7 @@ static struct bytes skip_bytes(struct bytes text, size_t count)
     return count < text.size ? bytes_of(text.data + count, text.size - count) : bytes_of_text("");
 }
 
-/* -1 when it is no hexadecimal digit, or lies past the end. */
+/* Returns the value of the hexadecimal digit at `at`, or -1 if there is none. */
 static int hex_at(struct bytes text, size_t at)
 {
     const int c = at < text.size ? text.data[at] : 0;

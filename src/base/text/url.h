@@ -13,7 +13,7 @@
 
 enum url_protocol { URL_UNSPECIFIED, URL_RESP, URL_HTTP };
 
-/* A text that is absent is empty. */
+/* The parts of a URL. An absent part is an empty string. */
 struct url {
     enum url_protocol protocol;
     bool is_tls;

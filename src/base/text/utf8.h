@@ -1,4 +1,4 @@
-/* UTF-8 in bytes that may be anything. */
+/* Validates and sanitizes UTF-8 in arbitrary bytes. */
 #ifndef Q_BASE_TEXT_UTF8_H
 #define Q_BASE_TEXT_UTF8_H
 
@@ -7,7 +7,8 @@
 /* The size of the character at the start of `text`, which is not empty. 0 when it is truncated,
  * overlong, a surrogate or out of range. */
 size_t utf8_character_size(struct bytes text);
-/* The same, but also 0 for a control character: C0, DEL and C1. Terminals act on those. */
+/* Like utf8_character_size, but also returns 0 for a control character (C0, DEL and C1), because
+ * terminals act on those. */
 size_t utf8_printable_size(struct bytes text);
 /* Copies as many whole characters as fit into `room`, with '?' for each byte that is not part of a
  * printable one. Returns the size; there is no terminator. */

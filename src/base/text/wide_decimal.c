@@ -1,6 +1,6 @@
 #include "base/text/wide_decimal.h"
 
-#define TEXT_MAX 5120 /* As Redis. */
+#define TEXT_MAX 5120 /* The longest input, as in Redis. */
 /* With a larger exponent every digit of a text is out of range. */
 #define EXPONENT_MAX 20000
 
@@ -9,7 +9,7 @@ static bool is_digit(uint8_t c)
     return c >= '0' && c <= '9';
 }
 
-/* Takes a leading sign off the text. True: it is a minus. */
+/* Removes a leading sign from the text. Returns true if it was a minus. */
 static bool take_sign(struct bytes *text)
 {
     const bool is_minus = text->size > 0 && text->data[0] == '-';
@@ -19,7 +19,7 @@ static bool take_sign(struct bytes *text)
     return is_minus;
 }
 
-/* From the E on; empty text is 0. */
+/* `text` starts at the E. An empty text gives the exponent 0. */
 static bool read_exponent(struct bytes text, int *out_exponent)
 {
     if (text.size == 0) {

@@ -1,6 +1,6 @@
-/* Sums of decimal numbers beyond the range of base/text/decimal.h, up to that of Redis's long
- * double. They are as exact, and have the same 17 digits behind the point, but work digit by digit.
- */
+/* Adds decimal numbers beyond the range of base/text/decimal.h, up to the range of Redis's long
+ * double. Sums are exact and have 17 fractional digits, as there, but are computed digit by
+ * digit. */
 #ifndef Q_BASE_TEXT_WIDE_DECIMAL_H
 #define Q_BASE_TEXT_WIDE_DECIMAL_H
 
@@ -16,11 +16,11 @@ struct wide_decimal {
     bool is_negative;
 };
 
-/* Reads what decimal_read reads. False: it is no number, or too large. */
+/* Accepts the syntax of decimal_read. Returns false if the text is not a number or is too large. */
 bool wide_decimal_read(struct bytes text, struct wide_decimal *out_value);
-/* False: the result is too large, and `sum` is of no use. */
+/* Adds `other` to `sum`. Returns false if the result is too large; `sum` is then invalid. */
 bool wide_decimal_add(struct wide_decimal *sum, const struct wide_decimal *other);
-/* As decimal_print. */
+/* Prints the shortest form, without an exponent or a terminator. Returns its size. */
 size_t wide_decimal_print(const struct wide_decimal *value, uint8_t out[WIDE_DECIMAL_TEXT_MAX]);
 
 #endif

@@ -18,7 +18,7 @@ static int mode_count(const struct options *options)
            (int)options_switch(options, "retire") + (int)options_switch(options, "health");
 }
 
-/* NULL, or which flag needs another. */
+/* Returns a message if a flag lacks another flag that it needs, else NULL. */
 static const char *missing_flag(const struct options *options)
 {
     const bool checks_health = options_switch(options, "health");
@@ -40,7 +40,7 @@ static const char *missing_flag(const struct options *options)
                : NULL;
 }
 
-/* False after a message. */
+/* Returns false after printing an error. */
 static bool check_flags(const struct options *options, const struct cluster_client *client)
 {
     static const char *const settings[] = {"retain-s",          "base-interval-s",

@@ -47,8 +47,7 @@
      "only tell the cluster that the archive in DIR will not be continued", 0, 0, NULL}
 /* clang-format on */
 
-/* Runs the command if its flags or its destination are those of an archive. Otherwise it returns
- * false. */
+/* Runs the command if its flags or its destination denote an archive. Otherwise returns false. */
 bool archive_command_run(const struct options *options,
                          const struct cluster_client *client,
                          enum cli_exit *out_code);

@@ -146,7 +146,8 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
                  : backup_run(&request);
 }
 
-/* A new cluster refuses the users of the backup, and a redis:// URL is resolved with a login. */
+/* Tries to locate the cluster without logging in. Resolving a redis:// URL normally logs in, but a
+ * new cluster does not know the backup's users yet. */
 static bool locate_without_login(struct locator *locator)
 {
     char error[LOCATOR_ERROR_SIZE];
@@ -159,8 +160,8 @@ static bool locate_without_login(struct locator *locator)
     return is_found;
 }
 
-/* Restore speaks both protocols. `out_resp` holds the host that the flags borrow. False after a
- * message. */
+/* Finds the HTTP and RESP addresses, since a restore uses both. `out_flags` borrows its host from
+ * `out_resp`. Returns false after printing an error. */
 static bool locate_both(const struct options *options,
                         struct locator *locator,
                         struct endpoint_flags *out_flags,
@@ -182,7 +183,7 @@ static bool locate_both(const struct options *options,
     struct url host = {0};
     if (has_http && has_resp) {
         const char *text = options_text(options, "host");
-        if (url_read(bytes_of_text(text), &host) != NULL) { /* IPv6 without brackets, or none. */
+        if (url_read(bytes_of_text(text), &host) != NULL) { /* Bare IPv6, or no host. */
             (void)snprintf(host.address.host, sizeof host.address.host, "%.255s", text);
         }
         if (options_is_set(options, "port")) {
@@ -197,7 +198,7 @@ static bool locate_both(const struct options *options,
     return true;
 }
 
-/* NULL, or what is wrong. */
+/* Returns a message if the flags conflict, else NULL. */
 static const char *check_restore(const struct restore_request *request, bool is_once)
 {
     struct cluster_name name;
@@ -228,7 +229,7 @@ static const char *scratch_parent(const struct options *options)
     return chosen != NULL && chosen[0] != '\0' ? chosen : "/var/tmp"; /* /tmp may be in memory. */
 }
 
-/* From an archive or a backup. */
+/* Restores from an archive or a backup, whichever the directory holds. */
 static enum cli_exit restore_any(const struct options *options,
                                  const struct restore_request *request,
                                  uint64_t at_ms,

@@ -11,7 +11,8 @@
 
 #define DAY_MS 86400000
 #define MIB    ((uint64_t)1024 * 1024)
-/* All values in flight may lie in the generator's buffers at once. */
+/* Limit on the total size of the values in flight, which the load generator may all buffer at
+ * once. */
 #define IN_FLIGHT_SIZE_MAX (1024 * MIB)
 
 static const struct option_spec specs[] = {
@@ -92,7 +93,7 @@ static void allow_many_connections(void)
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
         limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit); /* Else one connection too many says so. */
+        (void)setrlimit(RLIMIT_NOFILE, &limit); /* On failure, a connect reports the limit. */
     }
 }
 
@@ -134,7 +135,7 @@ static enum cli_exit run(const struct load_plan *plan)
     return code;
 }
 
-/* Of a URL, the nodes that answer take the load; of --nodes, all must. */
+/* With a URL, the load goes to those nodes that answer. With --nodes, all must answer. */
 static enum cli_exit locate_and_run(struct options *options, const struct load_protocol *protocol)
 {
     struct locator *locator = cluster_options_read(options, NULL);

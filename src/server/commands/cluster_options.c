@@ -19,7 +19,7 @@
 struct source {
     const char *name; /* For messages. */
     const char *text;
-    enum url_protocol protocol; /* Of entries without a scheme. */
+    enum url_protocol protocol; /* For entries without a scheme. */
     bool is_host;               /* --host, which --port completes. */
 };
 
@@ -34,7 +34,8 @@ static enum url_protocol protocol_of(const struct options *options)
     return options_find(options->table, "http") != NULL ? URL_HTTP : URL_RESP;
 }
 
-/* `text` is NULL when none of them was given. */
+/* Returns the address given by --http, --nodes, --host, --port or the operand. `text` is NULL if
+ * none was given. */
 static struct source older_flag(const struct options *options, const char *operand)
 {
     if (cluster_options_has(options, "http")) {
@@ -121,7 +122,7 @@ static bool read_host(const struct options *options,
 static void use_login(const struct options *options, struct url *url)
 {
     const char *user = options_variable(options, CREDENTIALS_USER);
-    const char *password = getenv(CREDENTIALS_PASSWORD); /* It may be that of a file. */
+    const char *password = getenv(CREDENTIALS_PASSWORD); /* May come from a password file. */
     if (password == NULL || password[0] == '\0') {
         url_take_user_as_password(url);
     }
@@ -155,7 +156,7 @@ static bool use_keyspace(struct options *options, const struct url *url, char er
     return false;
 }
 
-/* By its text, so that a mistake elsewhere in the variable does not turn TLS off. */
+/* Only searches the variable's text, so that a mistake elsewhere in it does not turn TLS off. */
 static bool variable_has_tls(const struct options *options)
 {
     const char *text = options_variable(options, URL_VARIABLE);
@@ -163,7 +164,8 @@ static bool variable_has_tls(const struct options *options)
            (strcasestr(text, "https://") != NULL || strcasestr(text, "rediss://") != NULL);
 }
 
-/* `restore` takes --host beside --http: one cluster, with one login and one use of TLS. */
+/* `restore` accepts --host together with --http. Both name one cluster, so their login and use of
+ * TLS are merged. Returns NULL, or how they conflict. */
 static const char *merge_host(const struct options *options, struct url *shared)
 {
     struct url host;
@@ -174,7 +176,8 @@ static const char *merge_host(const struct options *options, struct url *shared)
     return cluster_url_merge(shared, &host);
 }
 
-/* A scheme wins over the variables; a flag must agree with it. */
+/* Configures TLS. The URL's scheme overrides the environment variables, and a --tls flag must agree
+ * with the scheme. */
 static bool use_tls(const struct options *options, const struct url *url, char error[ERROR_SIZE])
 {
     struct cli_tls tls = {.use = CLI_TLS_AUTO,

@@ -1,8 +1,8 @@
-/* The flags by which a command names its cluster, and what they come to.
+/* The flags by which a command names its cluster, and their parsing.
  *
  * `--url` and the older flags (`--http`, `--host` and `--port`, `--nodes`, the operand of `shell`)
- * all end in one cli/connect/locator. A flag wins over QUORATE_URL, of which only the use of TLS
- * then counts, for addresses without a scheme.
+ * all produce one locator (cli/connect/locator.h). A flag overrides QUORATE_URL; the variable then
+ * decides only whether addresses without a scheme use TLS.
  */
 #ifndef Q_SERVER_COMMANDS_CLUSTER_OPTIONS_H
 #define Q_SERVER_COMMANDS_CLUSTER_OPTIONS_H
@@ -25,13 +25,13 @@
     {"tls-key", OPTION_PATH, false, "",                                                            \
      "private key of --tls-cert; default $QUORATE_TLS_KEY", 0, 0, NULL}
 
-/* Of a command that speaks HTTP, */
+/* The flags of a command that uses HTTP. */
 #define HTTP_CLUSTER_OPTIONS                                                                       \
     CLUSTER_OPTIONS,                                                                               \
     {"http", OPTION_URLS, false, "127.0.0.1:7481",                                                 \
      "HTTP address of any node, instead of --url", 0, 0, NULL}
 
-/* ... and of one that speaks RESP. */
+/* The flags of a command that uses RESP. */
 #define RESP_CLUSTER_OPTIONS                                                                       \
     CLUSTER_OPTIONS,                                                                               \
     {"host", OPTION_TEXT, false, "127.0.0.1",                                                      \
@@ -43,9 +43,10 @@
      "name or number of the keyspace; wins over the path of the URL", 0, 0, NULL}
 /* clang-format on */
 
-/* Reads the flags, and sets up the login and TLS of this process; asks no node. The URL's keyspace
- * replaces the default of a --keyspace that has one. `operand`: a RESP address given as an operand,
- * or NULL. NULL after a message: wrong usage. The caller owns the result (heap_free). */
+/* Reads the flags and sets up this process's login and TLS, without contacting a node. The URL's
+ * keyspace replaces the default of --keyspace, if that flag has a default. `operand` is a RESP
+ * address given as an operand, or NULL. Returns NULL after printing a usage error. The caller frees
+ * the result with heap_free. */
 struct locator *cluster_options_read(struct options *options, const char *operand);
 
 /* locator_find, with a message when it fails. */

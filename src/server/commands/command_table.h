@@ -1,5 +1,5 @@
-/* All commands of the program: one table, from which come the usage text, the reference, completion
- * for shells and the manual page. */
+/* The table of all commands of the program. The usage text, the reference, shell completion and the
+ * manual page are generated from it. */
 #ifndef Q_SERVER_COMMANDS_COMMAND_TABLE_H
 #define Q_SERVER_COMMANDS_COMMAND_TABLE_H
 
@@ -11,16 +11,16 @@ struct program_command {
     const char *summary;
     /* argv without program and command. Returns the exit code. */
     int (*run)(int argc, char *const *argv, char *const *environment);
-    const struct option_table *table;      /* Of the command itself; NULL = it takes nothing. */
+    const struct option_table *table;      /* The command's own flags; NULL = none. */
     const struct subcommands *subcommands; /* NULL = none. */
 };
 
 /* NULL past the last one. */
 const struct program_command *program_command_at(size_t place);
-/* NULL: there is none of that name. */
+/* Returns NULL for an unknown name. */
 const struct program_command *program_command_find(const char *name);
 
-/* What can be typed: a command with its flags, or one of two words. */
+/* Callback of program_each_table, which visits the flag table of every command and subcommand. */
 typedef void (*program_visit_fn)(void *context, const struct option_table *table);
 void program_each_table(program_visit_fn visit, void *context);
 

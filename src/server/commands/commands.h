@@ -1,11 +1,11 @@
-/* The commands of the program that live in server; command_table.c has the table of all. */
+/* Entry points and flag tables of the program's commands. command_table.c lists all commands. */
 #ifndef Q_SERVER_COMMANDS_COMMANDS_H
 #define Q_SERVER_COMMANDS_COMMANDS_H
 
 #include "server/commands/subcommand.h"
 #include "server/config/options.h"
 
-/* argv without program and command. Return the exit code. */
+/* `argv` omits the program and the command. Each returns the exit code. */
 int serve_main(int argc, char *const *argv, char *const *environment);
 int dev_main(int argc, char *const *argv, char *const *environment);
 int status_main(int argc, char *const *argv, char *const *environment);
@@ -42,7 +42,7 @@ int bench_load_main(const struct load_protocol *protocol,
                     char *const *argv,
                     char *const *environment);
 
-/* Their settings; those of serve are in server/config/config.h. */
+/* The commands' flags. Those of `serve` are in server/config/config.h. */
 extern const struct option_table dev_options;
 extern const struct option_table status_options;
 extern const struct option_table probe_options;

@@ -1,5 +1,5 @@
-/* `quorate completion bash|zsh|fish`: a script that makes the shell complete commands, flags and
- * their values. Made from the table of commands, as the manual page. */
+/* `quorate completion bash|zsh|fish`: prints a script that makes the shell complete commands, flags
+ * and their values. The script is generated from the table of commands. */
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
@@ -19,7 +19,7 @@ const struct option_table completion_options = {
     .operands_max = 1,
 };
 
-/* "a|b|c" with blanks between. */
+/* Prints "a|b|c" as "a b c". */
 static void print_choices(const char *choices, FILE *out)
 {
     for (const char *at = choices; *at != '\0'; at++) {
@@ -29,7 +29,8 @@ static void print_choices(const char *choices, FILE *out)
 
 /* ---- bash, and zsh by its bashcompinit ---- */
 
-/* A line of the `case` that looks at "COMMAND PREVIOUS_WORD". */
+/* Prints the command's branches of the shell `case` on "COMMAND PREVIOUS_WORD", which completes
+ * flag values. */
 static void print_values(void *context, const struct option_table *table)
 {
     for (size_t i = 0; i < table->count; i++) {
@@ -51,7 +52,7 @@ static void print_values(void *context, const struct option_table *table)
     }
 }
 
-/* A line of the `case` that looks at the command. */
+/* Prints the command's branch of the shell `case` on the command, which completes flag names. */
 static void print_flags(void *context, const struct option_table *table)
 {
     (void)fprintf(context, "        '%s') words=\"$words", table->command);
@@ -121,7 +122,7 @@ static void print_zsh(FILE *out)
 
 /* ---- fish ---- */
 
-/* In single quotes. */
+/* Prints `text` in single quotes, escaped for fish. */
 static void print_quoted(const char *text, FILE *out)
 {
     (void)fputc('\'', out);

@@ -1,4 +1,4 @@
-/* `quorate export`, a row of command_table.c. */
+/* Entry point and subcommands of `quorate export`, for command_table.c. */
 #ifndef Q_SERVER_COMMANDS_EXPORT_H
 #define Q_SERVER_COMMANDS_EXPORT_H
 

@@ -101,7 +101,7 @@ static bool find_keyspace(const struct import_request *request, uint16_t *out_nu
     return import_keyspace_number(&request->client, request->keyspace_name, out_number);
 }
 
-/* `source` is NULL when it cannot be read; then `error` says why. */
+/* Imports from `source`. It is NULL if it could not be opened; `error` then says why. */
 static enum cli_exit run(const struct import_request *request,
                          struct import_source *source,
                          const char *error)
@@ -196,7 +196,7 @@ static bool is_sound(const struct options *options, const struct cluster_client 
     return problem == NULL;
 }
 
-/* NULL, or why the operand names no database. */
+/* Takes the database number from the URL's path or --db. Returns NULL, or what is wrong. */
 static const char *read_database(const struct options *options,
                                  const struct url *url,
                                  int64_t *database)

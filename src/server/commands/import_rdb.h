@@ -1,4 +1,4 @@
-/* `quorate import rdb`, a row of the table in import.c. */
+/* Flags and entry point of `quorate import rdb`, for the table of subcommands in import.c. */
 #ifndef Q_SERVER_COMMANDS_IMPORT_RDB_H
 #define Q_SERVER_COMMANDS_IMPORT_RDB_H
 

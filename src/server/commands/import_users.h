@@ -1,4 +1,4 @@
-/* `quorate import users`, a row of the table in import.c. */
+/* Flags and entry point of `quorate import users`, for the table of subcommands in import.c. */
 #ifndef Q_SERVER_COMMANDS_IMPORT_USERS_H
 #define Q_SERVER_COMMANDS_IMPORT_USERS_H
 

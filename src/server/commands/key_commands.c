@@ -36,8 +36,8 @@ static struct key_command verb_of(const struct options *options,
                                 .errors = client->errors};
 }
 
-/* The second operand, or what stdin has when that is "-". False after saying that it cannot be
- * read. `memory` is the caller's. */
+/* Gets the value from the second operand or, if that is "-", from stdin into the caller's `memory`.
+ * Returns false after printing an error. */
 static bool take_value(const struct options *options,
                        const struct cluster_client *client,
                        struct buf *memory,
@@ -115,7 +115,7 @@ static enum cli_exit run_put(const struct options *options, const struct cluster
 {
     struct buf in = {0};
     const struct key_command verb = verb_of(options, client);
-    /* An empty value is one as well. */
+    /* An empty --if-value counts as given. */
     const bool has_expected = strcmp(options_origin(options, "if-value"), "default") != 0;
     const struct key_command_terms terms = {
         .only_new = options_switch(options, "if-new"),
@@ -206,7 +206,7 @@ static enum cli_exit run_scan(const struct options *options, const struct cluste
                             bytes_of_text(options->operand_count > 0 ? options->operands[0] : ""));
 }
 
-/* ---- all of them ---- */
+/* ---- entry points ---- */
 
 static int run_verb(const struct option_table *table,
                     enum cli_exit (*run)(const struct options *, const struct cluster_client *),

@@ -169,7 +169,8 @@ static void set_number(json_t *body,
     }
 }
 
-/* A number, or a word that stands for `json` (taken over). False: neither, and said so. */
+/* Sets the field `name` to the flag's number, or to `json` if the flag equals `word`. Takes
+ * ownership of `json`. Returns false after printing an error if the flag is neither. */
 static bool set_number_or(
     json_t *body, const char *name, const char *word, json_t *json, const struct options *options)
 {
@@ -193,7 +194,7 @@ static bool set_number_or(
     return true;
 }
 
-/* NULL: the flags make no sense, and why was said. */
+/* Returns NULL after printing an error if the flags are invalid. */
 static json_t *make_body(const struct options *options)
 {
     json_t *body = json_object();
@@ -228,7 +229,7 @@ static void set_splits(json_t *body, const struct options *options)
     while (options_texts(options, "split", json_array_size(splits), &text, &size)) {
         json_t *split = json_stringn(text, size);
         if (split == NULL) {
-            split = json_null(); /* No UTF-8: the node says what a split may be. */
+            split = json_null(); /* Not UTF-8; the node rejects null and explains why. */
         }
         (void)json_array_append_new(splits, split);
     }

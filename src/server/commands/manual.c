@@ -13,7 +13,8 @@ const struct option_table manual_options = {
     .flags_only = true,
 };
 
-/* As roff has it: what a line begins with, and what has a meaning of its own. */
+/* Prints `text` escaped for roff: a dot or apostrophe at the start of a line, backslashes and
+ * hyphens. */
 static void print_text(const char *text, FILE *out)
 {
     bool begins = true;

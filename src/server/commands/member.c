@@ -149,7 +149,7 @@ static struct member_request make_request(const struct options *options,
                                    .poll_ms = 250};
 }
 
-/* False, and said why, when it is no number of a node. */
+/* Returns false after printing an error if `text` is not a node number. */
 static bool read_node(const struct cluster_client *client, const char *text, int64_t *out_node)
 {
     if (bytes_to_int64(bytes_of_text(text), out_node) && *out_node > 0 && *out_node <= UINT32_MAX) {
@@ -159,7 +159,8 @@ static bool read_node(const struct cluster_client *client, const char *text, int
     return false;
 }
 
-/* Completes the operand with the default port. False, and said why, when it is no address. */
+/* Adds the default port to the operand. Returns false after printing an error if it is not an
+ * address. */
 static bool read_peer(const struct cluster_client *client,
                       const char *text,
                       char out_address[ADDRESS_SIZE_MAX])

@@ -1,4 +1,5 @@
-/* `quorate recover ...`: flags, and who is asked whether it is really lost. */
+/* `quorate recover ...` (disaster recovery): its flags, and the check that the nodes to be given up
+ * are really lost. */
 #include "server/recover/recover.h"
 
 #include "base/check.h"
@@ -81,9 +82,10 @@ static const struct option_table apply_options = {
     .operands_max = 1,
 };
 
-/* ---- who is really lost ---- */
+/* ---- checking that nodes are really lost ---- */
 
-/* Would they and the directories together be a majority of a group that is to be forced? */
+/* True if the group is to be forced, although the `answering` nodes and the surviving directories
+ * together are a majority of it. */
 static bool have_majority(const struct recover_case *all,
                           const struct recover_group *group,
                           const node_id *answering,
@@ -117,8 +119,8 @@ static bool any_has_majority(const struct recover_case *all, const node_id *answ
     return false;
 }
 
-/* The occupants of the lost nodes' addresses that are, or may be, members of the old cluster, or of
- * one that an earlier recovery has made of it. */
+/* The processes at the lost nodes' addresses that are, or may be, members of the old cluster or of
+ * a cluster recovered from it earlier. */
 struct obstacles {
     node_id members[CLUSTER_NODES_MAX];
     size_t member_count;
@@ -150,7 +152,7 @@ static void ask_address(const struct recover_case *all,
         if (occupant.cluster_id == all->plan.map->cluster_id) {
             other = "a node of the recovered cluster";
         } else if (occupant.cluster_id != all->plan.former_id) {
-            /* An id does not show which cluster it was recovered from. */
+            /* A cluster id does not show which cluster it was recovered from. */
             obstacles->foreign_count++;
             buf_append_format(&obstacles->names, "%sa node of another cluster (%016llx) at %s",
                               separator, (unsigned long long)occupant.cluster_id, lost->peer.text);
@@ -163,7 +165,7 @@ static void ask_address(const struct recover_case *all,
                       lost->peer.text);
         return;
     }
-    /* It may be a replacement that the surviving directories have not heard of. */
+    /* The member may be a replacement that the surviving directories do not know. */
     obstacles->members[obstacles->member_count++] = occupant.id;
     buf_append_format(&obstacles->names, "%snode %u (%s)", separator, occupant.id, lost->peer.text);
 }
@@ -193,7 +195,7 @@ static const char *choose_advice(const struct recover_case *all, const struct ob
 static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
 {
     if (all->surveys[0].is_removed) {
-        return CLI_OK; /* Its former cluster goes on, and is not affected. */
+        return CLI_OK; /* A removed node's former cluster is not affected. */
     }
     const struct cluster_map *map = all->plan.old_map;
     struct obstacles obstacles = {0};
@@ -216,8 +218,8 @@ static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
     return names.size == 0 || is_forced ? CLI_OK : CLI_ERROR;
 }
 
-/* Without these flags the environment decides, and unreadable files matter only if somebody has to
- * be asked. */
+/* Applies the TLS flags. Without them the environment decides, and unreadable files matter only if
+ * a node has to be contacted. */
 static enum cli_exit configure_tls(const struct options *options,
                                    const struct cluster_client *client)
 {
@@ -233,7 +235,8 @@ static enum cli_exit configure_tls(const struct options *options,
     return CLI_OK;
 }
 
-/* The cells of a process share a disk: one that is missing was forgotten rather than lost. */
+/* Refuses a plan that lacks a cell of a surviving process. The cells share a disk, so a missing one
+ * was probably forgotten, not lost. */
 static enum cli_exit expect_all_cells(const struct recover_case *all)
 {
     const struct cluster_map *map = all->plan.old_map;
@@ -255,7 +258,7 @@ static enum cli_exit expect_all_cells(const struct recover_case *all)
 
 /* ---- commands ---- */
 
-/* The at-th directory of --data-dir; false at the end. */
+/* Gets the --data-dir value with index `at`. Returns false past the last one. */
 static bool next_directory(const struct options *options, size_t at, char out[RECOVER_PATH_MAX])
 {
     const char *text = NULL;
@@ -314,7 +317,8 @@ static enum cli_exit run_plan(const struct options *options, const struct cluste
     return result;
 }
 
-/* The plan is one that this program would make, and worth it. */
+/* Checks that this program computes the same plan as the file states, and that a recovery is
+ * needed. */
 static enum cli_exit check_plan(const struct recover_case *all, const char *path)
 {
     if (all->plan.hash != all->named_plan) {
@@ -377,6 +381,6 @@ const struct subcommands recover_command = {
 
 int recover_main(int argc, char *const *argv, char *const *environment)
 {
-    (void)umask(077); /* As serve does, for the files of RocksDB. */
+    (void)umask(077); /* Keeps RocksDB's files private, as `serve` does. */
     return subcommand_run(&recover_command, argc, argv, environment);
 }

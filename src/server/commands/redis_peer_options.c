@@ -12,7 +12,8 @@ static const char *tls_path(const struct options *options, const char *role, con
     return options_is_set(options, name) ? options_text(options, name) : NULL;
 }
 
-/* A flag wins over the URL, and the URL over the environment. False: one is too long. */
+/* Sets the user and password. A flag overrides the URL, and the URL overrides the environment.
+ * Returns false if either is too long. */
 static bool read_login(const struct options *options, struct url *url)
 {
     const char *variable = options_variable(options, "REDISCLI_AUTH");

@@ -7,9 +7,9 @@
 #include "cli/import/redis/source.h"
 #include "server/config/options.h"
 
-/* Not to be copied: `options` borrows from the other members. */
+/* Must not be copied: `options` borrows from the other members. */
 struct redis_peer {
-    struct url url;            /* With the port, the user and the password that count. */
+    struct url url;            /* With the effective port, user and password. */
     struct transport_tls *tls; /* Owned; NULL = plain. */
     char address[ADDRESS_SIZE_MAX];
     struct import_redis_options options; /* For database 0. */
@@ -27,8 +27,8 @@ struct redis_peer {
     {role "-tls-key", OPTION_PATH, false, "", "private key of that certificate", 0, 0, NULL}
 /* clang-format on */
 
-/* Reads the first operand and these flags. False after a message: wrong usage. The caller frees
- * out_peer->tls. */
+/* Reads the first operand and REDIS_PEER_OPTIONS. Returns false after printing a usage error. The
+ * caller frees out_peer->tls. */
 bool redis_peer_options_read(const struct options *options,
                              const struct cluster_client *client,
                              const char *role,

@@ -47,7 +47,7 @@ static json_t *list_of(const struct options *options, const char *name)
     size_t size = 0;
     while (options_texts(options, name, json_array_size(list), &text, &size)) {
         json_t *item = json_stringn(text, size);
-        /* No UTF-8: the node says what the text may be. */
+        /* Text that is not UTF-8 becomes null, which the node rejects with an explanation. */
         (void)json_array_append_new(list, item != NULL ? item : json_null());
     }
     return list;

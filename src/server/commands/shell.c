@@ -1,5 +1,5 @@
-/* `quorate shell`: a conversation with a node, or with a cluster that speaks a dialect. The work is
- * done in cli/shell, compat/ring/cli/ring_shell and compat/replicas/cli/replicas_shell. */
+/* `quorate shell`: an interactive client for a node, or for a cluster that speaks a dialect. The
+ * work is done in cli/shell, compat/ring/cli/ring_shell and compat/replicas/cli/replicas_shell. */
 #include "cli/shell/shell.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* Commands of two words, such as `quorate member drain`: each has a table of settings of its own.
- */
+/* Dispatches commands of two words, such as `quorate member drain`. Each has its own table of
+ * flags. */
 #ifndef Q_SERVER_COMMANDS_SUBCOMMAND_H
 #define Q_SERVER_COMMANDS_SUBCOMMAND_H
 
@@ -8,7 +8,7 @@
 
 struct subcommand {
     const char *name;                 /* "drain" */
-    const struct option_table *table; /* Its command is both words. */
+    const struct option_table *table; /* Its `command` field has both words. */
     enum cli_exit (*run)(const struct options *options, const struct cluster_client *client);
 };
 
@@ -17,7 +17,7 @@ struct subcommands {
     const char *purpose;
     const struct subcommand *subcommands;
     size_t count;
-    bool is_unlocated; /* They are run as by subcommand_run_unlocated. */
+    bool is_unlocated; /* Run each like subcommand_run_unlocated. */
 };
 
 /* argv begins with the second word. Returns the exit code. */
@@ -26,21 +26,23 @@ int subcommand_run(const struct subcommands *commands,
                    char *const *argv,
                    char *const *environment);
 
-/* One command, also of a single word; argv begins behind it. If it has CLUSTER_OPTIONS, a node is
- * chosen first: client->locator has its address, and so has client->http if the command has --http.
- */
+/* Runs one command, which may also be a single word; `argv` starts after it. If the command has
+ * CLUSTER_OPTIONS, a node is chosen first. Its address is in client->locator, and also in
+ * client->http if the command has --http. */
 int subcommand_run_one(const struct subcommand *command,
                        int argc,
                        char *const *argv,
                        char *const *environment);
 
-/* Likewise, but the command calls cluster_options_locate itself if it needs a node. */
+/* Like subcommand_run_one, but the command calls cluster_options_locate itself if it needs a
+ * node. */
 int subcommand_run_unlocated(const struct subcommand *command,
                              int argc,
                              char *const *argv,
                              char *const *environment);
 
-/* The settings of those that ask a node; the others have at least "output" and "timeout-ms". */
+/* The flags of subcommands that query a node. Other subcommands have at least "output" and
+ * "timeout-ms". */
 /* clang-format off */
 #define SUBCOMMAND_OPTIONS HTTP_CLUSTER_OPTIONS, ANSWER_OPTIONS
 #define ANSWER_OPTIONS                                                                             \

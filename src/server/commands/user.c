@@ -50,7 +50,7 @@ static const struct option_table user_delete_options = {
     .operands_max = 1,
 };
 
-/* False, and said why, when it is no name. */
+/* Returns false after printing an error if `name` is not a valid user name. */
 static bool check_name(const struct cluster_client *client, const char *name)
 {
     if (cluster_user_name_is_valid(bytes_of_text(name))) {

@@ -63,13 +63,13 @@ static bool check_ports(const struct config *config, char *error, size_t error_s
     return true;
 }
 
-/* ---- where the others are ---- */
+/* ---- which members are on other hosts ---- */
 
 /* A member of --cluster or --join. */
 struct other {
     const char *text;
     struct address address;
-    struct lookup *lookup; /* NULL: none is under way. */
+    struct lookup *lookup; /* NULL unless a lookup is in progress. */
     bool is_known;
     bool is_elsewhere;
 };
@@ -149,7 +149,8 @@ static void resolve_addresses(struct others *others, bool asks_name_server)
 
 /* ---- a peer port that others cannot reach ---- */
 
-/* Whether a name other than localhost stands for a loopback address here; `out_bound` is which. */
+/* True if the host is a name other than localhost that resolves to loopback. `out_bound` gets the
+ * resolved address. */
 static bool is_disguised_loopback(const struct address *address,
                                   char out_bound[ADDRESS_TEXT_SIZE_MAX])
 {
@@ -161,7 +162,8 @@ static bool is_disguised_loopback(const struct address *address,
     return address_is_loopback(&where);
 }
 
-/* Why no other host could connect to this node, and what to do. False: there is no such reason. */
+/* Returns true if no other host could connect to this node, and writes the reason and the remedy to
+ * `out`. */
 static bool suspect(const struct config *config, const struct address *self, char *out)
 {
     char bound[ADDRESS_TEXT_SIZE_MAX];
@@ -201,7 +203,7 @@ static bool check_peer(struct options *options,
 {
     struct address self = {0};
     char suspicion[SUSPICION_SIZE];
-    (void)address_parse(config->node.self, &self); /* It was checked. */
+    (void)address_parse(config->node.self, &self); /* Validated earlier. */
     if (!suspect(config, &self, suspicion)) {
         return true;
     }
@@ -258,7 +260,7 @@ static void check_clients(struct options *options, const struct config *config)
     }
     const struct node_options *node = &config->node;
     struct address self = {0};
-    (void)address_parse(node->self, &self); /* It was checked. */
+    (void)address_parse(node->self, &self); /* Validated earlier. */
     check_listener(options, "http", &config->http[0].listen);
     if ((node->address_count > 1 || node->contact_count > 0 || node->await_invite) &&
         !address_names_loopback(config->peer.host) && !address_names_loopback(self.host) &&
@@ -300,7 +302,7 @@ bool address_check(struct options *options,
         return false;
     }
     if (config->profile != NULL) {
-        return true; /* Its addresses are those that the older system was given. */
+        return true; /* A profile's addresses come from the older system's arguments. */
     }
     check_clients(options, config);
     return check_members(&config->node, error, error_size) &&

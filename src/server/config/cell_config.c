@@ -6,7 +6,7 @@
 /* The least that --table-memory and --log-keep-bytes allow. */
 #define BUDGET_MIN ((size_t)65536)
 
-/* Port 0 stays "any". */
+/* Moves a port to the cell's range. Port 0 ("any") is unchanged. */
 static void shift(const struct config *process, size_t cell, struct address *address)
 {
     if (address->port != 0) {
@@ -22,7 +22,7 @@ static size_t larger(size_t a, size_t b)
 static struct address own_address(const struct config *process)
 {
     struct address own = {0};
-    (void)address_parse(process->node.self, &own); /* It was checked. */
+    (void)address_parse(process->node.self, &own); /* Validated earlier. */
     return own;
 }
 
@@ -79,8 +79,9 @@ static void divide_budgets(struct config *config)
     config->node.parked_max = larger(config->node.parked_max / count, 1);
 }
 
-/* A further cell founds nothing. Its list is where all cells of the listed processes would be, for
- * the case that they have moved (node/control/membership/join/joining.h). */
+/* A cell other than the first never founds a cluster. Its address list has the expected address of
+ * every cell of the listed processes, in case they have moved
+ * (node/control/membership/join/joining.h). */
 static void list_all_cells(const struct config *process, struct node_options *node)
 {
     const struct node_options *first = &process->node;
@@ -91,7 +92,7 @@ static void list_all_cells(const struct config *process, struct node_options *no
         for (size_t cell = 0; cell < process->cell_count; cell++) {
             struct address address = {0};
             char shifted[ADDRESS_SIZE_MAX];
-            (void)address_parse(text, &address); /* It was checked. */
+            (void)address_parse(text, &address); /* Validated earlier. */
             if (cell > 0) {
                 shift(process, cell, &address);
             }
@@ -116,7 +117,7 @@ void cell_config_make(const struct config *process, size_t cell, struct config *
         shift(process, cell, &out_config->listeners[i].advertise);
     }
     if (cell == 0) {
-        return; /* To peers and operators it is the node that it would be alone. */
+        return; /* The first cell keeps the process's peer and HTTP addresses. */
     }
     for (size_t i = 0; i < process->http_count; i++) {
         shift(process, cell, &out_config->http[i].listen);
@@ -124,7 +125,7 @@ void cell_config_make(const struct config *process, size_t cell, struct config *
     }
     shift(process, cell, &out_config->peer);
     (void)cell_config_directory(process, cell, out_config->data_directory,
-                                sizeof out_config->data_directory); /* It was checked. */
+                                sizeof out_config->data_directory); /* The path fits. */
     struct node_options *node = &out_config->node;
     cell_config_address(process, cell, node->self);
     cell_config_address(process, 0, node->contacts[0]);

@@ -46,7 +46,7 @@ int config_log_level(const char *text)
     return LOG_OFF;
 }
 
-/* The directory may not exist yet, so realpath is no help. */
+/* Does not use realpath, because the directory may not exist yet. */
 static bool absolute_path(const char *path, char *out, size_t size)
 {
     char here[PATH_MAX] = "";
@@ -58,7 +58,8 @@ static bool absolute_path(const char *path, char *out, size_t size)
     return length > 0 && (size_t)length < size;
 }
 
-/* Gives the node the options of --join with the addresses of --cluster. */
+/* Turns the addresses of --cluster into those of --join, so that the node joins instead of
+ * founding. */
 static void join_founders(struct node_options *node)
 {
     for (size_t i = 0; i < node->address_count && i < NODES_MAX; i++) {
@@ -78,7 +79,7 @@ static bool read_cluster(const struct options *options,
     const char *given =
         options_is_set(options, "advertise") ? options_text(options, "advertise") : peer;
     struct address address = {0};
-    (void)address_parse(peer, &address); /* It was checked. */
+    (void)address_parse(peer, &address); /* Validated earlier. */
     const char *problem = address_read(bytes_of_text(given), address.port, &address);
     char self[ADDRESS_SIZE_MAX] = "";
     address_format(&address, self);
@@ -124,7 +125,7 @@ static bool read_cluster(const struct options *options,
     return has_self;
 }
 
-/* Who lets this node in, if it is to join a cluster. */
+/* Reads the settings of a node that joins a cluster (--join, --await-invite), and the zone. */
 static bool read_contacts(const struct options *options,
                           struct node_options *node,
                           char *error,
@@ -177,7 +178,8 @@ static bool can_listen(const char *name, const struct address *address, char *er
     return true;
 }
 
-/* Without TLS, whoever can listen or reach the peer port owns the data, users or not. */
+/* Refuses an address that other hosts can reach unless it is protected. Without TLS, anyone who can
+ * eavesdrop or reach the peer port controls the data, even if passwords are set. */
 static bool check_address(const struct options *options,
                           const char *name,
                           const struct address *address,
@@ -227,7 +229,7 @@ static bool read_listeners(const struct options *options,
     }
     struct address own = {0};
     struct address default_listen;
-    (void)address_parse(config->node.self, &own); /* read_cluster has looked at it. */
+    (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
     config->has_default_shards = strcmp(options_origin(options, "shards"), "default") == 0;
     if (!check_exposure(options, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
@@ -253,7 +255,8 @@ static bool read_native_http(const struct options *options,
         return true;
     }
     struct http_listener_config *listener = &config->http[config->http_count++];
-    *listener = (struct http_listener_config){.advertise = listener->advertise, /* Of --listener. */
+    /* From --listener. */
+    *listener = (struct http_listener_config){.advertise = listener->advertise,
                                               .name = LISTENER_HTTP,
                                               .kind = SESSION_HTTP,
                                               .dialect = &http_native};
@@ -261,14 +264,15 @@ static bool read_native_http(const struct options *options,
         return false;
     }
     struct address own = {0};
-    (void)address_parse(config->node.self, &own); /* read_cluster has looked at it. */
+    (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
     if (listener->advertise.host[0] == '\0') {
         listener->advertise = listener_default_advertise(&listener->listen, own.host);
     }
     return true;
 }
 
-/* The profile's own port, and the peer port: of these it says at the start that they are open. */
+/* Reads the profile's client port and the peer port. They need no --insecure; the node warns at
+ * startup that they are open. */
 static bool read_profile_ports(const struct options *options,
                                const struct profile *profile,
                                const struct profile_start *start,
@@ -286,12 +290,12 @@ static bool read_profile_ports(const struct options *options,
         (void)snprintf(listener->listen.host, sizeof listener->listen.host, "%s",
                        options_text(options, "bind"));
     }
-    (void)address_parse(options_text(options, "peer"), &config->peer); /* It was checked. */
+    (void)address_parse(options_text(options, "peer"), &config->peer); /* Validated earlier. */
     config->profile = profile->name;
     config->node.policy = &DIALECT_POLICY;
     config->node.own = start->own_keyspace;
     config->partition_size = start->partition_size;
-    config->node.linger_ms = 0; /* Its clients were written for replicas that follow at once. */
+    config->node.linger_ms = 0; /* The older systems' clients expect replicas to follow at once. */
     if (profile->tune != NULL) {
         profile->tune(&config->node);
     }
@@ -299,7 +303,7 @@ static bool read_profile_ports(const struct options *options,
            can_listen("peer", &config->peer, error, size);
 }
 
-/* As long as it can be without making an election take longer. */
+/* The longest lease that does not delay an election. */
 static uint32_t lease_ms_for(uint32_t election_min_ms)
 {
     return election_min_ms < RAFT_LEASE_MS_MAX ? election_min_ms : RAFT_LEASE_MS_MAX;
@@ -342,7 +346,7 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->hint_bytes_max = options_number(options, "hint-bytes-max");
 }
 
-/* After the node's own address is known. */
+/* Call it after `node->self` is set. */
 static void read_founding(const struct options *options, struct node_options *node)
 {
     struct address self;
@@ -466,7 +470,7 @@ bool config_from_options(struct options *options,
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
     config.cell_count = options_number(options, "cells");
-    /* A node of a profile may restart right after a reply, which has to be written by then. */
+    /* A profile's node may restart right after a reply, so replies must be written at once. */
     config.has_send_thread = profile == NULL && options_switch(options, "send-thread");
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");

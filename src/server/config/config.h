@@ -1,4 +1,4 @@
-/* What `quorate serve` runs with: its settings, checked against each other. */
+/* The configuration of `quorate serve`: its settings, parsed and checked against each other. */
 #ifndef Q_SERVER_CONFIG_CONFIG_H
 #define Q_SERVER_CONFIG_CONFIG_H
 
@@ -24,21 +24,21 @@ enum exit_code {
 
 extern const struct option_table serve_options;
 
-/* The native interface and a profile's. */
+/* One for the native interface and one for a profile. */
 #define HTTP_LISTENERS_MAX 2
 
-/* Each is a node of the cluster, which has CLUSTER_NODES_MAX: eight such processes. */
+/* Each cell is a node of the cluster, so CLUSTER_NODES_MAX allows eight processes of this size. */
 #define PROCESS_CELLS_MAX 16
 
-/* The reserve follows the size of the data. */
+/* The disk reserve follows the size of the data. */
 #define DISK_RESERVE_AUTO UINT64_MAX
 
 struct http_listener_config {
     const char *name; /* LISTENER_HTTP, or the profile's. */
     enum session_kind kind;
-    const struct http_dialect *dialect; /* Of HTTP. */
+    const struct http_dialect *dialect; /* Only for SESSION_HTTP. */
     struct address listen;
-    struct address advertise; /* Others are told, unless it is a wildcard. */
+    struct address advertise; /* Advertised unless it is a wildcard. */
 };
 
 struct config {
@@ -52,7 +52,7 @@ struct config {
     struct address peer;
     struct tls_config tls;
     bool is_insecure;         /* --insecure was given. */
-    struct node_options node; /* All but the seed. */
+    struct node_options node; /* Complete except for the seed. */
     uint8_t partition_size;   /* See struct front. */
     char probe_socket[64];    /* Empty = none. */
     size_t cell_count;
@@ -69,19 +69,19 @@ struct config {
     bool gives_up_cells;
     bool heals_damage;
     uint32_t drain_ms;
-    int log_level; /* enum log_level. */
+    int log_level; /* An enum log_level. */
     bool log_json;
     bool has_send_thread;
 };
 
-/* `options` are loaded; a profile puts its own where nobody gave a value. False: `error` says which
- * settings do not go together. */
+/* `options` must be loaded. A profile fills in its own values for settings that were not given.
+ * After false, `error` says which settings conflict. */
 bool config_from_options(struct options *options,
                          struct config *out_config,
                          char *error,
                          size_t error_size);
 
-/* Where data go when nobody says: /var/lib/quorate for root, else below the user's home. */
+/* The default data directory: /var/lib/quorate for root, else one below the user's home. */
 void config_default_data_directory(char *out, size_t size);
 
 /* The level of a valid --log-level text. */

@@ -29,7 +29,7 @@ static bool is_name(const char *text)
            strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-") == size;
 }
 
-/* Without a port it has port 0, which stands for the one that is bound. */
+/* An address without a port gets port 0, which stands for the port that is bound. */
 static bool read_advertised(const char *text, struct address *out_address)
 {
     struct url url;
@@ -79,7 +79,7 @@ static bool read_permissions(const char *text, uint16_t *out_mode)
     return true;
 }
 
-/* What an entry says; empty = nothing. */
+/* One parsed --listener entry. An empty name was not given. */
 struct entry {
     char name[LISTENER_NAME_SIZE];
     char master[LISTENER_NAME_SIZE];
@@ -187,7 +187,7 @@ static bool take_part(const struct reading *reading,
     return take_extra_part(reading, key, value, entry);
 }
 
-/* "key=value,key=value": `text` is cut in place. */
+/* Parses "key=value,key=value", splitting `text` in place. */
 static bool read_entry(const struct reading *reading, char *text, struct entry *entry)
 {
     *entry = (struct entry){.config.unix_mode = UNIX_MODE_DEFAULT};
@@ -231,8 +231,8 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
 struct listener_list {
     struct listener_config *items;
     size_t count;
-    bool told[RESP_LISTENERS_MAX];                        /* Has an advertise=. */
-    char masters[RESP_LISTENERS_MAX][LISTENER_NAME_SIZE]; /* Its master=, or empty. */
+    bool told[RESP_LISTENERS_MAX];                        /* The listener has advertise=. */
+    char masters[RESP_LISTENERS_MAX][LISTENER_NAME_SIZE]; /* Each one's master=, or empty. */
     bool named_default;
     struct address *http_advertise;
 };
@@ -353,7 +353,7 @@ struct address listener_default_advertise(const struct address *listen, const ch
     char name[ADDRESS_HOST_SIZE_MAX] = "";
     const bool is_own_useful = !address_names_loopback(own) && !address_names_wildcard(own);
     if (!is_own_useful) {
-        (void)gethostname(name, sizeof name - 1); /* Else it stays empty. */
+        (void)gethostname(name, sizeof name - 1); /* On failure `name` stays empty. */
     }
     if (!read_advertised(name, &address)) {
         (void)snprintf(address.host, sizeof address.host, "%s", is_own_useful ? own : "localhost");

@@ -17,14 +17,14 @@
 #define MIB (1024 * KIB)
 #define GIB (1024 * MIB)
 
-/* What a busy cell takes whatever its budget: the program, cluster maps, buffers for single values.
- */
+/* What a busy cell uses regardless of its budget: the program, cluster maps, and buffers for single
+ * values. */
 #define CELL_RESERVE (32 * MIB)
-/* Of a cell, without a budget. Hot rows are in the table, so this is mostly for filters and
- * indexes. */
+/* Per cell, if there is no budget. Hot rows are in the write-back cache, so RocksDB's block cache
+ * mostly holds filters and indexes. */
 #define BLOCK_CACHE_DEFAULT (48 * MIB)
-/* Shares are 64ths of the rest. They are upper bounds: when several parts are full at once, the
- * ledger shrinks the caches. */
+/* Shares are 64ths of the budget minus the cells' reserves. They are upper bounds: when several
+ * parts are full at once, the memory ledger shrinks the caches. TABLE is the write-back cache. */
 #define SHARES            64
 #define SHARE_TABLE       12
 #define SHARE_LOG         12
@@ -47,18 +47,20 @@
 #define LOG_MAX           (384 * MIB)
 #define BLOCK_CACHE_PART  32
 #define BLOCK_CACHE_SMALL (32 * MIB)
-/* Of the whole budget, for the largest value: it is copied about ten times between the client's
- * socket and a compaction. */
+/* The largest value is 1/VALUE_PART of the budget, because a value is copied about ten times
+ * between the client's socket and a compaction. */
 #define VALUE_PART 32
-/* Of the whole budget, for the input rows of a compaction. */
+/* The input rows of a compaction get 1/COMPACTION_PART of the budget. */
 #define COMPACTION_PART 7
-/* Lua may use this part of the budget, and at least so much if a command may. */
+/* Lua may use 1/SCRIPT_PART of the budget, and at least SCRIPT_MIN if the limit of a command allows
+ * that. */
 #define SCRIPT_PART 8
 #define SCRIPT_MIN  (64 * MIB)
-/* The hard limit of the log, in multiples of log-keep-bytes: as far as it grows for a snapshot. */
+/* The log's hard limit in multiples of log-keep-bytes. The log may grow this far during a
+ * snapshot. */
 #define LOG_PER_KEPT 4
-/* Of the budget, for each connection and each request in flight that is allowed: a
- * leaderless request takes more than 4 KiB besides its arguments. */
+/* Budget needed per allowed connection, and per allowed request in flight. A leaderless request
+ * takes more than 4 KiB besides its arguments. */
 #define BYTES_PER_CLIENT  (48 * KIB)
 #define BYTES_PER_REQUEST (24 * KIB)
 
@@ -73,22 +75,22 @@ static bool is_explicit(const struct options *options)
     return strcmp(options_text(options, "memory"), OPTION_AUTO) != 0;
 }
 
-/* Of one process. */
+/* The smallest budget of one process. */
 static uint64_t least_size(const struct options *options)
 {
     return MEMORY_MIN + (options_number(options, "cells") - 1) * MEMORY_CELL_MIN;
 }
 
-/* Of the host, or of the cgroup if that has less. */
+/* The host's memory, or the cgroup's limit if that is lower. */
 static uint64_t usable_memory(uint64_t cgroup_limit)
 {
     const long pages = sysconf(_SC_PHYS_PAGES);
-    Q_CHECK(pages > 0); /* Linux always tells. */
+    Q_CHECK(pages > 0); /* Never fails on Linux. */
     return min_u64((uint64_t)pages * (uint64_t)getpagesize(), cgroup_limit);
 }
 
-/* Of this process; 0 = none. One percentage is meant for hosts of any size, so a small result is
- * raised to the minimum if the memory allows it. */
+/* Returns this process's budget; 0 = none. The same percentage should work on hosts of any size, so
+ * a small result is raised to the minimum if the memory allows it. */
 static uint64_t budget_size(const struct options *options, uint64_t cgroup_limit)
 {
     const uint64_t split = options_number(options, "memory-split");

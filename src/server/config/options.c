@@ -17,7 +17,7 @@
 
 #define ENVIRONMENT_PREFIX "QUORATE_"
 #define NAME_SIZE_MAX      64
-/* Between the texts of one setting: no key that somebody types has it. */
+/* Separates the texts of an OPTION_TEXTS. A typed key does not contain this control character. */
 #define TEXTS_SEPARATOR '\x1f'
 
 const struct option_spec *options_find(const struct option_table *table, const char *name)
@@ -65,7 +65,7 @@ const struct option_spec *options_find_loosely(const struct option_table *table,
     return options_find(table, exact);
 }
 
-/* How an error names a setting: as the user wrote it. */
+/* Writes the setting's name for an error message, in the form in which the user gave it. */
 static void name_place(const struct option_spec *spec, const char *origin, char *out, size_t size)
 {
     if (strcmp(origin, "flag") == 0) {
@@ -195,7 +195,7 @@ bool options_offer(struct options *options,
     return true;
 }
 
-/* One flag at argv[*at]; moves on past its value. */
+/* Loads the flag at argv[*at], and advances *at to its value if that is a separate word. */
 static bool load_flag(
     struct options *options, int argc, char *const *argv, int *at, struct option_error error)
 {
@@ -252,7 +252,8 @@ bool options_refuse_switch_value(const struct options *options, struct option_er
     const char *name = options->switch_before_boolean;
     if (name != NULL) {
         bool value = false;
-        (void)quantity_parse_boolean(bytes_of_text(options->boolean), &value); /* It is one. */
+        /* Checked by load_flag. */
+        (void)quantity_parse_boolean(bytes_of_text(options->boolean), &value);
         (void)snprintf(error.text, error.size,
                        "--%s takes no separate value: write --%s or --%s=%s", name, name, name,
                        value ? "true" : "false");
@@ -265,7 +266,7 @@ static bool load_flags(struct options *options,
                        char *const *argv,
                        struct option_error error)
 {
-    bool has_ended = false; /* By "--": what follows may begin with a dash. */
+    bool has_ended = false; /* After "--", operands may begin with a dash. */
     for (int i = 0; i < argc; i++) {
         const char *word = argv[i];
         if (has_ended && options->operand_count < options->table->operands_max) {
@@ -300,7 +301,7 @@ static bool load_flags(struct options *options,
             }
             continue;
         }
-        /* The one short flag there is: the output form, as other tools of the kind have it. */
+        /* -o is short for --output, as in similar tools. */
         const struct option_spec *output = options_find(options->table, "output");
         if (strcmp(word, "-o") == 0 && output != NULL && i + 1 < argc) {
             if (!options_set(options, output, argv[++i], "flag", error)) {
@@ -324,8 +325,8 @@ static bool load_flags(struct options *options,
     return true;
 }
 
-/* `docker run --env-file` keeps the quotes of a value, and a file from Windows leaves its CR. Free
- * text may be a secret, and loses only the CR. */
+/* `docker run --env-file` keeps the quotes around a value, and a file from Windows leaves a CR;
+ * both are removed. Free text may be a secret, so it loses only the CR. */
 static bool load_variable(struct options *options,
                           const struct option_spec *spec,
                           const char *text,
@@ -338,7 +339,8 @@ static bool load_variable(struct options *options,
     } else if (value.size > 0 && value.data[value.size - 1] == '\r') {
         value.size--;
     }
-    char bare[OPTION_VALUE_SIZE_MAX + 1]; /* What is too long stays so. */
+    /* One extra byte, so an overlong value is still refused. */
+    char bare[OPTION_VALUE_SIZE_MAX + 1];
     (void)snprintf(bare, sizeof bare, "%.*s", (int)value.size, (const char *)value.data);
     if (!options_set(options, spec, bare, origin, error)) {
         return false;
@@ -370,8 +372,8 @@ static bool load_environment(struct options *options,
         const struct option_spec *spec = options_find_loosely(
             options->table, bytes_of_text(origin + strlen(ENVIRONMENT_PREFIX)));
         if (spec == NULL) {
-            /* Not an error: Kubernetes puts QUORATE_SERVICE_HOST and its like into the environment
-             * of everything that stands beside a service called quorate. */
+            /* Not an error: Kubernetes sets QUORATE_SERVICE_HOST and similar variables in every pod
+             * of a namespace with a service named quorate. */
             if (unknown_count++ == 0) {
                 (void)snprintf(unknown, sizeof unknown, "%s", origin);
             }
@@ -495,7 +497,7 @@ void options_print(const struct options *options, FILE *out)
         const struct option_spec *spec = &options->table->specs[i];
         if (!spec->not_in_file) {
             const struct option_value *value = value_of(options, spec);
-            /* What was unset could not be read back: it stays as a comment. */
+            /* An unset value would not parse when read back, so it is printed as a comment. */
             char unused[OPTION_VALUE_SIZE_MAX];
             const bool is_unset = !options_read_value(options, spec, value->text, unused,
                                                       (struct option_error){NULL, 0});

@@ -1,12 +1,11 @@
-/* Settings of a command: one table says what there is, and everything else is read off it.
- *
- * DESIGN
+/* Parses the settings of a command. One table describes them; parsing, help and the reference all
+ * derive from it.
  *
  * A setting has one name everywhere: `--heartbeat-ms 50` on the command line,
- * QUORATE_HEARTBEAT_MS=50 in the environment, `heartbeat-ms = 50` in the file. A flag wins over the
- * environment, the environment over the file, the file over the default; --print-config shows each
- * value and where it came from, so that nobody has to guess. Whatever is unknown, malformed or out
- * of range is an error that names the setting and its place; nothing is ever ignored or clamped.
+ * QUORATE_HEARTBEAT_MS=50 in the environment, `heartbeat-ms = 50` in the file. A flag overrides the
+ * environment, the environment the file, and the file the default. --print-config shows each value
+ * and its origin. An unknown, malformed or out-of-range setting is an error that names the setting
+ * and its origin; no value is silently ignored or clamped.
  */
 #ifndef Q_SERVER_CONFIG_OPTIONS_H
 #define Q_SERVER_CONFIG_OPTIONS_H
@@ -23,7 +22,7 @@ enum option_kind {
     OPTION_TEXTS,     /* May be given several times; options_texts tells them apart. */
     OPTION_PATH,      /* Of a file or directory; ~/ is the home directory. */
     OPTION_ADDRESS,   /* host:port; `min` is the default port, 0 = none. */
-    OPTION_ADDRESSES, /* host:port,host:port..., likewise. */
+    OPTION_ADDRESSES, /* A comma-separated list of OPTION_ADDRESS. */
     OPTION_URLS,      /* Read by commands/cluster_options.h, which keeps passwords out of errors. */
     OPTION_LISTENERS, /* Entries key=value,key=value..., blanks between; the setting may be given
                        * several times in one place (listener_config.h). */
@@ -34,13 +33,14 @@ enum option_kind {
     OPTION_CHOICE     /* One of `choices`, in any case. */
 };
 
-/* As the default of a SIZE: the program finds the value, and this word may be given for it. */
+/* A default for a SIZE that means "the program chooses the value". The user may give this word
+ * too. */
 #define OPTION_AUTO "auto"
 
 struct option_spec {
-    const char *name; /* Of the flag and of the key in the file. */
+    const char *name; /* The flag's name, and the key in the file. */
     enum option_kind kind;
-    bool not_in_file;     /* Makes sense on the command line (or in the environment) only. */
+    bool not_in_file;     /* Allowed only as a flag or in the environment. */
     const char *fallback; /* The default, in the form a user would write it; empty = not set. */
     const char *help;     /* Without a final period; empty = accepted, but not listed. */
     uint64_t min;         /* NUMBER and SIZE. */
@@ -48,7 +48,8 @@ struct option_spec {
     const char *choices; /* CHOICE: "a|b|c". */
 };
 
-/* A heading in help and in the reference. Its settings run up to the next group's first. */
+/* A heading in the help and the reference. Its settings run from `first` to the next group's
+ * `first`. */
 struct option_group {
     const char *title; /* Begins with a lower-case letter. */
     const char *first; /* The name of a listed setting. */
@@ -69,7 +70,7 @@ struct option_table {
     const char *rest;    /* What may follow "--", or NULL. */
 };
 
-#define OPTION_OPERANDS_MAX    128  /* A report of each node, for recover plan. */
+#define OPTION_OPERANDS_MAX    128  /* `recover plan` takes a report of each node. */
 #define OPTION_VALUE_SIZE_MAX  4096 /* 128 IPv4 addresses with ports and commas fit. */
 #define OPTION_ORIGIN_SIZE_MAX 300
 
@@ -81,19 +82,20 @@ struct option_value {
 struct options {
     const struct option_table *table;
     struct option_value *values;               /* Owned. One per spec. */
-    const char *operands[OPTION_OPERANDS_MAX]; /* Borrowed from argv; NULL from the last one on. */
+    const char *operands[OPTION_OPERANDS_MAX]; /* Borrowed from argv; unused entries are NULL. */
     size_t operand_count;
     char *const *rest; /* Borrowed from argv: what follows "--". */
     size_t rest_count;
     char *const *environment; /* Borrowed: what options_load was given; NULL before. */
     bool wants_help;
-    /* Of `--insecure true`: the switch and the word after it. NULL = there is no such pair. */
+    /* A switch followed by a boolean word, as in `--insecure true`, for an error message; else
+     * NULL. */
     const char *switch_before_boolean;
     const char *boolean;
     struct buf warnings; /* Owned. Lines that are not printed yet. */
 };
 
-/* Every setting at its default. */
+/* Sets every setting to its default. */
 void options_init(struct options *options, const struct option_table *table);
 void options_deinit(struct options *options);
 
@@ -107,8 +109,8 @@ bool options_load(struct options *options,
                   char *error,
                   size_t error_size);
 
-/* options_init and options_load, for a command that is run now. False: it is over, with *out_code,
- * after its help or what is wrong was printed. The caller deinits in any case. */
+/* Calls options_init and options_load. Returns false if the command must exit with *out_code
+ * because its help or an error was printed. The caller calls options_deinit in any case. */
 bool options_begin(struct options *options,
                    const struct option_table *table,
                    int argc,
@@ -119,23 +121,23 @@ bool options_begin(struct options *options,
 /* The setting must be in the table. Borrowed until the options change. */
 const char *options_text(const struct options *options, const char *name);
 const char *options_origin(const struct options *options, const char *name);
-/* Not empty: somebody gave it, or it has a default. Ask before options_number if it may have none.
- */
+/* True if the value is not empty, whether given or default. Check this before options_number if the
+ * setting has no default. */
 bool options_is_set(const struct options *options, const char *name);
 uint64_t options_number(const struct options *options, const char *name);
-/* Of an OPTION_MEMORY; 0 if it is no share. */
+/* Returns the percentage of an OPTION_MEMORY, or 0 if the value is a size. */
 uint64_t options_percent(const struct options *options, const char *name);
-/* The at-th text of an OPTION_TEXTS, without a terminator; false at the end. */
+/* Gets the text with index `at` of an OPTION_TEXTS, without a terminator. Returns false past the
+ * last one. */
 bool options_texts(const struct options *options,
                    const char *name,
                    size_t at,
                    const char **out_text,
                    size_t *out_size);
 bool options_switch(const struct options *options, const char *name);
-/* Of the environment, whether it is a setting's or not; NULL when it is not there, or empty.
- * Borrowed. */
+/* Returns the borrowed value of any environment variable, or NULL if it is unset or empty. */
 const char *options_variable(const struct options *options, const char *name);
-/* Replaces a default that is only known at run time. */
+/* Sets a default that is known only at run time. */
 void options_set_default(struct options *options, const char *name, const char *text);
 
 /* Notes something that is accepted, but may not be what the user meant. options_begin prints the

@@ -1,4 +1,4 @@
-/* Settings that are addresses: their canonical form. */
+/* Parses address settings into their canonical form. */
 #include "base/text/address.h"
 #include "server/config/options_private.h"
 

@@ -1,4 +1,4 @@
-/* The configuration file: its lines (setting_line.h) become settings. */
+/* Reads the configuration file into settings. base/text/setting_line.h has the syntax of a line. */
 #include "base/text/setting_line.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
@@ -14,7 +14,7 @@
 
 struct reading {
     struct options *options;
-    char origin[OPTION_ORIGIN_SIZE_MAX]; /* Of the current line. */
+    char origin[OPTION_ORIGIN_SIZE_MAX]; /* "path:line" of the current line. */
     char section[SHOWN_SIZE];
     const struct option_spec *last; /* The setting before this line, or NULL. */
     struct option_error error;
@@ -25,7 +25,7 @@ static void show(struct bytes text, char out[SHOWN_SIZE])
     out[utf8_copy_printable(text, out, SHOWN_SIZE - 1)] = '\0';
 }
 
-/* True when this same file has set it already. */
+/* True if this file has already set the setting. */
 static bool is_repeated(const struct reading *reading, const char *name)
 {
     const char *origin = options_origin(reading->options, name);
@@ -51,7 +51,7 @@ static bool store(struct reading *reading,
         return false;
     }
     if (!options_is_default(options, spec)) {
-        /* A flag or the environment has set it; the value must be sound all the same. */
+        /* A flag or the environment overrides this value, but it must still be valid. */
         const struct option_value kept = options->values[spec - options->table->specs];
         const bool is_sound = options_set(options, spec, value, reading->origin, reading->error);
         if (is_sound && cli_tls_is_file_variable(bytes_of_text(kept.origin)) &&
@@ -70,7 +70,7 @@ static bool store(struct reading *reading,
     return true;
 }
 
-/* NULL: a file has no such setting. */
+/* Returns NULL if the setting is unknown or not allowed in a file. */
 static const struct option_spec *find_setting(const struct reading *reading, struct bytes name)
 {
     const struct option_spec *spec = options_find_loosely(reading->options->table, name);
@@ -101,7 +101,8 @@ static void explain(const struct reading *reading, const struct setting_line *li
     }
 }
 
-/* The warning does not show the value, which is a secret. */
+/* Takes the value with its quotes and # comment, for the token. The warning does not show the
+ * value, which is a secret. */
 static void take_literally(const struct reading *reading,
                            const struct option_spec *spec,
                            struct setting_line *line)
@@ -136,7 +137,8 @@ static bool read_line(struct reading *reading, struct bytes text)
         return true;
     }
     const struct option_spec *spec = find_setting(reading, line.name);
-    /* Listeners may continue on indented lines, where `listen=...` is a part of one. */
+    /* Listener entries may continue on indented lines. There, `listen=...` is part of an entry and
+     * not the setting `listen`. */
     if (reading->last != NULL && reading->last->kind == OPTION_LISTENERS &&
         text_blank_size(text) > 0 &&
         (spec == NULL || memmem(text.data, text.size, ",name=", strlen(",name=")) != NULL)) {

@@ -1,4 +1,4 @@
-/* What the readers of settings (flags, environment, file) share. */
+/* Functions shared by the readers of settings (flags, environment and file). */
 #ifndef Q_SERVER_CONFIG_OPTIONS_PRIVATE_H
 #define Q_SERVER_CONFIG_OPTIONS_PRIVATE_H
 
@@ -10,7 +10,7 @@ struct option_error {
     size_t size;
 };
 
-/* Whether help, the reference, completions and suggestions offer it. */
+/* Whether the setting appears in the help, the reference, completions and suggestions. */
 static inline bool option_is_listed(const struct option_spec *spec)
 {
     return spec->help[0] != '\0';
@@ -22,7 +22,7 @@ const char *options_heading(const struct option_table *table, const struct optio
 /* NULL: there is no such setting. */
 const struct option_spec *options_find(const struct option_table *table, const char *name);
 
-/* The same in any case, and with _ for -. */
+/* Like options_find, but ignores case and accepts _ for -. */
 const struct option_spec *options_find_loosely(const struct option_table *table, struct bytes name);
 
 /* Checks `text`, and writes its canonical spelling: "true" for "Yes", "5000" for "5s". False:
@@ -39,22 +39,24 @@ void options_keep_literal_path(struct options *options,
                                const struct option_spec *spec,
                                struct bytes literal);
 
-/* A file gives its value as in release 0.1.0, with quotes and # in it, because clients send the
- * same bytes. The other texts of that release were refused if they had such characters. */
+/* True if a file gives this setting's value literally, with any quotes and #, as release 0.1.0 did.
+ * That holds for the token, because clients send the same bytes. That release refused such
+ * characters in its other text settings. */
 bool options_is_literal(const struct option_spec *spec);
 
-/* For an operand too many. True, with the error, if it may be the value of a switch. */
+/* Call it for a surplus operand. Returns true, and fills `error`, if the operand may have been
+ * meant as the value of a switch. */
 bool options_refuse_switch_value(const struct options *options, struct option_error error);
 
-/* Checks and stores. `origin` as in struct option_value; `label` is how the error names the
- * setting. False: error filled. */
+/* Validates and stores a value. `origin` is as in struct option_value. After false, `error` has the
+ * reason. */
 bool options_set(struct options *options,
                  const struct option_spec *spec,
                  const char *text,
                  const char *origin,
                  struct option_error error);
 
-/* As options_set, but behind what the setting already has. */
+/* Like options_set, but appends to the setting's present value. */
 bool options_append(struct options *options,
                     const struct option_spec *spec,
                     const char *text,
@@ -64,8 +66,8 @@ bool options_append(struct options *options,
 /* True when the value still is the default. */
 bool options_is_default(const struct options *options, const struct option_spec *spec);
 
-/* Another default, from `origin`: stored unless somebody gave the setting a value. An empty text
- * unsets it. */
+/* Sets a new default that comes from `origin`, unless the setting has been given a value. An empty
+ * text unsets it. */
 bool options_offer(struct options *options,
                    const char *name,
                    const char *text,
@@ -79,7 +81,7 @@ bool options_read_addresses(const struct option_spec *spec,
                             char out[OPTION_VALUE_SIZE_MAX],
                             struct option_error error);
 
-/* Adds what the file says to what is still at its default. */
+/* Loads the file. It sets only those settings that still have their default. */
 bool options_load_file(struct options *options, const char *path, struct option_error error);
 
 #endif

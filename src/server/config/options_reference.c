@@ -1,4 +1,4 @@
-/* docs/reference/configuration.md, made from the tables of settings. */
+/* Generates docs/reference/configuration.md from the tables of settings. */
 #include "base/check.h"
 #include "base/text/quantity.h"
 #include "server/commands/command_table.h"
@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-/* A flag that so many commands have in the same form is described once. */
+/* A flag that at least this many commands have in the same form is described only once. */
 #define SHARED_USES_MIN 3
 
 static const char *const introduction =
@@ -129,7 +129,7 @@ static void count_uses(void *context, const struct option_table *table)
     }
 }
 
-/* Moves the search to the most used form of its flag. */
+/* Updates the search to the most widely used form of its flag. */
 static void find_usual_form(void *context, const struct option_table *table)
 {
     struct search *best = context;
@@ -179,7 +179,7 @@ static void write_table(void *context, const struct option_table *table)
 
 struct shared_rows {
     FILE *out;
-    const char *written[64]; /* Their names. */
+    const char *written[64]; /* Names of the flags already written. */
     size_t count;
 };
 

@@ -1,4 +1,4 @@
-/* The value of one setting: from any spelling that people use to the one that the program reads. */
+/* Validates the value of one setting, and converts any accepted spelling to the canonical one. */
 #include "base/text/quantity.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
@@ -151,7 +151,7 @@ static bool read_choice(const char *choices, const char *text, char *out, struct
     return refuse(text, wanted, error);
 }
 
-/* No shell expands the tilde in a file, or in --data-dir=~/data. */
+/* Expands a leading ~, which no shell does in a file or in --data-dir=~/data. */
 static bool read_path(const char *text, const char *home, char *out, struct option_error error)
 {
     if (text[0] != '~' || (text[1] != '/' && text[1] != '\0')) {

@@ -8,7 +8,7 @@
 #define NAME_SIZE    48
 #define SYNONYMS_MAX 5
 
-/* A name here, and what users of Redis and of other tools type for it. */
+/* Quorate's names, with the words that users of Redis and other tools may type instead. */
 static const struct {
     const char *name;
     const char *typed[SYNONYMS_MAX];
@@ -44,7 +44,8 @@ static size_t least(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Insertions, deletions, substitutions and swaps of neighbours. SIZE_MAX if a name is too long. */
+/* Counts insertions, deletions, substitutions and swaps of adjacent characters. SIZE_MAX if a name
+ * is too long. */
 static size_t edit_distance(const char *a, const char *b)
 {
     const size_t a_size = strlen(a);

@@ -7,7 +7,7 @@ static bool allows_plain(const struct options *options)
     return strcmp(options_text(options, "tls-mode"), "optional") == 0;
 }
 
-/* `need` says why the option may not be missing. */
+/* `need` explains, in the error message, why the option is required. */
 static bool read_path(const struct options *options,
                       const char *name,
                       const char *need,
@@ -87,7 +87,7 @@ bool tls_config_read(const struct options *options,
         return false;
     }
     struct address own = {0};
-    (void)address_parse(self, &own); /* It was checked. */
+    (void)address_parse(self, &own); /* Validated earlier. */
     memcpy(config.host, own.host, sizeof config.host);
     (void)snprintf(config.peer_names, sizeof config.peer_names, "%s",
                    options_text(options, "tls-peer-names"));

@@ -10,7 +10,7 @@
 
 /* A path that is not set is empty. */
 struct tls_config {
-    bool is_on;        /* On the client ports; on the peer port too if there is a `cert`. */
+    bool is_on;        /* TLS on the client ports, and on the peer port if `cert` is set. */
     bool allows_plain; /* tls-mode optional. */
     bool checks_clients;
     char ca[TLS_PATH_SIZE];
@@ -18,7 +18,7 @@ struct tls_config {
     char key[TLS_PATH_SIZE];
     char serving_cert[TLS_PATH_SIZE];
     char serving_key[TLS_PATH_SIZE];
-    char host[ADDRESS_HOST_SIZE_MAX]; /* Of the advertised peer address. */
+    char host[ADDRESS_HOST_SIZE_MAX]; /* Host of the advertised peer address. */
     char peer_names[OPTION_VALUE_SIZE_MAX];
 };
 
@@ -29,16 +29,16 @@ bool tls_config_read(const struct options *options,
                      struct tls_config *out_config,
                      char *error,
                      size_t error_size);
-/* Reads the files of a config that is on. The caller owns a reference to each context; the one for
- * peers is NULL without a node certificate. False: `error` says what is wrong. */
+/* Loads the files of a config with `is_on`. The caller owns a reference to each context; the one
+ * for peers is NULL without a node certificate. After false, `error` says what is wrong. */
 bool tls_config_load(const struct tls_config *config,
                      struct tls_context **out_for_peers,
                      struct tls_context **out_for_clients,
                      char *error,
                      size_t error_size);
 
-/* NULL when a port for clients, or the peer port, may be reachable without --insecure; else what is
- * missing, as the end of a sentence. */
+/* Returns NULL if a client port, or the peer port, is protected well enough to be reachable without
+ * --insecure. Otherwise returns the remedy, as part of an error message. */
 const char *tls_config_exposure(const struct options *options, bool is_peer_port);
 
 #endif

@@ -4,7 +4,8 @@
 
 #include <string.h>
 
-/* Not by a profile, and not to the default: sample files and --print-config list defaults. */
+/* True if the user, not a profile, has set a value other than the default. A default value is
+ * ignored because sample files and --print-config list the defaults. */
 static bool is_changed(const struct options *options, const char *name)
 {
     const struct option_spec *spec = options_find(options->table, name);

@@ -1,4 +1,5 @@
-/* Settings of `quorate serve` that are accepted, but have no effect beside the others. */
+/* Warns about settings of `quorate serve` that are accepted, but have no effect given the other
+ * settings. */
 #ifndef Q_SERVER_CONFIG_UNUSED_SETTINGS_H
 #define Q_SERVER_CONFIG_UNUSED_SETTINGS_H
 

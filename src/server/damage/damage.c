@@ -45,11 +45,12 @@ static bool is_marked(const char *directory)
 
 enum standing {
     STANDING_UNREADABLE,
-    STANDING_WAITING, /* It has an identity but no cluster yet, and so no data. */
+    STANDING_WAITING, /* An identity but no cluster yet, and so no data. */
     STANDING_MEMBER
 };
 
-/* Of a member also its id and its newest map. The caller deinitializes the view in any case. */
+/* Reads whether the directory belongs to a cluster member and, if so, the member's id and newest
+ * map. The caller deinitializes the view in any case. */
 static enum standing read_standing(const char *directory, node_id *out_self, struct view *out_view)
 {
     view_init(out_view);
@@ -71,7 +72,7 @@ static enum standing read_standing(const char *directory, node_id *out_self, str
     return is_known ? STANDING_MEMBER : is_waiting ? STANDING_WAITING : STANDING_UNREADABLE;
 }
 
-/* In seconds since 1970; 0 = nothing was set aside there. */
+/* When data were last set aside in the directory, in seconds since 1970; 0 = never. */
 static int64_t last_set_aside(const char *directory)
 {
     return aside_directory_list(directory, ASIDE_DAMAGED, "").newest;
@@ -85,7 +86,7 @@ static void read_reason(const char *directory, char out_reason[REASON_SIZE])
     if (file == NULL || fgets(out_reason, REASON_SIZE, file) == NULL) {
         (void)snprintf(out_reason, REASON_SIZE, "damaged data were found");
     }
-    /* What follows is advice for a node that stops. */
+    /* Drop the part after the semicolon: it is advice for a node that exits. */
     out_reason[strcspn(out_reason, ";\n")] = '\0';
     if (file != NULL) {
         (void)fclose(file);
@@ -100,17 +101,18 @@ bool damage_mark(const char *directory, const char *reason)
     view_deinit(&view);
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/" MARK_NAME, directory);
-    /* Not synced: without it the damage is found again. */
+    /* Not synced: if the mark is lost, the damage is found again. */
     const int fd = is_member ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
     if (fd < 0) {
         return false;
     }
-    (void)dprintf(fd, "%s\n", reason); /* An empty mark does as well. */
+    (void)dprintf(fd, "%s\n", reason); /* An empty mark also works. */
     (void)close(fd);
     return true;
 }
 
-/* The further cells are bound to the first, and go with it. */
+/* True if the cell's directory must be set aside. The other cells are bound to the first, so its
+ * mark covers them too. */
 static bool is_affected(const struct config *config, size_t cell, char out[DIRECTORY_SIZE])
 {
     return cell_config_directory(config, cell, out, DIRECTORY_SIZE) &&
@@ -128,7 +130,7 @@ bool damage_is_marked(const struct config *config)
     return false;
 }
 
-/* ---- can the others do without it? ---- */
+/* ---- whether the other replicas can do without this node ---- */
 
 static bool accepts_connections(const char *text)
 {
@@ -151,7 +153,8 @@ static bool accepts_connections(const char *text)
     return is_up;
 }
 
-/* One that waits because it is damaged, too, does not listen for peers. */
+/* Finds the other nodes that accept connections and are not being replaced. A node that is waiting
+ * with damaged data does not listen for peers. */
 static void find_sound(const struct cluster_map *map, node_id self, bool *out_is_sound)
 {
     for (size_t i = 0; i < map->node_count; i++) {
@@ -164,7 +167,7 @@ static void find_sound(const struct cluster_map *map, node_id self, bool *out_is
     }
 }
 
-/* NULL when the shard can refill the node's replica. */
+/* Returns NULL if the shard can refill the node's replica, or else the reason why not. */
 static const char *shard_lacks(const struct cluster_map *map,
                                const struct cluster_shard *shard,
                                node_id self,
@@ -217,7 +220,7 @@ static bool is_dispensable(const char *directory, char *out_why, size_t size)
 static bool can_heal(const struct config *config, const char *directory, char *out_why, size_t size)
 {
     if (has_entry(directory, MOVING_NAME)) {
-        return true; /* It was decided before a crash. */
+        return true; /* A crash has interrupted the move. */
     }
     if (config->profile != NULL) {
         (void)snprintf(out_why, size,
@@ -278,7 +281,7 @@ static bool set_aside(const char *directory, char out_why[DAMAGE_TEXT_SIZE])
 bool damage_set_aside(const struct config *config, char out_why[DAMAGE_TEXT_SIZE])
 {
     char directory[DIRECTORY_SIZE];
-    /* The first cell last: until then its mark stands for the others. */
+    /* The first cell goes last, because its mark covers the other cells. */
     for (size_t cell = config->cell_count; cell > 0; cell--) {
         if (is_affected(config, cell - 1, directory) && !set_aside(directory, out_why)) {
             return false;

@@ -1,4 +1,4 @@
-/* A process with damaged data, until it can heal. */
+/* Keeps a process with damaged data waiting until it can heal (damage.h). */
 #include "base/err.h"
 #include "base/os/log.h"
 #include "server/damage/damage.h"
@@ -6,11 +6,12 @@
 #include "server/notify.h"
 #include "server/standby.h"
 
-/* The peers must run at so many looks in a row: what has hit all nodes at once is no bad disk. */
+/* The peers must be running at this many consecutive checks: a fault that has hit all nodes at once
+ * is not a bad disk. */
 #define LOOKS_NEEDED 3
-#define LOG_EVERY    30 /* Looks. */
+#define LOG_EVERY    30 /* In failed checks. */
 
-/* False: a signal says to stop. */
+/* Returns false after a stop signal. */
 static bool wait_and_heal(struct standby *standby, const struct config *config)
 {
     char why[DAMAGE_TEXT_SIZE] = "the damaged data are about to be set aside";

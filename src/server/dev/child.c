@@ -115,7 +115,7 @@ static void path_in(const struct dev_child *child, const char *name, char out[PA
     (void)snprintf(out, PATH_MAX, "%.*s/%s", PATH_MAX - 32, child->directory, name);
 }
 
-/* Whoever reads the pid file must never see half of it. */
+/* Writes the pid file atomically, so that no reader sees a partial one. */
 static bool write_pid(const struct dev_child *child)
 {
     char path[PATH_MAX];
@@ -125,8 +125,8 @@ static bool write_pid(const struct dev_child *child)
     return dev_replace_file(path, text);
 }
 
-/* Without the TLS files that a client has for some cluster: `serve` would take them for its own.
- * The caller frees the array, which borrows its entries. */
+/* Returns the child's environment, without the variables that name a client's TLS files: `serve`
+ * would use them as its own. The caller frees the array, which borrows its entries. */
 static char **child_environment(struct dev_child *child)
 {
     size_t count = 0;
@@ -146,16 +146,16 @@ static char **child_environment(struct dev_child *child)
     return kept;
 }
 
-/* In the child, between fork and exec: only async-signal-safe calls. `fds`: input, and where the
- * log goes. */
+/* Runs in the child between fork and exec, so it makes only async-signal-safe calls. `fds` has
+ * standard input and the log. */
 static _Noreturn void exec_child(
     const char *path, char *const *words, char *const *environment, const int fds[2], pid_t parent)
 {
-    /* Ctrl-C goes to the supervisor alone, which then stops us in its own way. */
+    /* With its own process group, the child does not get Ctrl-C; the supervisor stops it. */
     (void)setpgid(0, 0);
     (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent) {
-        _exit(1); /* It died before the line above. */
+        _exit(1); /* The parent died before the prctl call. */
     }
     sigset_t none;
     (void)sigemptyset(&none);
@@ -204,7 +204,7 @@ static bool spawn(struct dev_child *child,
 #define OWN_WORDS 8
 typedef char own_word[PATH_MAX + 32];
 
-/* What `serve` is told of this child. Returns the number of words. */
+/* Writes the child's flags for `serve`, and returns their number. */
 static size_t write_words(const struct dev_child *child,
                           const struct dev_launch *launch,
                           own_word *words)
@@ -297,7 +297,7 @@ bool dev_child_reap(struct dev_child *child, int *out_status)
     child->is_ready = false;
     char path[PATH_MAX];
     path_in(child, "pid", path);
-    (void)unlink(path); /* A stale pid would name some other process one day. */
+    (void)unlink(path); /* A stale pid could later name another process. */
     return true;
 }
 
@@ -330,7 +330,8 @@ bool dev_child_note_removal(struct dev_child *child)
 {
     char last[1024];
     dev_child_last_words(child, last, sizeof last);
-    /* By its words: the exit code is 1, as of any other failure, and is a released interface. */
+    /* Recognized by the message, because the exit code is 1 as for any failure, and is a released
+     * interface. */
     child->has_left = strstr(last, "this node has left the cluster") != NULL;
     child->was_ready = child->was_ready || child->has_left;
     return child->has_left;

@@ -1,5 +1,4 @@
-/* One node of a local cluster as `quorate dev` sees it: a child process that runs `quorate serve`.
- */
+/* Starts and tracks one node of `quorate dev`: a child process that runs `quorate serve`. */
 #ifndef Q_SERVER_DEV_CHILD_H
 #define Q_SERVER_DEV_CHILD_H
 
@@ -11,14 +10,14 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define DEV_PORTS_PER_NODE 10 /* Node i: RESP at base + 10 (i - 1), HTTP one up, peers two up. */
+#define DEV_PORTS_PER_NODE 10 /* Node i: RESP at base + 10 (i - 1), HTTP +1, peers +2. */
 /* From a node's RESP port to its stand-alone port, and to its Redis Cluster port. */
 #define DEV_STANDALONE_OFFSET    3U
 #define DEV_REDIS_CLUSTER_OFFSET 4U
 
 /* Leaves room for a profile's further nodes, and for their peer ports 10,000 higher. */
 #define DEV_PROFILE_PORT_MAX 55000
-/* How long `dev start` waits for a node to be ready; and how long if other nodes are down. */
+/* How long `dev start` waits for a node to be ready: normally, and while other nodes are down. */
 #define DEV_START_WAIT_MS  30000
 #define DEV_START_ALONE_MS 5000
 #define DEV_OPERANDS_MAX   (NODES_MAX + 1)
@@ -27,7 +26,7 @@
 /* An address, an operand or NAME=VALUE. */
 typedef char dev_word[262];
 
-/* What the lab has done to it. */
+/* The fault that the lab (lab.h), which injects faults, has applied to a node. */
 enum dev_fault { DEV_FAULT_NONE, DEV_FAULT_PAUSED, DEV_FAULT_KILLED, DEV_FAULT_RESTARTING };
 
 struct dev_child {
@@ -35,8 +34,8 @@ struct dev_child {
     uint16_t port;   /* RESP. */
     char name[24];   /* In messages: "node 1", or "server 0" in a ring. */
     dev_word peer;
-    /* With a profile: its client address, and what the older system was started with. Unused
-     * entries are empty. */
+    /* With a profile: the client address, and the older system's arguments and environment
+     * variables. Unused entries are empty. */
     dev_word server;
     dev_word operands[DEV_OPERANDS_MAX];
     dev_word variables[DEV_VARIABLES_MAX];
@@ -44,16 +43,16 @@ struct dev_child {
     pid_t pid; /* 0: not running. */
     uint64_t started_at_ms;
     uint64_t restart_at_ms;
-    uint64_t awaited_until_ms; /* Until then, `dev start` waits for its readiness. */
-    uint32_t delay_ms;         /* Before the next restart; grows while it dies young. */
+    uint64_t awaited_until_ms; /* `dev start` waits for readiness until this time. */
+    uint32_t delay_ms;         /* Before the next restart; grows while the child exits early. */
     enum dev_fault fault;
     bool is_manager; /* The replica manager, which opens no native ports itself. */
-    bool is_ready;   /* When it was last asked. */
-    bool is_idle;    /* It counts as ready, but waits to be added to the view. */
+    bool is_ready;   /* Result of the last readiness check. */
+    bool is_idle;    /* Counts as ready, but waits to be added to the profile's view. */
     bool was_ready;
-    bool has_failed;  /* It has exited by itself since the last `dev start`. */
-    bool has_left;    /* It was removed from the cluster, and cannot come back. */
-    char reason[400]; /* Why it was not ready when asked last; empty = it said nothing. */
+    bool has_failed;  /* Has exited by itself since the last `dev start`. */
+    bool has_left;    /* Was removed from the cluster, and cannot return. */
+    char reason[400]; /* Why the last readiness check failed; may be empty. */
 };
 
 /* How a child is started. */
@@ -72,29 +71,31 @@ struct dev_launch {
 
 /* Makes the child's directories. False: `error` says why not. */
 bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size);
-/* Nothing listens on that port of 127.0.0.1. */
+/* True if nothing listens on that port of 127.0.0.1. */
 bool dev_port_is_free(uint16_t port);
-/* Waits until its ports are free, at most until that monotonic time. Returns one that is not, or 0.
- * The nodes of a supervisor that was killed stop by themselves, but not at once, and a new node
- * that met one of them would wait for their cluster for ever. */
+/* Waits until the child's ports are free, at most until the monotonic time `until_ms`. Returns a
+ * port that is still in use, or 0. The nodes of a killed supervisor take a while to stop, and a new
+ * node that met one of them would wait forever for their cluster. */
 uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms);
-/* The same for a profile's client and peer ports. */
+/* Like dev_child_await_ports, for a profile's client and peer ports. */
 uint16_t dev_child_await_profile_ports(const struct dev_child *child, uint64_t until_ms);
 /* Replaces a file atomically, with one that only its owner can read. False: see errno. */
 bool dev_replace_file(const char *path, const char *text);
-/* Forks and runs it; writes DIR/pid. The child ends when this process does. */
+/* Starts the child process and writes DIR/pid. The child ends when this process does. */
 bool dev_child_start(struct dev_child *child,
                      const struct dev_launch *launch,
                      char *error,
                      size_t error_size);
-/* True: it has ended (out_status as of waitpid); its pid file is gone. */
+/* Returns true if the child has ended, and removes its pid file. `out_status` is as from
+ * waitpid. */
 bool dev_child_reap(struct dev_child *child, int *out_status);
-/* The last line of its log, cut to fit; empty when there is none. */
+/* Gets the last line of the child's log, truncated to fit; empty if there is none. */
 void dev_child_last_words(const struct dev_child *child, char *out, size_t size);
-/* When to start it again, after it ended. */
+/* Schedules the restart of a child that has ended. */
 void dev_child_plan_restart(struct dev_child *child, uint64_t now_ms);
 
-/* After its end. True if it said that it has left the cluster; nobody waits for it then. */
+/* Call it after the child has ended. Returns true if its log says that it has left the cluster; its
+ * readiness is then no longer awaited. */
 bool dev_child_note_removal(struct dev_child *child);
 
 #endif

@@ -13,7 +13,7 @@
 
 #define POLL_MS           50
 #define REQUEST_WAIT_MS   40000 /* The replica manager gives up after 30 s. */
-#define CONTROL_FILE_SIZE (6 * OPTION_VALUE_SIZE_MAX + 512) /* Fits a token of JSON escapes. */
+#define CONTROL_FILE_SIZE (6 * OPTION_VALUE_SIZE_MAX + 512) /* Fits a fully escaped token. */
 
 struct control {
     /* The lab takes the same requests as the manager: JSON, with a bearer token. */
@@ -183,7 +183,7 @@ static int check_outcome(const struct control *control,
         (void)fprintf(stderr, "quorate dev: %s did not start: %s\n", name, reason);
         return EXIT_ERROR;
     }
-    /* The node may need the others, which the user will start next. */
+    /* The node may need the nodes that are down, which the user will start next. */
     if (control->starts && runs && reason[0] != '\0' && waited_ms >= DEV_START_ALONE_MS &&
         !are_all_reachable(nodes)) {
         (void)printf("%s runs, but is not ready, and others are down: %s\n", name, reason);
@@ -201,7 +201,7 @@ static int check_outcome(const struct control *control,
 static int await_node(const struct control *control, int id, uint64_t began_ms)
 {
     if (control->is_manager) {
-        /* The manager has answered only after the change. */
+        /* The manager answers only after the change is complete. */
         (void)printf("node %d is %s\n", id, control->starts ? "ready" : "down");
         return EXIT_OK;
     }
@@ -245,7 +245,7 @@ int dev_control_run(const char *path, const struct options *options)
     struct control control = {.client.timeout_ms = REQUEST_WAIT_MS,
                               .verb = options->operands[0],
                               .starts = strcmp(options->operands[0], "start") == 0};
-    /* The environment's user and TLS files are meant for nodes. */
+    /* The login and TLS files in the environment are meant for nodes, not for the supervisor. */
     char error[400];
     credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
     (void)cli_tls_configure(&(struct cli_tls){.use = CLI_TLS_OFF}, error, sizeof error);

@@ -1,8 +1,8 @@
 /* `quorate dev stop|kill|start N...`: acts on single nodes of a running `quorate dev`.
  *
  * A signal alone would not do, because the supervisor restarts a node that dies. So these commands
- * ask the supervisor's lab, or the replica manager, which supervises its own nodes. They find its
- * address and token in a file that only the owner of the cluster can read.
+ * ask the supervisor's fault-injection API (lab.h), or the replica manager, which supervises its
+ * own nodes. They find its address and token in a file that only the owner of the cluster can read.
  */
 #ifndef Q_SERVER_DEV_CONTROL_H
 #define Q_SERVER_DEV_CONTROL_H

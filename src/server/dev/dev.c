@@ -1,8 +1,9 @@
-/* `quorate dev`: a whole cluster on this machine, as real processes under one supervisor.
+/* `quorate dev`: runs a whole cluster on this machine, as real processes under one supervisor.
  *
- * The nodes are the same `quorate serve` a user would start by hand; only their flags are made
- * here. A node that dies is started again (unless told otherwise), a supervisor that dies takes its
- * nodes along, and Ctrl-C ends all of it within bounded time.
+ * The nodes run the ordinary `quorate serve`, with flags generated here. A node that dies is
+ * restarted, unless --no-restart is given. The nodes end when the supervisor dies, and Ctrl-C stops
+ * everything within a bounded time. The "lab" (lab.h) is the supervisor's HTTP API for injecting
+ * faults.
  */
 #include "base/bytes.h"
 #include "base/limits.h"
@@ -30,9 +31,9 @@
 #include <unistd.h>
 
 #define LOOK_MS      100
-#define PATIENCE_MS  5000  /* Not ready for so long: say why, and again after as long. */
+#define PATIENCE_MS  5000  /* Interval between reports of nodes that are not ready. */
 #define STOP_MS      10000 /* From TERM to KILL. */
-#define STOP_WAIT_MS 15000 /* `dev stop` waits a little longer than that. */
+#define STOP_WAIT_MS 15000 /* `dev stop` waits a little longer than STOP_MS. */
 #define CLUSTER_SIZE ((size_t)NODES_MAX * 24)
 #define PID_FILE     "dev.pid"
 #define DETACHED_LOG "dev.log"
@@ -88,17 +89,17 @@ struct dev {
     char program[PATH_MAX];
     char cluster[CLUSTER_SIZE];
     char certs[PATH_MAX]; /* With --tls. */
-    bool had_certs;       /* Before this run: --throw-away leaves them. */
+    bool had_certs;       /* They existed before this run, so --throw-away keeps them. */
     struct dev_launch launch;
     struct lab *lab; /* Owned; NULL for the replica manager. */
     bool is_default_directory;
     bool throws_away;
     bool restarts;
-    int lock_fd;  /* Of DIR/dev.pid. */
-    FILE *parent; /* Detached: a pipe that is told when ready; NULL otherwise. */
+    int lock_fd;  /* The locked file DIR/dev.pid. */
+    FILE *parent; /* With --detach: a pipe that reports readiness; else NULL. */
     bool is_ready;
-    uint64_t tell_at_ms; /* Still not ready then: say why. */
-    uint64_t ask_at_ms;  /* When to ask the nodes that `dev start` waits for again. */
+    uint64_t tell_at_ms; /* When to report next why nodes are not ready. */
+    uint64_t ask_at_ms;  /* When to poll next the nodes that `dev start` waits for. */
 };
 
 static bool print_error(const char *what, const char *path)
@@ -107,7 +108,7 @@ static bool print_error(const char *what, const char *path)
     return false;
 }
 
-/* Temporary where nothing is to stay and nobody said where. */
+/* Uses a temporary directory with --throw-away and no --dir. */
 static bool choose_directory(struct dev *dev, const struct options *options, bool may_make)
 {
     const char *wanted = options_text(options, "dir");
@@ -135,7 +136,8 @@ static void path_in(const struct dev *dev, const char *name, char out[PATH_MAX])
     (void)snprintf(out, PATH_MAX, "%.*s/%s", PATH_MAX - 64, dev->directory, name);
 }
 
-/* One supervisor per directory. -1: another one is there (out_holder), or an error. */
+/* Allows one supervisor per directory. Returns the lock's descriptor, or -1 after an error or if
+ * another supervisor holds the lock (its pid is in `out_holder`). */
 static int lock_directory(const struct dev *dev, long *out_holder)
 {
     char path[PATH_MAX];
@@ -151,7 +153,7 @@ static int lock_directory(const struct dev *dev, long *out_holder)
     }
     char holder[32] = "";
     int64_t number = 0;
-    (void)!pread(fd, holder, sizeof holder - 1, 0); /* Then it stays empty. */
+    (void)!pread(fd, holder, sizeof holder - 1, 0); /* On failure `holder` stays empty. */
     if (bytes_to_int64(bytes_of(holder, strcspn(holder, "\n")), &number)) {
         *out_holder = (long)number;
     }
@@ -177,7 +179,7 @@ static bool flags_contain(const struct dev_launch *launch, const char *text)
     return false;
 }
 
-/* Whether every node's port at `offset` is free. If not, it warns that there will be none. */
+/* Whether every node's port at `offset` is free. If not, warns that there will be no such ports. */
 static bool has_free_ports(const struct dev *dev, unsigned offset, const char *kind)
 {
     for (size_t i = 0; i < dev->layout.count; i++) {
@@ -204,7 +206,7 @@ static bool has_own_listeners(const struct dev_launch *launch)
     return has_own || flags_contain(launch, "name=standalone");
 }
 
-/* The cluster runs without stand-alone ports if it cannot have them, as earlier releases did. */
+/* Stand-alone ports are optional: the cluster also runs without them. */
 static bool can_open_standalone(const struct dev *dev)
 {
     if (dev->launch.profile != NULL) {
@@ -283,7 +285,7 @@ static bool plan(struct dev *dev, const struct options *options)
     return true;
 }
 
-/* After plan. */
+/* Call it after `plan`. */
 static bool plan_tls(struct dev *dev, const struct options *options)
 {
     char error[700] = "--tls: the clients of ring and replicas have no TLS";
@@ -336,7 +338,7 @@ static void supervise_killed(struct dev *dev, struct dev_child *child)
     }
     if (child->pid == 0 && child->fault == DEV_FAULT_RESTARTING) {
         child->fault = DEV_FAULT_NONE;
-        (void)start_child(dev, child); /* It has said why not, and the next look tries again. */
+        (void)start_child(dev, child); /* A failure is printed, and retried later. */
     }
 }
 
@@ -374,7 +376,7 @@ static bool supervise_children(struct dev *dev)
     return true;
 }
 
-/* Writes the files that later commands read. The cluster is of use without them, too. */
+/* Writes the files that later commands read. A failure is not fatal. */
 static void publish(const struct dev *dev)
 {
     char error[400];
@@ -410,12 +412,12 @@ static void announce(struct dev *dev)
         if (dev->launch.profile != NULL) {
             dev_banner_print(&dev->layout, &dev->launch, directory, dev->parent);
         }
-        (void)fclose(dev->parent); /* The one who waits may have gone; so be it. */
+        (void)fclose(dev->parent); /* The waiting parent may have gone, which is harmless. */
         dev->parent = NULL;
     }
 }
 
-/* A cluster that does not come up must not be silent about it. */
+/* Prints why each node that has not been ready yet is not. */
 static void print_missing_nodes(const struct dev *dev)
 {
     for (size_t i = 0; i < dev->layout.count; i++) {
@@ -432,8 +434,8 @@ static void poll_readiness(struct dev *dev)
 {
     const bool tells = clock_monotonic_ms() >= dev->tell_at_ms;
     bool is_ready = true;
-    /* Asking may take a moment: one refusal is enough unless all of them are to be told, or
-     * one's readiness depends on the answers of the others. */
+    /* A check may take a moment, so stop at the first unready node, unless all are to be reported
+     * or a node's readiness depends on the others' answers. */
     const bool asks_all = tells || dev->layout.profile->system == DEV_PARTITIONED;
     for (size_t i = 0; i < dev->layout.count && (is_ready || asks_all); i++) {
         struct dev_child *child = &dev->layout.children[i];
@@ -462,13 +464,14 @@ static void ask_awaited_children(struct dev *dev)
         struct dev_child *child = &dev->layout.children[i];
         if (now_ms < child->awaited_until_ms && !child->is_ready && !child->has_failed &&
             child->fault == DEV_FAULT_NONE) {
-            (void)dev_ready_check(&dev->layout, child, false); /* The lab reports it. */
+            (void)dev_ready_check(&dev->layout, child, false); /* The lab reports the result. */
         }
     }
     dev->ask_at_ms = clock_monotonic_ms() + LOOK_MS;
 }
 
-/* Signals come in here alone: they are blocked and waited for. Returns the number, 0 = none. */
+/* Signals are blocked, and received only here. Returns the signal's number, or 0 after the
+ * timeout. */
 static int wait_for_signal(const sigset_t *signals, uint32_t wait_ms)
 {
     const struct timespec wait = {.tv_sec = wait_ms / 1000,
@@ -540,7 +543,8 @@ static int remove_one(const char *path, const struct stat *status, int kind, str
     return remove(path);
 }
 
-/* Only what this run made: the nodes' directories, and ours when nothing else is in it. */
+/* Removes only what this run has made: the nodes' directories, and the top directory if it is then
+ * empty. */
 static void remove_directories(const struct dev *dev)
 {
     char path[PATH_MAX];
@@ -553,10 +557,11 @@ static void remove_directories(const struct dev *dev)
     }
     path_in(dev, PID_FILE, path);
     (void)unlink(path);
-    (void)rmdir(dev->directory); /* Not empty: then it is not ours to remove. */
+    (void)rmdir(dev->directory); /* Fails if the directory holds other files. */
 }
 
-/* The replica manager fails its nodes itself. The cluster is of use without a lab, too. */
+/* The replica manager injects faults itself, and needs no lab. A failure to open the lab is not
+ * fatal. */
 static void open_lab(struct dev *dev)
 {
     char error[400];
@@ -597,8 +602,8 @@ static int run(struct dev *dev)
     return is_fine ? EXIT_OK : EXIT_ERROR;
 }
 
-/* The parent waits for the child to say that all is ready, and leaves. Returns the parent's exit
- * code, or -1 in the child. */
+/* Forks. The parent waits until the child reports that the cluster is ready, and then exits.
+ * Returns the parent's exit code, or -1 in the child. */
 static int detach(struct dev *dev)
 {
     int ends[2];

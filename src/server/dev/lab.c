@@ -21,7 +21,7 @@
 
 struct lab {
     struct http_dialect dialect; /* First, so that a session's dialect is its struct lab. */
-    struct env env;              /* A clock. */
+    struct env env;              /* Provides only a clock. */
     struct front front;
     struct loop *loop;
     struct listener *listener;
@@ -35,7 +35,7 @@ struct lab {
 static void send_signal(const struct dev_child *child, int number)
 {
     if (child->pid != 0) {
-        (void)kill(child->pid, number); /* One that has just ended is reaped at the next look. */
+        (void)kill(child->pid, number); /* Harmless if the child has just ended. */
     }
 }
 
@@ -132,7 +132,8 @@ static json_t *make_cut_links(const struct lab *lab)
     return links;
 }
 
-/* Takes over `nodes`. `at_us` is from before the action, so that it precedes its consequences. */
+/* Records an action in `faults`, and takes ownership of `nodes`. `at_us` is taken before the
+ * action, so that it precedes the action's effects. */
 static void note_fault(const struct lab *lab, const char *action, json_t *nodes, uint64_t at_us)
 {
     json_t *states = json_array();
@@ -148,7 +149,7 @@ static void note_fault(const struct lab *lab, const char *action, json_t *nodes,
                                           "cut_links", make_cut_links(lab)));
 }
 
-/* Restoring a link across the partition turns the partition into single cuts. */
+/* Restoring a link that crosses the partition replaces the partition by cuts of single links. */
 static void restore_link(const struct lab *lab, size_t a, size_t b)
 {
     const uint64_t partition = lab->board->partition & ~lab_link_bit(a, b);
@@ -373,7 +374,7 @@ static bool has_token(const struct lab *lab, const struct http_request *request)
     return difference == 0;
 }
 
-/* The page is one that a node of this cluster has served. */
+/* True if `origin` is the console served by a node of this cluster. */
 static bool is_console(const struct lab *lab, struct bytes origin)
 {
     for (size_t i = 0; i < lab->layout->count; i++) {
@@ -489,7 +490,7 @@ struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
         return NULL;
     }
     for (size_t i = 0; i < NODES_MAX; i++) {
-        (void)address_parse(layout->children[i].peer, &lab->board->peers[i]); /* Or it is unused. */
+        (void)address_parse(layout->children[i].peer, &lab->board->peers[i]); /* Empty if unused. */
     }
     lab->board->recorded_group = RAFT_KEYS_GROUP;
     lab->board->is_recording = layout->profile->system == DEV_RAFT_KEYS;

@@ -1,8 +1,8 @@
 /* The lab: an HTTP port of the `quorate dev` supervisor that kills, pauses, restarts and partitions
  * its nodes (docs/reference/http.md).
  *
- * It is the supervisor's because it must outlive any node, and so that `quorate serve` has no fault
- * routes. Every request needs a token, which the nodes give to administrators.
+ * The lab belongs to the supervisor because it must outlive any node, and so that `quorate serve`
+ * has no fault routes. Every request needs a token, which the nodes give to administrators.
  */
 #ifndef Q_SERVER_DEV_LAB_H
 #define Q_SERVER_DEV_LAB_H
@@ -17,7 +17,7 @@ struct lab;
 struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size);
 /* Resumes paused nodes and heals the partition, so that the nodes can stop. NULL is fine. */
 void lab_free(struct lab *lab);
-/* Has the lab's port and token. Borrowed until lab_free. */
+/* Returns the board, which has the lab's port and token. Borrowed until lab_free. */
 const struct lab_board *lab_board_of(const struct lab *lab);
 /* Serves the requests that come within `wait_ms`; may return sooner. */
 void lab_serve(struct lab *lab, uint32_t wait_ms);

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Without the prefix of settings: it is none. */
+/* The underscore keeps the variable from being taken for a QUORATE_ setting. */
 #define FD_VARIABLE "_QUORATE_LAB_FD"
 #define SEALS       (F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
 

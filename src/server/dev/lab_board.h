@@ -1,11 +1,10 @@
-/* What the lab of `quorate dev` tells its nodes: where it listens, which links are cut, which
- * Raft group to record, and what to do with that group's timers.
+/* Shared memory through which the lab, the fault injector of `quorate dev`, tells its nodes where
+ * it listens, which links are cut, which Raft group to record, and what to do with that group's
+ * timers.
  *
- * DESIGN
- *
- * The board is a page of shared memory that the nodes inherit from the supervisor and only read. So
- * a partition needs no root and no proxy, reaches paused and restarted nodes, and no client can
- * cause one through a node.
+ * The nodes inherit this "board" from the supervisor and only read it. So a partition needs no root
+ * rights and no proxy, reaches paused and restarted nodes, and cannot be caused by a client through
+ * a node.
  */
 #ifndef Q_SERVER_DEV_LAB_BOARD_H
 #define Q_SERVER_DEV_LAB_BOARD_H
@@ -21,7 +20,7 @@
 
 struct lab_board {
     struct address peers[NODES_MAX]; /* Each node's peer address; port 0 = no node. */
-    uint16_t port;                   /* Of the lab. */
+    uint16_t port;                   /* The lab's HTTP port. */
     char token[LAB_TOKEN_SIZE];
     /* Bit i: node i + 1 is on the far side of the partition. Higher bits: lab_link_bit. */
     _Atomic uint64_t partition;
@@ -47,8 +46,8 @@ void lab_board_order_timeouts(struct lab_board *board, uint64_t places);
 /* The number of timeouts ordered for a place up to NODES_MAX, modulo 256. */
 uint8_t lab_board_timeout_count(const struct lab_board *board, size_t place);
 bool lab_board_holds_timers(const struct lab_board *board);
-/* Returns the place of the process that has this peer address in any cell, or NODES_MAX for a node
- * that was added by hand. */
+/* Returns the place (index in `peers`) of the process in which some cell has this peer address, or
+ * NODES_MAX for a node that was added by hand. */
 size_t lab_board_place(const struct lab_board *board,
                        const struct address *peer,
                        size_t cell_count,

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PORTS_WAIT_MS    2000  /* For the nodes of an earlier run to end. */
+#define PORTS_WAIT_MS    2000  /* Time for the nodes of an earlier run to end. */
 #define PEER_PORT_OFFSET 10000 /* From a profile's client port. */
 #define BASE_PORT_STEP   100
 #define BASE_PORT_TRIES  6 /* Stays below the profiles' own default ports. */
@@ -78,7 +78,7 @@ static bool read_given(struct dev_layout *layout,
     return true;
 }
 
-/* Replaces `*value` with the saved one, unless the user has asked for another. */
+/* Sets `*value` to the saved value. Fails if the user has asked for a different one. */
 static bool adopt(const char *name, unsigned *value, int saved, char *error, size_t error_size)
 {
     if (*value != 0 && *value != (unsigned)saved) {
@@ -201,7 +201,7 @@ static bool plan_manager(struct dev_layout *layout,
 {
     struct dev_child *manager = &layout->children[0];
     manager->is_manager = true;
-    manager->port = (uint16_t)(layout->port + PEER_PORT_OFFSET); /* Its first node's. */
+    manager->port = (uint16_t)(layout->port + PEER_PORT_OFFSET); /* The port of its first node. */
     (void)snprintf(manager->name, sizeof manager->name, "the manager");
     (void)snprintf(manager->operands[0], sizeof(dev_word), "%u", layout->port);
     (void)snprintf(manager->operands[1], sizeof(dev_word), "%u", layout->founder_count);

@@ -35,7 +35,7 @@ struct dev_layout {
     unsigned port;
     unsigned sharding;                 /* The value of profile->variable. */
     char path[PATH_MAX];               /* Where the layout is saved. */
-    char token[OPTION_VALUE_SIZE_MAX]; /* The replica manager's. */
+    char token[OPTION_VALUE_SIZE_MAX]; /* The replica manager's token. */
 };
 
 /* Plans the cluster in `directory` from the options of `dev`, and removes the profiles' variables

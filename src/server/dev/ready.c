@@ -61,8 +61,9 @@ static bool is_unknown_to(const struct dev_child *member, const struct dev_child
     return is_unknown;
 }
 
-/* A node outside the view is not ready until a client adds it. A removed founder of `partitioned`
- * still has its VIEW and keeps asking to join, so only a member can tell that it is outside. */
+/* True if the node is outside the profile's view (its list of members), where it waits until a
+ * client adds it. A removed founder of `partitioned` still has its VIEW and keeps asking to join,
+ * so only a member can tell that it is outside. */
 static bool is_idle(const struct dev_layout *layout, const struct dev_child *child)
 {
     if (strstr(child->reason, "waiting to be invited") != NULL) {

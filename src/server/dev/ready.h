@@ -4,9 +4,9 @@
 
 #include "server/dev/layout.h"
 
-/* Blocks briefly. Sets the child's `is_ready`, `was_ready`, `is_idle` and
- * `reason`, and returns the first. With `needs_all_shards`, a profile's node must be able to serve
- * every key, which depends on other nodes too. */
+/* Checks the child's readiness, blocking briefly. Sets its `is_ready`, `was_ready`, `is_idle` and
+ * `reason`, and returns `is_ready`. With `needs_all_shards`, a profile's node must be able to serve
+ * every key, which also depends on other nodes. */
 bool dev_ready_check(const struct dev_layout *layout,
                      struct dev_child *child,
                      bool needs_all_shards);

@@ -45,5 +45,5 @@ void dev_tls_remove(const char *certs)
         path_in(certs, names[i], path);
         (void)unlink(path);
     }
-    (void)rmdir(certs); /* Not empty: then the rest is not ours. */
+    (void)rmdir(certs); /* Fails if other files remain, which are not ours. */
 }

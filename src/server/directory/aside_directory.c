@@ -38,7 +38,7 @@ static bool move_all(DIR *entries, int aside_fd)
 {
     const int fd = dirfd(entries);
     bool is_moved = fsync(fd) == 0;
-    /* For quorate recover; the move goes on without it. */
+    /* `quorate recover` needs this link; a failure does not stop the move. */
     const int linked = linkat(fd, DATA_VERSION_PATH, aside_fd, DATA_VERSION_PATH, 0);
     (void)linked;
     for (const struct dirent *entry = readdir(entries); entry != NULL && is_moved;
@@ -74,7 +74,7 @@ static bool copy_file(const char *from, const char *to)
     return result == 0;
 }
 
-/* `target` stands for the first `root_size` bytes of the entry's path. */
+/* Copies the entry to its own path with the first `root_size` bytes replaced by `target`. */
 static bool copy_entry(const FTSENT *entry, size_t root_size, const char *target)
 {
     char to[2 * PATH_MAX];

@@ -1,7 +1,8 @@
-/* Subdirectories PREFIX-TIME, to which a node moves damaged data, or its data after a removal.
+/* Manages the subdirectories PREFIX-TIME in which a node sets aside damaged data, or its data after
+ * a removal.
  *
- * The files go to PREFIX-moving first, so a start can tell that a crash has interrupted the move.
- * They stay below the data directory, because that may be a mount point.
+ * The files go to PREFIX-moving first, so that a start can tell when a crash has interrupted the
+ * move. They stay below the data directory, because that may be a mount point.
  */
 #ifndef Q_SERVER_DIRECTORY_ASIDE_DIRECTORY_H
 #define Q_SERVER_DIRECTORY_ASIDE_DIRECTORY_H
@@ -17,7 +18,7 @@
 
 struct aside_list {
     uint32_t count;
-    int64_t newest; /* Its TIME, in seconds since 1970; 0 = there is none. */
+    int64_t newest; /* The latest TIME, in seconds since 1970; 0 = there is none. */
 };
 
 /* The entries of `directory` whose name is `prefix` and a time, and that contain `file`. */

@@ -65,7 +65,7 @@ static bool make_directory(const char *path, mode_t mode)
     return mkdir(path, mode) == 0 ? data_directory_sync_name(path) : errno == EEXIST;
 }
 
-/* mkdir -p; only the last one is ours to protect. */
+/* Like mkdir -p. Only the last component gets mode 0700. */
 static int make_directories(const char *path, char *error, size_t size)
 {
     char part[PATH_MAX];
@@ -92,7 +92,8 @@ static int make_directories(const char *path, char *error, size_t size)
         (void)snprintf(error, size, "data directory %s is not a directory", path);
         return Q_EINVAL;
     }
-    /* Somebody made it wider (a mount point, say); what we put in is nobody else's business. */
+    /* An existing directory, such as a mount point, may allow access by others. Keep the data
+     * private. */
     if ((status.st_mode & 077) != 0 && chmod(path, 0700) != 0) {
         const bool is_writable = errno == EPERM && access(path, W_OK) == 0;
         const int result = set_error("set mode 0700 of data directory", path, error, size);
@@ -106,8 +107,8 @@ static int make_directories(const char *path, char *error, size_t size)
     return Q_OK;
 }
 
-/* A process id means something only in its own container: there it is 1, or one that this process
- * has too, or one that nobody has here. */
+/* Guesses whether the lock's holder runs in another container, where its pid has a different
+ * meaning: the pid is 1, or this process's own, or does not exist here. */
 static bool is_in_container(const char *holder)
 {
     int64_t pid = 0;
@@ -155,7 +156,8 @@ static int take_lock(int directory_fd, const char *path, int *out_fd, char *erro
     return Q_OK;
 }
 
-/* The next name besides what a fresh file system or we ourselves put there; NULL at the end. */
+/* Returns the next entry, skipping those that a new file system or an incomplete first start
+ * leaves. NULL at the end. */
 static const char *next_name(DIR *directory)
 {
     const char *harmless[] = {".", "..", LOCK_NAME, DATA_VERSION_PATH_NEW, "lost+found"};
@@ -172,7 +174,7 @@ static const char *next_name(DIR *directory)
     return NULL;
 }
 
-/* The mount point of a disk for a further cell, say. */
+/* True for an empty cell directory, such as the mount point of a cell's own disk. */
 static bool is_empty_cell(const char *parent, const char *name)
 {
     char path[PATH_MAX];
@@ -377,7 +379,7 @@ const char *data_directory_find_missing(const struct data_directory *directory, 
     return NULL;
 }
 
-/* One that is gone already, or comes back, is told by what is left in the end. */
+/* Ignores errors: the caller checks at the end whether anything is left. */
 static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
 {
     (void)status;
@@ -389,13 +391,14 @@ static int remove_one(const char *path, const struct stat *status, int kind, str
 
 int data_directory_remove(const char *path)
 {
-    /* Moved away first: whoever still writes there must not meet whoever begins anew. */
+    /* Rename first, so that a process still writing there cannot touch a new directory at the same
+     * path. */
     char gone[PATH_MAX];
     const int length = snprintf(gone, sizeof gone, "%s.gone", path);
     if (length < 0 || (size_t)length >= sizeof gone) {
         return Q_EIO;
     }
-    (void)nftw(gone, remove_one, 16, FTW_DEPTH | FTW_PHYS); /* Of an earlier time. */
+    (void)nftw(gone, remove_one, 16, FTW_DEPTH | FTW_PHYS); /* Left by an earlier attempt. */
     if (rename(path, gone) != 0) {
         return Q_EIO;
     }

@@ -1,9 +1,10 @@
-/* The data directory: who may use it, and which format it has.
+/* Creates, locks and validates a node's data directory.
  *
- * Mode 0700. LOCK is held with flock and names its holder, so a second process fails at once and
- * says who is there. VERSION is the first file ever written: a directory with data but without it
- * is not one of ours, or not whole, and is refused rather than taken for empty. A new directory
- * has version 1; the node raises it (node/context/data_version.h).
+ * The directory has mode 0700. The file LOCK is held with flock and contains the holder's pid, so a
+ * second process fails at once and can name the holder. VERSION is the first file ever written. A
+ * directory with data but without VERSION is foreign or incomplete, and is refused instead of being
+ * treated as empty. A new directory has version 1; the node raises it
+ * (node/context/data_version.h).
  */
 #ifndef Q_SERVER_DIRECTORY_DATA_DIRECTORY_H
 #define Q_SERVER_DIRECTORY_DATA_DIRECTORY_H
@@ -23,8 +24,8 @@ int data_directory_open(const char *path,
                         struct data_directory *out_directory,
                         char *error,
                         size_t error_size);
-/* Locks a directory that is there already, and changes nothing in it: for those who only look.
- * Returns as data_directory_open; Q_EINVAL also when there is none. */
+/* Locks an existing directory without changing it, for tools that only read. Returns the same
+ * errors as data_directory_open, and Q_EINVAL if the directory does not exist. */
 int data_directory_inspect(const char *path,
                            struct data_directory *out_directory,
                            char *error,
@@ -32,19 +33,20 @@ int data_directory_inspect(const char *path,
 /* The free bytes that a start needs. Fewer once there is a database, because a running node may use
  * most of its reserve. */
 uint64_t data_directory_space_min(const char *path);
-/* False when less than that is free there: RocksDB must not even be opened then
- * (the library aborts the process when it cannot write while it opens). True when that cannot be
- * told, as for a directory that is not there yet. */
+/* Returns false if less than data_directory_space_min is free. RocksDB must not be opened then,
+ * because it aborts the process if it cannot write while opening. Returns true if the free space is
+ * unknown, as for a directory that does not exist yet. */
 bool data_directory_has_space(const char *path);
-/* It has the mark of node/control/disaster/abandoned.h. */
+/* True if the directory has the mark of node/control/disaster/abandoned.h. */
 bool data_directory_is_abandoned(const char *path);
-/* The lock file has been deleted, as by rm -r. One system call, from any thread. */
+/* True if the lock file has been deleted, as by rm -r. Takes one system call; any thread may call
+ * it. */
 bool data_directory_is_unlinked(const struct data_directory *directory);
-/* A file or directory that a running node must have, and that is no longer under `path`; NULL when
- * all are there. Static. */
+/* Returns the static name of a file or directory that a running node needs and that is missing
+ * under `path`, or NULL if none is missing. */
 const char *data_directory_find_missing(const struct data_directory *directory, const char *path);
-/* Deletes the directory with all that is in it, whoever has it open. Q_OK, or Q_EIO: nothing, or
- * not all, is gone. */
+/* Deletes the directory and its contents, even if they are in use. Returns Q_OK, or Q_EIO if
+ * anything remains. */
 int data_directory_remove(const char *path);
 void data_directory_close(struct data_directory *directory);
 /* Makes the directory's entry in its parent durable. False: see errno. */

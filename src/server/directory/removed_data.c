@@ -28,8 +28,8 @@ static void moving_path(const char *directory, char out[PATH_MAX])
     (void)snprintf(out, PATH_MAX, "%s/" MOVING_NAME, directory);
 }
 
-/* Makes the files a data directory of their own, on which no node starts. `removal` is NULL for a
- * copy. */
+/* Turns the set-aside files in `moving` into a data directory of their own, marked so that no node
+ * starts on it. `removal` is NULL for a copy. */
 static int complete(struct files *files, const char *moving, const struct removal *removal)
 {
     struct files *aside = os_files_new(moving);
@@ -96,7 +96,7 @@ static int copy(const char *directory, struct files *files)
     }
     err = err == Q_OK ? complete(files, copying, NULL) : err;
     if (err != Q_OK) {
-        (void)data_directory_remove(copying); /* The next start tries that again. */
+        (void)data_directory_remove(copying); /* On failure, the next start deletes it. */
         return err;
     }
     if (!aside_directory_commit(directory, ASIDE_REMOVED, ASIDE_COPYING, name)) {
@@ -278,7 +278,8 @@ bool removed_data_report(const char *directory, struct control *control)
     }
     (void)snprintf(path, sizeof path, "%s/..", real);
     (void)snprintf(prefix, sizeof prefix, "%s." ASIDE_REMOVED, strrchr(real, '/') + 1);
-    /* --auto-join also keeps directories that have handed over everything. They lack the file. */
+    /* --auto-join also keeps directories whose data was fully moved to other nodes. Those lack
+     * REMOVAL_PATH and are not counted. */
     const struct aside_list beside = aside_directory_list(path, prefix, REMOVAL_PATH);
     const struct aside_list inside = aside_directory_list(real, ASIDE_REMOVED, REMOVAL_PATH);
     const bool is_inside = inside.newest > beside.newest;

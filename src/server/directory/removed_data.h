@@ -1,4 +1,5 @@
-/* Carries out a stored removal (node/control/map/removal.h) on the data directory. */
+/* Deletes or sets aside the data of a node that was removed from its cluster.
+ * node/control/map/removal.h stores the removal in the data directory. */
 #ifndef Q_SERVER_DIRECTORY_REMOVED_DATA_H
 #define Q_SERVER_DIRECTORY_REMOVED_DATA_H
 
@@ -14,15 +15,17 @@ bool removed_data_is_pending(const char *directory);
 /* Deletes a removed node's data or moves it to removed-TIME, if that is pending. No node may run on
  * the directory. Returns as data_directory_open. */
 int removed_data_clear(const char *directory, char *error, size_t error_size);
-/* Copies the node's files to removed-TIME, if the node has stopped for that. The caller has locked
- * the directory, and has not opened its engine. Q_OK, or the storage error with a text. */
+/* Copies the node's files to removed-TIME, if the node has stopped in order to have them copied.
+ * The caller has locked the directory, and has not opened its engine. Returns Q_OK, or a storage
+ * error with `error` filled. */
 int removed_data_copy(const char *directory, char *error, size_t error_size);
-/* For --auto-join: renames the directory, and each one set aside in it, to DIRECTORY.removed-TIME.
- * `out_path` gets the new path of the former. False: see errno. */
+/* For --auto-join: renames the directory, and each set-aside directory in it, to
+ * DIRECTORY.removed-TIME. `out_path` gets the directory's new path. False: see errno. */
 bool removed_data_move_beside(const char *directory, char *out_path, size_t path_size);
-/* For --auto-join: moves the directory as above, and puts an empty one in its place. That of a
- * listed node, which could found a cluster, records that its cluster exists. It is prepared first,
- * as DIRECTORY.rejoining. Q_OK, or an error with a text. */
+/* For --auto-join: calls removed_data_move_beside, and puts an empty directory in the old place.
+ * The empty one is prepared first, as DIRECTORY.rejoining. If the node is listed in --cluster, and
+ * so could found a cluster, the new directory records that its cluster already exists. Returns
+ * Q_OK, or an error with `error` filled. */
 int removed_data_replace(const char *directory,
                          const struct node_options *options,
                          char *out_aside,
@@ -32,8 +35,8 @@ int removed_data_replace(const char *directory,
 /* Puts the prepared directory in place, if a crash came after the old one was moved. Every start
  * calls this before it creates the directory. Q_OK, or Q_EIO with a text. */
 int removed_data_finish_replace(const char *directory, char *error, size_t error_size);
-/* Tells the node what is set aside in its directory, or by --auto-join beside it. False: nothing.
- */
+/* Tells the node which data is set aside in its directory or, by --auto-join, beside it. Returns
+ * false if there is none. */
 bool removed_data_report(const char *directory, struct control *control);
 
 #endif

@@ -40,11 +40,12 @@ static uint64_t delete_matching(const char *directory,
             size += (uint64_t)status.st_size;
         }
     }
-    (void)closedir(listing); /* It was only read. */
+    (void)closedir(listing); /* Nothing was written through it. */
     return size;
 }
 
-/* RocksDB would delete them itself, but only after it has written a new manifest. */
+/* Deletes the table files that RocksDB does not use. RocksDB would do so itself, but only after it
+ * has written a new manifest. */
 static uint64_t delete_unused_tables(const char *directory)
 {
     char path[PATH_MAX + 32];
@@ -65,7 +66,7 @@ void spare_files_delete(const char *directory)
     }
     uint64_t size = delete_matching(directory, "db", "LOG.old.*", NULL);
     size += delete_unused_tables(directory);
-    /* Parts that are being installed are the only copy of their shard. */
+    /* Snapshot parts that are being installed are the only copy of their shard, so they stay. */
     (void)snprintf(text, sizeof text, "%s/" INGEST_DIRECTORY "/ingest", directory);
     if (access(text, F_OK) != 0 && errno == ENOENT) {
         size += delete_matching(directory, INGEST_DIRECTORY, INGEST_PART_PREFIX "*", NULL);

@@ -15,10 +15,11 @@
 
 #define MIB ((uint64_t)1024 * 1024)
 
-/* Of the reserve, for writes under way and for deletions; less on a disk of under four times that.
- */
+/* The part of the reserve for writes in progress and for deletions. It is at most a quarter of the
+ * disk. */
 #define RESERVE_BASE (32 * MIB)
-/* The largest compaction: of level 0, in multiples of the table's memory, or of another level. */
+/* Size of the largest compaction: for level 0 in multiples of the write-back cache's memory, and
+ * for other levels in bytes. */
 #define LEVEL_0_TABLES 8
 #define COMPACTION_MAX ROCKS_COMPACTION_NEED
 /* A smaller database is cheap to rewrite, and a large level 0 would multiply its size. */
@@ -26,18 +27,19 @@
 /* A smaller database is about as large as the few flushes that RocksDB collects anyway. */
 #define DEFERRING_SIZE_MIN (64 * MIB)
 
-/* RocksDB's numbers are behind its mutex. */
+/* Interval between measurements. Reading RocksDB's statistics takes its mutex. */
 #define LOOK_US        100000
 #define LOOK_FACTOR    50
 #define DELETION_US    1000000
 #define LOG_SHRINK_MIN (4 * MIB)
 #define IDLE_AFTER_MS  20000
-/* Deletions are flushed early when they free so much; when space is needed, whatever they free. */
+/* Deletions are flushed early if they free at least this much or, when space is needed, anything at
+ * all. */
 #define FREED_MIN      MIB
-#define FREED_PART     16         /* Of the data, on a busy node. */
+#define FREED_PART     16         /* A busy node also needs 1/FREED_PART of its data. */
 #define BUSY_FREED_MIN (64 * MIB) /* If it also has space to spare. */
 #define FLUSH_EVERY_MS 1000
-/* When space has been short for so long, the estimates of garbage may have missed some. */
+/* After space has been short for this long, the estimates of garbage are no longer trusted. */
 #define THOROUGH_AFTER_MS 5000
 
 /* What a compaction may write before it frees its input. */
@@ -46,8 +48,9 @@ static uint64_t compaction_need(const struct server *server, uint64_t data)
     return min_u64(data, max_u64(COMPACTION_MAX, LEVEL_0_TABLES * server->config.table_memory));
 }
 
-/* On a disk that is tight, it matters which files are there only until a compaction or a flush has
- * ended. They change fast, so they are looked at as often as that is cheap. */
+/* Measures RocksDB's disk use. When space is tight, it also measures the files that exist only
+ * until a compaction or a flush ends. Those change fast, so they are measured as often as is
+ * cheap. */
 static void sample_engine_usage(struct server *server, uint64_t flushes)
 {
     struct storage_watch *watch = &server->storage;
@@ -73,8 +76,9 @@ static void sample_engine_usage(struct server *server, uint64_t flushes)
     }
 }
 
-/* What a compaction occupies and will give back: its output, or for a moment after its end its
- * input. Space that has become free since the last look may be just that. */
+/* Returns the space that a compaction occupies temporarily: its output or, just after its end, its
+ * input. Space that has become free since the last measurement is deducted, because it may be the
+ * same space. */
 static uint64_t compacting_size(const struct server *server)
 {
     const struct storage_watch *watch = &server->storage;
@@ -89,7 +93,7 @@ static struct disk_usage measure(void *context)
     struct storage_watch *watch = &server->storage;
     struct statvfs status;
     if (statvfs(server->config.data_directory, &status) != 0 || status.f_blocks == 0) {
-        return (struct disk_usage){.free = UINT64_MAX / 2}; /* The file system does not say. */
+        return (struct disk_usage){.free = UINT64_MAX / 2}; /* Unknown: assume enough. */
     }
     watch->total = (uint64_t)status.f_blocks * status.f_frsize;
     watch->free = (uint64_t)status.f_bavail * status.f_frsize;
@@ -133,7 +137,8 @@ static bool compactions_are_behind(void *context)
     struct storage_watch *watch = &server->storage;
     if (!watch->knows_backlog) {
         watch->knows_backlog = true;
-        /* A compaction without rests delays clients, so beside them a reshard waits earlier. */
+        /* An unpaced compaction delays clients, so a reshard waits earlier while clients are
+         * active. */
         const bool is_strict = pacer_spares_clients(node_pacer(server->node->ctx));
         watch->is_behind = watch->rocks.is_compacting && rocks_is_behind(server->rocks, is_strict);
     }
@@ -161,9 +166,10 @@ void storage_watch_start(struct server *server)
     node_watch_disk(server->node->groups, &probe);
 }
 
-/* Whether to flush although the table knows of no garbage. The wait doubles until a compaction has
- * merged the small files that this creates. A compaction of all keys is repeated only after a
- * flush, so the wait has the same cap as the pause between those. */
+/* Whether to flush although the write-back cache knows of no garbage. The wait doubles until a
+ * compaction has merged the small files that such flushes create. A compaction of all keys is
+ * repeated only after a flush, so the wait has the same cap as the pause between such
+ * compactions. */
 static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint64_t now_ms)
 {
     const bool restarts = !is_short || watch->rocks.reclaims != watch->reclaims;
@@ -232,7 +238,8 @@ void storage_watch_reclaim(struct server *server)
     const bool is_short_here = disk_status_is_short(&status);
     const bool needs_space = is_short_here || status.is_over_quota;
     const bool is_tight = (status.usage.free + status.retained_bytes) / 2 < status.usage.reserve;
-    /* A peer that is short of space judges by this node's sizes whether the live data would fit. */
+    /* A peer that is short of space uses this node's sizes to estimate whether the live data would
+     * fit. */
     const bool has_short_peer = disk_space_has_short_peer(server->node->groups);
     const bool stays_small = needs_space || is_tight || has_short_peer;
     const bool is_short = is_short_here || (has_short_peer && status.is_idle);
@@ -268,7 +275,8 @@ void storage_watch_reclaim(struct server *server)
     if (status.usage.free > status.usage.compacting &&
         (frees || is_forced_flush_due(watch, is_short && table.unflushed > 0, now_ms))) {
         watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
-        (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
+        /* The next write reports a failure. */
+        (void)server->table->ops->flush(server->table, false);
     }
     if (watch->total > 0) {
         rocks_reclaim(server->rocks, order);
@@ -297,7 +305,8 @@ static void print_quotas(const struct server *server, struct buf *out)
     }
 }
 
-/* The reserve of a very small disk grows with it. */
+/* Returns the space to add for `missing` more bytes. The reserve of a very small disk grows with
+ * the disk. */
 static uint64_t needed_size(const struct storage_watch *watch, uint64_t missing)
 {
     return missing + min_u64(missing, minus_u64(4 * RESERVE_BASE, watch->total)) * 2 / 5;

@@ -27,11 +27,11 @@
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
     uint64_t trim_above; /* 0 = there is no budget. */
-    unsigned arena;      /* Of the loop's thread. */
+    unsigned arena;      /* The arena of the loop's thread. */
     uint64_t look_at_ms;
 };
 
-/* All settings are advice: the node runs without them. */
+/* Ignores errors: the node works without any of these settings. */
 static void control(const char *name, ssize_t *value)
 {
     if (mallctl != NULL) {
@@ -46,7 +46,7 @@ static void control_arena(unsigned arena, const char *setting, ssize_t *value)
     control(name, value);
 }
 
-/* Arena 0 if jemalloc does not tell. */
+/* Returns 0 if jemalloc does not answer. */
 static unsigned ask_for_arena(const char *name)
 {
     unsigned arena = 0;
@@ -66,7 +66,7 @@ static void check_resident_size(uv_check_t *check)
     }
     trimmer->look_at_ms = now_ms + LOOK_EVERY_MS;
     if (trimmer->trim_above == 0) {
-        control_arena(trimmer->arena, "decay", NULL); /* Else only allocations advance it. */
+        control_arena(trimmer->arena, "decay", NULL); /* Else only allocations advance the decay. */
     } else if (allocator_resident_size() > trimmer->trim_above) {
         control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
     }
@@ -109,7 +109,7 @@ void allocator_configure(uint64_t budget)
     buf_limit_kept(budget / KEPT_BUFFER_PART);
     ssize_t decay_ms = DECAY_MS;
     control("arena.0.dirty_decay_ms", &decay_ms);
-    control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */
+    control("arenas.dirty_decay_ms", &decay_ms); /* For the arenas of later threads. */
     allocator_disable_huge_pages();
 }
 
@@ -181,10 +181,10 @@ static uint64_t microseconds_of(struct timeval time)
 struct process_usage allocator_process_usage(void)
 {
     struct rusage used = {0};
-    (void)getrusage(RUSAGE_SELF, &used); /* It cannot fail for this process. */
+    (void)getrusage(RUSAGE_SELF, &used); /* Cannot fail. */
     const uint64_t resident = allocator_resident_size();
     struct rusage thread = {0};
-    (void)getrusage(RUSAGE_THREAD, &thread); /* It cannot fail for this thread. */
+    (void)getrusage(RUSAGE_THREAD, &thread); /* Cannot fail. */
     const long pages = sysconf(_SC_PHYS_PAGES);
     const uint64_t peak = (uint64_t)used.ru_maxrss * 1024;
     ssize_t epoch = 1;

@@ -16,33 +16,35 @@
 
 struct allocator_trimmer;
 
-/* For the thread of a further event loop, in a process without a budget. */
+/* Gives the calling thread its own arena. For each further event loop of a process without a
+ * budget. */
 void allocator_take_own_arena(void);
 /* For a thread that is often idle. jemalloc keeps freed objects of up to 32 KiB for each thread,
  * and only that thread's further allocations release them. */
 void allocator_disable_thread_cache(void);
 /* For a process that must shrink: the kernel would fill the freed parts of huge pages again. */
 void allocator_disable_huge_pages(void);
-/* In the thread of the first event loop, before any other starts. */
+/* Call it in the thread of the first event loop, before any other thread starts. */
 void allocator_configure(uint64_t budget);
 
 /* The resident size from which a process with this budget keeps no free pages. */
 uint64_t allocator_near_size(uint64_t budget);
-/* While the loop is busy and the process is near its budget, returns free pages to the kernel. When
- * `budget` is 0, it returns those that have been kept long enough. The caller owns it. */
+/* Returns free pages to the kernel while the loop is busy and the process is near its budget. With
+ * `budget` 0, only pages that have been free long enough are returned. The caller owns the
+ * result. */
 struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget);
 /* Before loop_free. NULL is fine. */
 void allocator_trimmer_free(struct allocator_trimmer *trimmer);
 
 /* Returns all free pages to the kernel. */
 void allocator_release(void);
-/* The same. While `is_short`, this thread also returns each page as
- * soon as it is freed. For a process with a budget. */
+/* Like allocator_release. In addition, while `is_short` is set, the calling thread returns each
+ * page as soon as it is freed. For a process with a budget. */
 void allocator_set_short(bool is_short);
 
-/* Bytes of the process that are in memory; 0 when the kernel does not tell. */
+/* Resident bytes of the process; 0 if the kernel does not report them. */
 uint64_t allocator_resident_size(void);
-/* The same without the pages of files, which the kernel can drop. */
+/* Resident bytes without file-backed pages, which the kernel can drop. */
 uint64_t allocator_anonymous_size(void);
 /* For INFO. */
 struct process_usage allocator_process_usage(void);

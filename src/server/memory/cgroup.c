@@ -1,6 +1,6 @@
-/* /proc/self/cgroup gives the path of the process's group in each hierarchy; /proc/self/mountinfo
- * says where a hierarchy is mounted, and which part of it: a container sees only its own subtree.
- */
+/* Finds the memory limit of this process's cgroup. /proc/self/cgroup gives the path of the
+ * process's group in each hierarchy; /proc/self/mountinfo says where a hierarchy is mounted, and
+ * which part of it: a container sees only its own subtree. */
 #include "server/memory/cgroup.h"
 
 #include "base/bytes.h"
@@ -14,7 +14,7 @@
 /* Version 1 writes "no limit" as the largest multiple of the page size below 2^63. */
 #define UNLIMITED_FROM (INT64_C(1) << 62)
 
-/* A line of mountinfo, borrowed from it. */
+/* Fields of a line of mountinfo, borrowed from the line. */
 struct mount {
     char *subtree;
     char *point;
@@ -103,7 +103,7 @@ static bool names_memory(const char *list)
     return strstr(padded, ",memory,") != NULL;
 }
 
-/* From lines "ID:CONTROLLERS:PATH"; version 2 has no controllers there. */
+/* Finds this process's group in lines "ID:CONTROLLERS:PATH". In version 2, CONTROLLERS is empty. */
 static bool find_own_group(const char *root, bool is_v2, char out_path[LINE_SIZE])
 {
     FILE *file = open_in(root, "proc/self/cgroup");

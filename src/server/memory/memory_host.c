@@ -8,11 +8,11 @@
 
 #include <inttypes.h>
 
-/* This part of the budget is left to the program's own pages and to other threads. */
+/* 1/HEADROOM_PART of the budget is left for the program's own pages and for other threads. */
 #define HEADROOM_PART 16
 /* The least that a cell uses outside its accounts. */
 #define OTHER_MIN ((uint64_t)6 * 1024 * 1024)
-/* For so long after the process was close to its budget, it keeps no free pages. */
+/* For this long after the process was near its budget, it keeps no free pages. */
 #define NEAR_MS 5000
 /* Flushed rows may fill the room for commands, except for this part of it, and at least this size.
  */
@@ -24,14 +24,15 @@ static bool is_over(const struct memory_ledger *ledger, enum ledger_account_id i
     return ledger->accounts[id].used > ledger_limit(ledger, id, UINT64_MAX);
 }
 
-/* Whether the rows are still being flushed that the table had when a claim began to wait. Later
- * ones do not count, or steady writes would starve the claim. */
+/* Flushes the write-back cache for a waiting claim, and returns true while the rows that it had
+ * when the claim began to wait are still being flushed. Later rows do not count, or steady writes
+ * would starve the claim. */
 static bool drain_write_cache(struct server *server)
 {
     struct memory_host *host = &server->memory;
     const struct memory_ledger *ledger = &host->ledger;
     if (ledger->accounts[LEDGER_COMPACTION].is_draining) {
-        host->flush_drain = 0; /* The table shrinks afterwards. */
+        host->flush_drain = 0; /* The write-back cache shrinks afterwards. */
         return false;
     }
     if (ledger->draining_for == 0 ||
@@ -42,20 +43,20 @@ static bool drain_write_cache(struct server *server)
     if (host->flush_drain != ledger->drain_number) {
         host->flush_drain = ledger->drain_number;
         host->flush_goal = stats.flushes + stats.dirty_layers;
-        (void)server->table->ops->flush(server->table, false); /* A failure stays. */
+        (void)server->table->ops->flush(server->table, false); /* A failure is reported later. */
     }
     atomic_store(&server->flush_thread.urgency.is_urgent, true);
     return stats.flushes < host->flush_goal && stats.dirty_layers > 0;
 }
 
-/* A start applies entries before the event loop runs, so it waits here. */
+/* Startup applies entries before the event loop runs, so it blocks here until memory is freed. */
 static void drain_for_start(struct server *server)
 {
     const struct memory_ledger *ledger = &server->memory.ledger;
     compaction_gate_drain(rocks_compaction_gate(server->rocks),
                           ledger->accounts[LEDGER_COMPACTION].limit);
     if (write_cache_stats(server->table).unflushed > ledger->accounts[LEDGER_WRITE_CACHE].limit) {
-        (void)server->table->ops->flush(server->table, true); /* A failure stays. */
+        (void)server->table->ops->flush(server->table, true); /* A failure is reported later. */
     }
     allocator_release();
 }
@@ -161,7 +162,7 @@ void memory_host_turn(struct server *server)
     }
     host->polled_tick_ms = ledger->tick_at_ms;
     connections_poll_claims(&server->client_memory);
-    /* Also after the claim has stopped waiting for clients, because more of them may stall. */
+    /* Runs even after the claim has stopped waiting for clients, because more clients may stall. */
     if (ledger->draining_for != 0 && is_over(ledger, LEDGER_CLIENTS) &&
         !connections_drain(&server->client_memory, &host->flooded_drain)) {
         host->clients_drain = ledger->drain_number;

@@ -8,17 +8,18 @@
 #define RECENT_MISSES_MINUTES 6
 
 struct read_counts {
-    uint64_t reads;  /* Of rows. */
-    uint64_t misses; /* Those that a larger cache might have answered. */
+    uint64_t reads;  /* Reads of rows. */
+    uint64_t misses; /* Reads that a larger cache might have answered. */
 };
 
-/* Zeroed at the start of the cache. */
+/* Zeroed when the cache is created. */
 struct recent_misses {
-    struct read_counts totals[RECENT_MISSES_MINUTES]; /* As each minute began; the newest first. */
+    /* At the start of each minute; newest first. */
+    struct read_counts totals[RECENT_MISSES_MINUTES];
     uint64_t next_minute_at_ms;
 };
 
-/* The running totals of a table. */
+/* Extracts the running totals from the write-back cache's statistics. */
 struct read_counts read_counts_of(struct write_cache_stats stats);
 /* Call it at least once a minute, with the cache's running totals. */
 void recent_misses_sample(struct recent_misses *recent, struct read_counts totals, uint64_t now_ms);

@@ -1,6 +1,5 @@
-/* Stops the node, has its directory go on as a cluster of its own
- * (compat/common/node/force_single_node.h), and starts it again, while the clients stay connected.
- */
+/* Forces a node to continue as a cluster of one (compat/common/node/force_single_node.h): stops the
+ * node, converts its directory, and starts it again, while the clients stay connected. */
 #include "compat/common/node/force_single_node.h"
 
 #include "base/err.h"

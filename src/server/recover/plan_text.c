@@ -1,4 +1,5 @@
-/* A plan of recovery in words, as tables, and as the report that others read. */
+/* Prints a disaster recovery plan as text, as tables, or as the JSON report that `quorate recover`
+ * reads back. */
 #include "base/os/heap.h"
 #include "server/recover/recover.h"
 
@@ -38,7 +39,7 @@ static const char *keyspace_of(const struct recover_case *all, group_id group)
     return keyspace != NULL ? keyspace->name.text : "(cluster map)";
 }
 
-/* What the source of the group holds; NULL when no survivor has any of it. */
+/* The group's state on the survivor that it is rebuilt from; NULL if no survivor has any of it. */
 static const struct recover_row *source_row(const struct recover_case *all,
                                             const struct recover_group *group)
 {
@@ -194,7 +195,7 @@ void recover_print_json(const struct recover_case *all, FILE *out)
     json_decref(report);
 }
 
-/* ---- words ---- */
+/* ---- text and tables ---- */
 
 static void voters_text(const struct raft_configuration *members, char out[NODES_SIZE])
 {
@@ -276,7 +277,7 @@ static void print_forced(const struct recover_case *all,
     }
 }
 
-/* Who has it is not said by any log. */
+/* Describes a leaderless shard, for which no log says which replica has which write. */
 static void print_copies(const struct recover_case *all,
                          const struct recover_group *group,
                          FILE *out)

@@ -55,7 +55,7 @@ static enum cli_exit exit_of(int err)
     return err == Q_ELOCKED ? CLI_LOCKED : CLI_ERROR;
 }
 
-/* To look, or to write as well. */
+/* Opens the directory read-only, or for writing if `writes` is set. */
 static enum cli_exit open_directory(const struct cluster_client *client,
                                     const char *path,
                                     bool writes,
@@ -73,7 +73,7 @@ static enum cli_exit open_directory(const struct cluster_client *client,
     (void)snprintf(state, sizeof state, "%s/db", out->path);
     int err = data_directory_inspect(out->path, &out->lock, error, sizeof error);
     if (err == Q_OK && writes) {
-        data_directory_close(&out->lock); /* It is one of ours: now as its node would. */
+        data_directory_close(&out->lock); /* It is a data directory; reopen it as a node would. */
         err = data_directory_open(out->path, &out->lock, error, sizeof error);
     }
     if (err == Q_OK) {
@@ -89,7 +89,8 @@ static enum cli_exit open_directory(const struct cluster_client *client,
     return exit_of(err);
 }
 
-/* Only a node that starts can install it: this one may not write. */
+/* True if a snapshot awaits installation. Only a starting node can install it, since a survey must
+ * not write. */
 static bool has_staged_snapshot(const char *directory)
 {
     char path[RECOVER_PATH_MAX + 32];
@@ -251,7 +252,7 @@ static enum cli_exit add_reported(struct recover_case *all,
     return result;
 }
 
-/* 16 digits. */
+/* Parses 16 hexadecimal digits. */
 static bool read_hash(const char *text, uint64_t *out_hash)
 {
     uint64_t hash = 0;

@@ -19,7 +19,7 @@ static void follow_space(struct archive_replay *run)
                          scratch_engine_new_size(&run->scratch));
 }
 
-/* From the first large row or entry on, freed pages go back to the kernel at once. For smaller
+/* From the first large row or entry on, freed pages go back to the kernel at once. With only small
  * ones, that would cost a page fault for each block that is read. */
 static void note_large(struct archive_replay *run)
 {
@@ -40,7 +40,7 @@ static int load_row(void *context, struct bytes rest, struct bytes value)
     struct archive_replay *run = context;
     struct storage_key key;
     storage_key_space(&key, run->loading, SPACE_META);
-    key.size--; /* The space is the first byte of the rest. */
+    key.size--; /* `rest` begins with the byte of the key space. */
     if (rest.size == 0 || rest.size > sizeof key.data - key.size) {
         return Q_EPROTO;
     }
@@ -71,7 +71,8 @@ static bool load_shard(struct archive_replay *run, const json_t *data)
 {
     run->loading = (group_id)cluster_number(data, "shard");
     const int err = shard_read_rows(run->base, data, load_page, run, run->error, sizeof run->error);
-    /* A malformed page comes before the checksum that would name its file. */
+    /* A malformed page is found before the file's checksum is checked. Read again, so that a bad
+     * checksum names the file. */
     if (err != Q_OK && run->error[0] == '\0' &&
         shard_read_rows(run->base, data, NULL, NULL, run->error, sizeof run->error) == Q_OK) {
         (void)snprintf(run->error, sizeof run->error, "%s: the rows of shard %u are malformed",
@@ -167,8 +168,9 @@ static bool add_entry(struct archive_replay *run, const struct archive_entry *ar
     return check_replay(run, err == Q_OK && is_large ? scratch_engine_shrink(&run->scratch) : err);
 }
 
-/* The entries around the limit were served much later than that: either the archiver lagged, or the
- * cluster's clock was ahead. Only in the second case does the clock go back afterwards. */
+/* Detects whether the cluster's clock was ahead at the limit. If the entries around the limit were
+ * served to the archiver much later than their time, either the archiver lagged or the clock was
+ * ahead. Only in the second case does the clock go back afterwards. */
 static bool clock_was_ahead(struct archive_cursor *cursor,
                             uint64_t served_ms,
                             uint64_t watermark_ms)
@@ -258,7 +260,7 @@ bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
                                                       .queue_size_max = QUEUE_SIZE_MAX,
                                                       .on_stop = source_check_stop,
                                                       .context = run->check});
-    /* Writing out the cache finds a full disk before the cluster is changed. */
+    /* Flushing the cache at the end detects a full disk before the cluster is changed. */
     return check_replay(run, source_check_add_stops(run->check, run->replay)) &&
            (run->archive == NULL || replay_log(run)) &&
            check_replay(run, replay_finish(run->replay)) &&

@@ -14,14 +14,14 @@
 
 /* An id that no keyspace has: only group 0 is replayed. */
 #define KEYSPACE_ONLY_ROOT UINT32_MAX
-/* Clocks that were further off get a warning. */
+/* A clock error above this causes a warning. */
 #define CLOCK_ERROR_MS_MAX 1000
 
-/* What could not be read. Another plan may get around the base or the log. */
+/* Which part could not be read. Another plan may avoid a failed base or log. */
 enum failed_part { FAILED_OTHER, FAILED_BASE, FAILED_LOG };
 
 struct archive_replay {
-    /* In; all borrowed. */
+    /* Inputs; all borrowed. */
     struct archive *archive; /* NULL for a base alone, which has no log and no plan. */
     const struct archive_plan *plan;
     const struct object_store *base;
@@ -29,16 +29,17 @@ struct archive_replay {
     const char *scratch_parent;
     const struct cluster_client *client;
     uint64_t until_ms;
-    /* Out. */
+    /* Outputs. */
     struct scratch_engine scratch;
     struct replay *replay;
     struct source_check *check;
     struct source_result compared;
-    bool was_clock_ahead; /* At the limit, so that earlier writes have later times. */
+    /* The cluster's clock was ahead at `until_ms`, so earlier writes have later times. */
+    bool was_clock_ahead;
     char error[ARCHIVE_ERROR_SIZE];
     enum failed_part failed_part;
-    keyspace_id keyspace;  /* Of the last run. */
-    uint64_t watermark_ms; /* The last one that was read. */
+    keyspace_id keyspace;  /* The keyspace of the last run. */
+    uint64_t watermark_ms; /* The last watermark that was read. */
     /* Private. */
     struct scratch_space space;
     struct progress progress;
@@ -48,10 +49,11 @@ struct archive_replay {
     bool has_engine_failed;
 };
 
-/* Replays one keyspace, or all with KEYSPACE_NONE, in place of an earlier result. After false,
+/* Replays one keyspace, or all with KEYSPACE_NONE, replacing any earlier result. After false,
  * `error` says why. */
 bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace);
-/* Blames a part for the error of a read, unless the store did not answer. */
+/* Sets `failed_part` after a read error. If the object store did not answer, no part is at
+ * fault. */
 void archive_replay_blame(struct archive_replay *run, enum failed_part part, int err);
 void archive_replay_deinit(struct archive_replay *run);
 

@@ -19,7 +19,7 @@ __attribute__((format(printf, 2, 3))) static void add_to_error(struct archive_re
     va_end(arguments);
 }
 
-/* The flags that choose a plan's time. Returns `out`. */
+/* Writes the flags that select a plan's time. Returns `out`. */
 static const char *choice_text(struct archive *archive,
                                const struct archive_plan *plan,
                                char out[CHOICE_SIZE])
@@ -46,7 +46,8 @@ static void use_earlier(struct fallback *fallback, const struct archive_plan *ea
     fallback->is_earlier = true;
 }
 
-/* False if the plan is of an earlier span than the newest, without consent. */
+/* Handles `--at latest`. Returns false if the plan is not of the newest span and the user has not
+ * allowed that. */
 static bool use_latest(struct fallback *fallback)
 {
     struct archive_replay *run = fallback->run;
@@ -54,7 +55,8 @@ static bool use_latest(struct fallback *fallback)
     char time[ARCHIVE_TIME_SIZE];
     fallback->is_latest = true;
     if (!archive_span_has_ended(run->archive, plan)) {
-        /* Behind its last watermark, only an ended span may hold entries of another history. */
+        /* Replay everything: only a span that has ended may hold entries of another history after
+         * its last watermark. */
         fallback->until_ms = REPLAY_ALL_TIMES;
         return true;
     }
@@ -100,7 +102,7 @@ bool fallback_begin(struct fallback *fallback)
     return true;
 }
 
-/* Results as of archive_find_earlier. */
+/* Returns the same results as archive_find_earlier. */
 static int find_earlier(const struct fallback *fallback, struct archive_plan *out_plan)
 {
     const struct archive_replay *run = fallback->run;

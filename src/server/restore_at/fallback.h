@@ -10,23 +10,23 @@
 #include "server/restore_at/restore_at.h"
 
 struct fallback {
-    /* In; all borrowed. */
+    /* Inputs; all borrowed. */
     const struct cluster_client *client;
     const struct restore_at_options *options;
-    struct archive_replay *run; /* Has the archive, the failure, and the error after false. */
-    /* Out. */
+    struct archive_replay *run; /* Has the archive and the failure, and gets the error text. */
+    /* Outputs. */
     struct archive_plan plan;
     uint64_t until_ms; /* The replay's limit: the plan's time, or REPLAY_ALL_TIMES. */
     bool is_latest;    /* The plan's time is the end of a span, as `latest` asks. */
-    bool is_earlier;   /* Some of its state is older than was asked for. */
+    bool is_earlier;   /* Some restored state is older than requested. */
 };
 
 /* Makes the first plan. */
 bool fallback_begin(struct fallback *fallback);
 /* After the plan's replay has failed, replaces the plan. False if no other is to be tried. */
 bool fallback_next(struct fallback *fallback);
-/* After the plan's leaderless base has failed, replaces it with the one before. That needs consent,
- * because no log leads on from it. */
+/* After the plan's leaderless base has failed, replaces it with the previous one. That needs
+ * --allow-earlier, because leaderless keyspaces have no log to replay. */
 bool fallback_next_leaderless(struct fallback *fallback);
 /* If retention has deleted the base in `folder` since the archive was opened, writes that to
  * `error` and returns true. */

@@ -7,7 +7,7 @@
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/scripts.h"
 
-/* Ascending, and without those that a reshard is adding. */
+/* Returns the keyspace's split keys, ascending, without those that a reshard is adding. */
 static json_t *make_splits(const struct cluster_map *map, const struct cluster_keyspace *keyspace)
 {
     json_t *splits = json_array();
@@ -31,7 +31,7 @@ static json_t *make_keyspaces(const struct cluster_map *map)
         if (keyspace.succeeds != KEYSPACE_NONE) {
             continue;
         }
-        keyspace.next_count = 0; /* Only the progress of a reshard needs a node. */
+        keyspace.next_count = 0; /* Hides reshard progress, which needs a running node. */
         json_t *json = http_keyspace_json(NULL, map, &keyspace);
         (void)json_object_set_new(json, "splits", make_splits(map, &keyspace));
         (void)json_object_set_new(json, "data", json_array());

@@ -23,7 +23,7 @@ static size_t count_up_to(const struct matched_ranges *ranges, struct bytes key)
     return low;
 }
 
-/* Makes a range begin at the key, and returns its index. */
+/* Makes a range begin at the key, and returns that range's index. */
 static size_t split_at(struct matched_ranges *ranges, struct bytes key)
 {
     const size_t at = count_up_to(ranges, key);

@@ -1,5 +1,5 @@
-/* The ranges of a shard's rows that have matched the source, each with its latest match. Keys are
- * storage keys without the group. */
+/* Tracks which key ranges of a replayed shard have matched the source cluster, each with its latest
+ * match. Keys are storage keys without the group. */
 #ifndef Q_SERVER_RESTORE_AT_MATCHED_RANGES_H
 #define Q_SERVER_RESTORE_AT_MATCHED_RANGES_H
 
@@ -9,9 +9,9 @@
 /* The shard's state at a match. All zero = no match. */
 struct rows_match {
     hlc_time stamp;
-    uint64_t last_id; /* Of a collection. */
+    uint64_t last_id; /* The highest collection id at the match. */
     uint64_t command_count;
-    uint64_t size; /* Of the rows that have matched. */
+    uint64_t size; /* Bytes of the rows that have matched. */
 };
 
 /* All zero = none. */

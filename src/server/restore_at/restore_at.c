@@ -26,8 +26,8 @@ struct archive_restore {
     char time[ARCHIVE_TIME_SIZE];
     struct base base;
     struct base leaderless;    /* Opened when it is needed. */
-    struct archive_replay run; /* Its `error` serves all steps. */
-    keyspace_id keyspace;      /* That was replayed. */
+    struct archive_replay run; /* All steps write to its `error`. */
+    keyspace_id keyspace;      /* The keyspace that was replayed. */
     struct restore_source source;
 };
 
@@ -63,8 +63,9 @@ static keyspace_id wanted_keyspace(const struct restore_request *request, const 
     return keyspace != NULL ? (keyspace_id)cluster_number(keyspace, "id") : KEYSPACE_ONLY_ROOT;
 }
 
-/* Names and numbers are those at the time of the cut. If they meant another keyspace at the base,
- * or none, the log is read a second time. */
+/* Replays the keyspace that the user has named. Names and numbers refer to the time being restored.
+ * If they meant another keyspace, or none, at the time of the base, the log is replayed a second
+ * time. */
 static bool replay_wanted(struct archive_restore *restore)
 {
     struct archive_replay *run = &restore->run;
@@ -74,7 +75,7 @@ static bool replay_wanted(struct archive_restore *restore)
     if (!archive_replay_run(run, guess)) {
         return false;
     }
-    (void)json_object_clear(restore->source.manifest); /* Of a plan that has failed. */
+    (void)json_object_clear(restore->source.manifest); /* May be left from a failed plan. */
     const int err = map_manifest_fill(replay_root(run->replay), &restore->request->client,
                                       restore->source.manifest);
     if (err != Q_OK) {
@@ -127,7 +128,8 @@ static bool is_leaderless(const json_t *keyspace)
     return strcmp(json_string_value(json_object_get(keyspace, "engine")), "leaderless") == 0;
 }
 
-/* NULL if the keyspace is newer than the leaderless base. Borrowed. */
+/* Returns the keyspace's borrowed `data` in the leaderless base, or NULL if the keyspace is newer
+ * than that base. */
 static json_t *leaderless_data(const struct archive_restore *restore, const json_t *keyspace)
 {
     const json_t *stored =
@@ -136,7 +138,8 @@ static json_t *leaderless_data(const struct archive_restore *restore, const json
     return json_object_get(stored, "data");
 }
 
-/* Opens the plan's leaderless base if a keyspace needs it, and surveys what is needed. */
+/* Opens the plan's leaderless base if a keyspace needs it, and checks the shards that will be
+ * restored from it. */
 static bool open_leaderless(struct archive_restore *restore)
 {
     struct archive_replay *run = &restore->run;
@@ -220,7 +223,7 @@ static int read_shard(void *source_context,
         if (err != Q_OK && error[0] != '\0' && restore->run.archive != NULL) {
             (void)fallback_explain_expiry(restore->run.archive,
                                           restore->fallback.plan.leaderless_base, error,
-                                          error_size); /* Otherwise the error stands. */
+                                          error_size); /* Else the error is kept. */
         }
         return err;
     }
@@ -245,7 +248,7 @@ static bool replay_plan(struct archive_restore *restore)
     return open_base(restore, plan->base, &restore->base) && replay_wanted(restore);
 }
 
-/* Whether the last replay may be used. */
+/* Whether the last replay may be used, given its comparison with the source. */
 static bool accept_comparison(struct archive_restore *restore)
 {
     struct archive_replay *run = &restore->run;
@@ -263,9 +266,9 @@ static bool accept_comparison(struct archive_restore *restore)
     return false;
 }
 
-/* Replays the previous base up to the plan's, which is compared with the result. An unreadable
- * object of the older base or its log is left to `backup --verify`, since the plan does not
- * need it. */
+/* Replays from the previous base up to the plan's base, and compares the result with the plan's
+ * base. If an object of the older base or its log is unreadable, that is left to `backup --verify`,
+ * since the plan does not need it. */
 static bool rehearse_previous_base(struct archive_restore *restore,
                                    struct source_result *out_result)
 {

@@ -9,10 +9,10 @@
 struct restore_at_options {
     uint64_t at_ms;        /* May be ARCHIVE_LATEST. */
     uint64_t span;         /* May be ARCHIVE_ANY_SPAN. */
-    bool allows_earlier;   /* If that time cannot be restored, the nearest earlier one is. */
+    bool allows_earlier;   /* If that time cannot be restored, use the nearest earlier one. */
     bool ignores_mismatch; /* A replay that differs from its source is restored with a warning. */
     const char *scratch_parent;
-    struct source_result *out_compared; /* Is written if the replay has succeeded. */
+    struct source_result *out_compared; /* Written if the replay has succeeded. */
 };
 
 /* `store` holds an archive. */

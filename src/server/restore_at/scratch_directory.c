@@ -19,10 +19,12 @@
 #include <unistd.h>
 
 #define PREFIX "quorate-restore-"
-/* This file is made once the directory is locked. No directory without it is ever swept. */
+/* This file is created once the directory is locked. Only a directory that has it is ever removed
+ * as abandoned. */
 #define MARKER    "quorate-scratch"
 #define PATH_SIZE (PATH_MAX + NAME_MAX + 8)
-/* Ends the watcher. By default it is ignored, so a stray one kills nothing. */
+/* Ends the thread that waits for signals. Its default action is to ignore it, so a stray one is
+ * harmless. */
 #define STOP_SIGNAL SIGURG
 
 struct scratch_directory {
@@ -39,13 +41,13 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
     (void)status;
     (void)kind;
     (void)place;
-    (void)remove(path); /* The other entries are still to be tried. */
+    (void)remove(path); /* On failure, go on with the other entries. */
     return 0;
 }
 
 static void remove_tree(const char *path)
 {
-    (void)nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); /* It may be gone. */
+    (void)nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); /* May be gone. */
 }
 
 static void remove_if_abandoned(const char *path)
@@ -85,7 +87,7 @@ static void *await_signal(void *argument)
     if (sigwait(&directory->watched, &number) != 0 || number == STOP_SIGNAL) {
         return NULL;
     }
-    /* Other threads go on, and could add files under the old name. */
+    /* Rename first: other threads keep running, and could add files under the old name. */
     char moved[PATH_SIZE + 8];
     (void)snprintf(moved, sizeof moved, "%s.gone", directory->path);
     remove_tree(rename(directory->path, moved) == 0 ? moved : directory->path);
@@ -116,7 +118,8 @@ static bool create(struct scratch_directory *directory)
     }
     directory->lock_fd = open(directory->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory->lock_fd >= 0 && flock(directory->lock_fd, LOCK_EX) == 0) {
-        (void)mknodat(directory->lock_fd, MARKER, S_IFREG | 0600, 0); /* Only a sweep needs it. */
+        /* Only for cleanup after a kill. */
+        (void)mknodat(directory->lock_fd, MARKER, S_IFREG | 0600, 0);
     }
     errno = pthread_create(&directory->watcher, NULL, await_signal, directory);
     directory->has_watcher = errno == 0;

@@ -6,7 +6,7 @@
 
 struct scratch_directory;
 
-/* NULL with errno. */
+/* Returns NULL and sets errno on failure. */
 struct scratch_directory *scratch_directory_new(const char *parent);
 /* Absolute. Borrowed. */
 const char *scratch_directory_path(const struct scratch_directory *directory);

@@ -13,14 +13,15 @@
 #include <string.h>
 
 #define MIB ((size_t)1024 * 1024)
-/* Larger flushes mean fewer merges, but more files beside the data. */
+/* TABLE is the write-back cache. Larger flushes mean fewer merges, but more files beside the
+ * data. */
 #define TABLE_PART        16
 #define TABLE_SIZE_MIN    (32 * MIB)
 #define TABLE_SIZE_MAX    (96 * MIB)
 #define TABLE_SIZE_SHRUNK MIB
-#define FLUSH_PART        4 /* Of the table (store/cache/write_cache.h). */
-/* The indexes and filters of small rows take about 1 % of the data. Once they do not fit into the
- * cache, a lookup reads up to three blocks instead of one. */
+#define FLUSH_PART        4 /* A flush is this part of the cache (store/cache/write_cache.h). */
+/* CACHE is RocksDB's block cache. The indexes and filters of small rows take about 1 % of the data.
+ * If they do not fit into that cache, a lookup reads up to three blocks instead of one. */
 #define CACHE_PART     48
 #define CACHE_SIZE_MIN (16 * MIB)
 #define CACHE_SIZE_MAX (48 * MIB)
@@ -100,7 +101,7 @@ bool scratch_engine_open(struct scratch_engine *scratch,
     rocks_scratch_configure(scratch->rocks, sizes);
     scratch->preload = rocks_preload_new(scratch->rocks, path, sizes);
     scratch->thread = flush_thread_init(&scratch->flush_thread);
-    /* The path ends with random letters. */
+    /* The path ends with random letters, so it serves as a seed. */
     const struct write_cache_options options = {.memory_max = scratch->table_size,
                                                 .hash_seed =
                                                     hash_bytes_seeded(bytes_of_text(path), 0),

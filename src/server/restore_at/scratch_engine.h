@@ -14,27 +14,28 @@ struct scratch_engine {
     struct rocks_preload *preload; /* Until scratch_engine_end_load has succeeded. */
     struct flush_thread flush_thread;
     struct flusher thread;
-    int (*flush)(void *argument); /* The table's job that the thread runs. */
+    int (*flush)(void *argument); /* The write-back cache's flush job. */
     void *flush_argument;
     size_t table_size;
     uint64_t flush_count; /* At the last result of scratch_engine_new_size. */
 };
 
-/* `parent` is borrowed, and the caches follow the stored bytes that it will get. It must be
- * closed also after false, for which `error` says why. */
+/* `parent` is borrowed. The caches are sized by `input`. The caller must close the engine even
+ * after false, for which `error` says why. */
 bool scratch_engine_open(struct scratch_engine *scratch,
                          const char *parent,
                          struct replay_input input,
                          char *error,
                          size_t error_size);
-/* The first rows are loaded in ascending order, before any use of `engine`. Q_OK, Q_EPROTO if a row
- * is out of order, or the engine's error. */
+/* Loads the initial rows, in ascending order and before any use of `engine`. Returns Q_OK, Q_EPROTO
+ * if a row is out of order, or the engine's error. */
 int scratch_engine_load(struct scratch_engine *scratch, struct bytes key, struct bytes value);
 int scratch_engine_end_load(struct scratch_engine *scratch);
 /* The size of the table files, during the load or if there was a flush since the last call;
  * otherwise 0. */
 uint64_t scratch_engine_new_size(struct scratch_engine *scratch);
-/* From now on the table has its smallest size, which leaves memory for large rows. */
+/* Limits the write-back cache to its smallest size from here on, which leaves memory for large
+ * rows. */
 void scratch_engine_limit(struct scratch_engine *scratch);
 /* Writes out and frees what is cached, and waits for compactions, which hold a block of each input.
  * Q_OK or the engine's error. */
@@ -44,7 +45,7 @@ void scratch_engine_explain(const struct scratch_engine *scratch,
                             int err,
                             char *error,
                             size_t error_size);
-/* Removes its files. All zero is fine. */
+/* Closes the engine and removes its files. A zeroed struct is fine. */
 void scratch_engine_close(struct scratch_engine *scratch);
 
 #endif

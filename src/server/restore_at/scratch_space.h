@@ -4,7 +4,7 @@
 
 #include "cli/connect/cluster_client.h"
 
-/* A zeroed one has announced nothing. */
+/* Zeroed = nothing has been announced. */
 struct scratch_space {
     uint64_t announced_size;
 };
@@ -15,16 +15,16 @@ struct replay_input {
     uint64_t log_size;
 };
 
-/* Says what the replay needs in `directory`, unless as much was announced before. False if not even
- * the base fits; `error` then says so. */
+/* Prints how much space the replay needs in `directory`, unless as much was announced before.
+ * Returns false, with `error`, if not even the base fits. */
 bool scratch_space_announce(struct scratch_space *space,
                             const struct cluster_client *client,
                             const char *directory,
                             struct replay_input input,
                             char *error,
                             size_t error_size);
-/* Announces more if table files of that size are about to outgrow the estimate. A short command can
- * write much, so the size of the log is no strict limit. */
+/* Announces a higher estimate if RocksDB's files, of `files_size` bytes, are about to outgrow the
+ * last one. A short command can write much data, so the size of the log is not a strict bound. */
 void scratch_space_follow(struct scratch_space *space,
                           const struct cluster_client *client,
                           const char *directory,

@@ -8,8 +8,9 @@
 struct row_walk {
     struct engine *engine;
     struct engine_iterator *rows; /* Owned. */
-    uint64_t size;                /* Of the rows that were compared so far. */
-    /* A base may have the pages of a long entry that was being applied: keys in this range. */
+    uint64_t size;                /* Bytes of the rows compared so far. */
+    /* A base may hold pages of a long entry that was only partly applied. They lie in this range,
+     * and are skipped. */
     struct bytes unfinished_from;
     struct bytes unfinished_to;
     bool differs;
@@ -49,7 +50,8 @@ static int end_walk(struct row_walk *walk)
     return err;
 }
 
-/* The file is read to its end also after a difference, which counts only if the file is sound. */
+/* The file is read to its end even after a difference, because a difference counts only if the file
+ * is intact. */
 static int compare_row(void *context, struct bytes key, struct bytes value)
 {
     struct row_walk *walk = context;
@@ -80,8 +82,8 @@ struct tally {
     struct rows_size rows;
 };
 
-/* `stamp` is that of the row's key, and `id` that of its collection or 0. Keys that a reshard
- * brings keep their old stamps, so a range counts for no more than has matched. */
+/* `stamp` is the timestamp of the row's key, and `id` the id of its collection, or 0. Keys that a
+ * reshard brings keep their old stamps, so a range counts for no more bytes than have matched. */
 static void count_row(
     struct tally *tally, struct bytes key, struct bytes value, hlc_time stamp, uint64_t id)
 {
@@ -142,7 +144,8 @@ int shard_rows_size(struct engine *engine,
         if (key.data[0] == SPACE_KEY) {
             err = count_key(&tally, key, value);
         } else if (key.data[0] == SPACE_ELEMENT) {
-            count_row(&tally, key, value, UINT64_MAX, 0); /* Any command may have changed it. */
+            /* Any command may have changed the row. */
+            count_row(&tally, key, value, UINT64_MAX, 0);
         }
     }
     const int walk_err = end_walk(&walk);

@@ -9,19 +9,21 @@
 
 enum rows_verdict { ROWS_EQUAL, ROWS_DIFFER, ROWS_UNREADABLE };
 
-/* Of the rows of keys and their collections, without indexes, request ids and garbage. */
+/* Bytes of the rows of keys and their collections, without indexes, request ids and garbage. */
 struct rows_size {
     uint64_t size;
-    uint64_t matched_size; /* Of those that are unchanged since they have matched. */
+    uint64_t matched_size; /* The part that is unchanged since it matched. */
 };
 
-/* `command_count` is the shard's present one. It uses up the sizes in `ranges`. */
+/* `command_count` is the shard's current count. The sizes in `ranges` are decremented as rows are
+ * counted. */
 int shard_rows_size(struct engine *engine,
                     group_id group,
                     uint64_t command_count,
                     struct matched_ranges *ranges,
                     struct rows_size *out_size);
-/* `data` is the shard in the base's manifest. The size is valid if the rows are equal. */
+/* `data` is the shard's entry in the base's manifest. *out_size is valid only if the rows are
+ * equal. */
 int shard_rows_compare(const struct machine *machine,
                        const struct object_store *base,
                        const json_t *data,

@@ -12,16 +12,16 @@
 
 #include <inttypes.h>
 
-/* A result is archived a little later than its entry. */
+/* The result of a checksum is archived a little later than its log entry. */
 #define RESULT_DELAY_MS 10000
 
 /* What a shard is compared with at one entry. */
 struct reference {
     raft_index index;
-    uint64_t hash;  /* Of a checksum, ... */
-    uint64_t round; /* ... and the number of its round, from 1. */
-    uint64_t base;  /* Of a base: its number, ... */
-    json_t *data;   /* ... and the shard in its manifest. Owned; NULL for a checksum. */
+    uint64_t hash;  /* For a checksum: its value. */
+    uint64_t round; /* For a checksum: the number of its round, from 1. */
+    uint64_t base;  /* For a base: its number. */
+    json_t *data;   /* For a base: the shard's manifest entry, owned. Else NULL. */
 };
 
 struct compared_shard {
@@ -32,7 +32,7 @@ struct compared_shard {
     raft_index step_index;
     uint64_t step_round;
     bool has_step_in_limit;
-    /* While it is replayed. */
+    /* Used during the replay. */
     struct matched_ranges matched; /* Owned. */
     uint64_t command_count;        /* At the last match. */
     bool differs;
@@ -46,7 +46,7 @@ struct source_check {
     char mismatch[400];
 };
 
-/* Adds the shard if it is new, which moves the others. */
+/* Finds the shard, or adds it. Adding invalidates pointers to other shards. */
 static struct compared_shard *shard_of(struct source_check *check, group_id group)
 {
     size_t low = 0;
@@ -77,7 +77,8 @@ static void add_reference(struct compared_shard *shard, struct reference referen
 
 /* ---- choosing what to compare ---- */
 
-/* An archiver that lags delivers entries far beyond the limit before the watermark that says so. */
+/* Notes a checksum entry. If the archiver lagged, entries far beyond `until_ms` can come before the
+ * watermark that passes it. */
 static void note_entry(struct source_check *check,
                        const struct archive_entry *archived,
                        uint64_t until_ms)
@@ -245,7 +246,8 @@ static int compare_base(struct source_check *check,
     return err;
 }
 
-/* A shard that has had no command since the first base has the cluster's own rows. */
+/* Returns the bytes that count as verified. A shard without commands since the first base still has
+ * the source's own rows. */
 static uint64_t compared_size(const struct compared_shard *shard,
                               const struct replay_position *position,
                               struct rows_size rows)

@@ -9,30 +9,32 @@
 struct source_result {
     /* From 0 to 1: the bytes of keys and collections that are unchanged since a match or a base. */
     double share;
-    uint64_t checksum_count;   /* That have matched. */
+    uint64_t checksum_count;   /* Checksums that have matched. */
     uint64_t base_shard_count; /* Shards of later bases that have matched. */
     uint64_t later_count;      /* Commands after their shard's last match, or after its base. */
     uint64_t mismatch_count;
-    bool is_earlier; /* The state is older than was asked for. The restore sets it. */
+    bool is_earlier; /* The state is older than requested. Set by the restore. */
 };
 
 struct source_check;
 
 /* The archive is borrowed, and is NULL for a base alone. The caller owns the result. */
 struct source_check *source_check_new(struct archive *archive);
-/* Reads the plan's log, to choose what is compared. A later base, or a part of the log beyond
- * `until_ms`, that cannot be read is not compared. Otherwise the result is the cursor's, and after
- * an error *out_watermark_ms is the last watermark that was read. */
+/* Reads the plan's log to choose what is compared. An unreadable later base, or unreadable log
+ * beyond `until_ms`, is skipped. Other errors of the archive's cursor are returned, and
+ * *out_watermark_ms is then the last watermark that was read. */
 int source_check_choose(struct source_check *check,
                         const struct archive_plan *plan,
                         uint64_t until_ms,
                         uint64_t *out_watermark_ms);
 void source_check_free(struct source_check *check);
-/* Adds the stops to a new replay. Q_OK or the engine's error. */
+/* Tells a new replay at which entries to stop for a comparison. Returns Q_OK or the engine's
+ * error. */
 int source_check_add_stops(const struct source_check *check, struct replay *replay);
-/* The replay's on_stop. A mismatch is no error here. */
+/* The replay's `on_stop` callback: compares one shard. A mismatch is recorded, not returned as an
+ * error. */
 int source_check_stop(void *context, const struct replay_stop *stop);
-/* Once, after replay_finish. Q_OK or the engine's error. */
+/* Computes the result. Call it once, after replay_finish. Returns Q_OK or the engine's error. */
 int source_check_finish(struct source_check *check,
                         struct replay *replay,
                         struct source_result *out_result);

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <limits.h>
 
-/* Rounded down, so that only a complete comparison shows as one. */
+/* Rounded down, so that only a complete comparison shows as 100 %. */
 static unsigned permille(double share)
 {
     return (unsigned)(share * 1000);

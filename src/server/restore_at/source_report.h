@@ -7,10 +7,10 @@
 
 /* The field `compared` of the JSON output. The caller owns it. */
 json_t *source_report_json(const struct source_result *result);
-/* The same for the other formats, after the result of the restore. */
+/* Prints the comparison in the table and plain formats, after the result of the restore. */
 void source_report_print(const struct cluster_client *client, const struct source_result *result);
-/* Replaces a file for the textfile collector of Prometheus' node exporter. A mismatch is a failure,
- * also if it was ignored. False after a message. */
+/* Writes a file for the textfile collector of Prometheus' node exporter. A mismatch counts as a
+ * failure, even if it was ignored. Returns false after printing an error. */
 bool source_report_metrics(const struct cluster_client *client,
                            const char *path,
                            bool has_succeeded,

@@ -19,11 +19,11 @@ struct watched_member {
     bool was_missing; /* At the last tick. */
 };
 
-/* All zero at first. */
+/* Starts zeroed. */
 struct history_recorder {
-    uint64_t roles_seen_ms; /* Changes of roles before this monotonic time have been looked at. */
+    uint64_t roles_seen_ms; /* Role changes before this monotonic time are recorded. */
     size_t member_count;
-    struct watched_member members[CLUSTER_NODES_MAX]; /* Those that have been up at some time. */
+    struct watched_member members[CLUSTER_NODES_MAX]; /* Members that have been up at some time. */
 };
 
 void history_recorder_tick(struct server *server);

@@ -21,7 +21,7 @@
 static double open_files(void)
 {
     DIR *directory = opendir("/proc/self/fd");
-    double count = -3; /* ".", "..", and the one that is read. */
+    double count = -3; /* Not counting ".", ".." and `directory` itself. */
     while (directory != NULL && readdir(directory) != NULL) {
         count++;
     }
@@ -31,7 +31,7 @@ static double open_files(void)
     return count > 0 ? count : 0;
 }
 
-/* Connections that this node did not want, or no longer. */
+/* Prints the counts of client connections that this node has refused or closed. */
 static void print_closed(struct server *server, struct buf *out)
 {
     struct listener_stats all = {.refused = server->front.overflow_refused};
@@ -170,7 +170,7 @@ void server_print_process(void *context, struct buf *out)
     server_print_links(context, out);
     const struct server *server = context;
     if (server->place.cell > 0) {
-        return; /* Or sums would count the process once for each cell. */
+        return; /* Only the first cell reports the process, or sums would count it repeatedly. */
     }
     struct rusage used = {0};
     struct rlimit files = {0};

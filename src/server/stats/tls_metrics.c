@@ -1,4 +1,4 @@
-/* Metrics of TLS. A node without it declares the families too, and gives no samples. */
+/* TLS metrics. A node without TLS declares the families too, but gives no samples. */
 #include "front/stats/metrics.h"
 #include "server/server_private.h"
 

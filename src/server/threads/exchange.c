@@ -8,26 +8,26 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* In front of each message, as it is in memory. */
+/* The header of each message in a mailbox, in its in-memory layout. */
 struct envelope {
-    struct frame frame; /* Of its body only the size. */
+    struct frame frame; /* Only the size of its body is valid. */
     size_t listener;
-    int fd; /* A client of that door; -1 = the message is for the node. */
+    int fd; /* A client socket of `listener`; -1 = a message for the node. */
 };
 
 struct endpoint {
-    /* For all threads. */
+    /* Shared with all threads. */
     struct mailbox *inboxes; /* Owned; by sender. */
-    int wake_fd;             /* Outlives the cell's loop, which a handle of libuv would not. */
+    int wake_fd;             /* An eventfd: unlike a libuv handle, it outlives the cell's loop. */
     _Atomic enum cell_stage stage;
-    /* For the cell's own. */
+    /* Used only by the cell's own thread. */
     struct exchange *exchange;
     size_t cell;
     struct endpoint_owner owner;
     struct loop *loop;
     uv_poll_t poll;
     struct loop_work flush;
-    size_t envelope_at; /* Of the message that was begun. */
+    size_t envelope_at; /* Offset of the unfinished message's envelope. */
 };
 
 struct exchange {
@@ -37,7 +37,7 @@ struct exchange {
 
 static void wake_endpoint(const struct endpoint *endpoint)
 {
-    (void)eventfd_write(endpoint->wake_fd, 1); /* Fails only when it is readable anyway. */
+    (void)eventfd_write(endpoint->wake_fd, 1); /* Fails only if it is already readable. */
 }
 
 static struct mailbox *outbox(const struct endpoint *endpoint, size_t to)
@@ -63,8 +63,8 @@ static void deliver_batch(const struct endpoint_owner *owner, struct bytes batch
     }
 }
 
-/* One round of the ring at most, or a busy sender could pin the loop. What is published meanwhile
- * wakes it again. */
+/* Delivers at most one ring of batches, or a busy sender could monopolize the loop. Batches that
+ * are published meanwhile wake the loop again. */
 static void empty(struct mailbox *mailbox,
                   const struct endpoint *sender,
                   const struct endpoint_owner *owner)
@@ -85,7 +85,7 @@ static void flush(struct loop_work *work)
             wake_endpoint(&endpoint->exchange->endpoints[to]);
         }
         if (exchange_stage(endpoint->exchange, to) == CELL_ENDED) {
-            empty(outbox(endpoint, to), endpoint, NULL); /* It has no other consumer any more. */
+            empty(outbox(endpoint, to), endpoint, NULL); /* The ended cell no longer consumes. */
         }
     }
 }
@@ -96,7 +96,7 @@ static void on_wake(uv_poll_t *poll, int status, int events)
     (void)events;
     struct endpoint *endpoint = poll->data;
     eventfd_t count = 0;
-    (void)eventfd_read(endpoint->wake_fd, &count); /* The mailboxes say what there is. */
+    (void)eventfd_read(endpoint->wake_fd, &count); /* The mailboxes are checked anyway. */
     for (size_t from = 0; from < endpoint->exchange->count; from++) {
         empty(&endpoint->inboxes[from], &endpoint->exchange->endpoints[from], &endpoint->owner);
     }
@@ -114,7 +114,7 @@ struct exchange *exchange_new(size_t cell_count)
         endpoint->cell = i;
         endpoint->inboxes = heap_alloc(cell_count * sizeof *endpoint->inboxes);
         endpoint->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        Q_CHECK(endpoint->wake_fd >= 0); /* As for a loop: there is nothing to run on. */
+        Q_CHECK(endpoint->wake_fd >= 0); /* A cell cannot run without it. */
     }
     return exchange;
 }

@@ -16,11 +16,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Reads that the disk has at a time. */
+/* Also the limit on concurrent disk reads. */
 #define THREADS_MAX 16
-/* The kernel lets a thread keep its core for milliseconds, while the event loop or the log waits
- * for one. So a slice works for about a sync of the log, and then sleeps. With the timer's slack
- * the two times are equal. */
+/* The kernel lets a thread keep its core for milliseconds, while the event loop or the log thread
+ * waits for one. So a slice of a scan works for about the time of a log sync, and then sleeps. With
+ * the timer's slack, the work and the sleep take equally long. */
 #define WORK_US 300
 #define REST_US 250
 
@@ -46,11 +46,11 @@ struct fetch_threads {
 static long sleep_count(void)
 {
     struct rusage used = {0};
-    (void)getrusage(RUSAGE_THREAD, &used); /* It cannot fail for this thread. */
+    (void)getrusage(RUSAGE_THREAD, &used); /* Cannot fail. */
     return used.ru_nvcsw;
 }
 
-/* Of the slice that this thread runs. */
+/* State of the slice that this thread is running. */
 static _Thread_local uint64_t rest_at_us;
 static _Thread_local long rest_count;
 
@@ -58,7 +58,7 @@ static void rest(struct fetch *fetch)
 {
     const uint64_t began_us = clock_monotonic_us();
     if (began_us >= rest_at_us) {
-        (void)usleep(REST_US); /* A signal only shortens it. */
+        (void)usleep(REST_US); /* A signal only shortens the sleep. */
         const uint64_t now_us = clock_monotonic_us();
         fetch->rested_us += now_us - began_us;
         rest_at_us = now_us + WORK_US;
@@ -66,7 +66,8 @@ static void rest(struct fetch *fetch)
     }
 }
 
-/* A thread that read no file or never slept has waited for a core, and not for the disk. */
+/* Runs one slice of a scan, and measures its CPU and disk time. If the thread read no file or never
+ * blocked, it has waited for a core and not for the disk. */
 static void run_slice(struct fetch *fetch)
 {
     const uint64_t bytes_before = rocks_reads_of_thread().bytes;
@@ -103,7 +104,7 @@ static bool load(struct fetch_threads *threads, const struct fetch *fetch)
     return is_read && (is_offered || rocks_has_cached(threads->rocks, &fetch->miss));
 }
 
-/* With the mutex, which is let go meanwhile. */
+/* Called with the mutex held; releases it while the fetch runs. */
 static void run_first(struct fetch_threads *threads)
 {
     struct fetch *fetch = LIST_ITEM(threads->waiting.next, struct fetch, link);
@@ -139,7 +140,7 @@ static void *run(void *context)
     return NULL;
 }
 
-/* The next fetch that has ended, whose row has been offered to the table; NULL = none. */
+/* Offers the fetched rows to the write-back cache, and returns the next finished fetch, or NULL. */
 static struct fetch *take_done(struct fetch_threads *threads)
 {
     (void)pthread_mutex_lock(&threads->mutex);
@@ -195,7 +196,7 @@ static void start_fetch(void *context, struct fetch *fetch)
     (void)pthread_mutex_lock(&threads->mutex);
     list_append(&threads->waiting, &fetch->link);
     if (threads->thread_count == 0) {
-        run_first(threads); /* The system has no thread left: slow is better than never. */
+        run_first(threads); /* No thread could be started, so run it here. */
     }
     (void)pthread_mutex_unlock(&threads->mutex);
     (void)pthread_cond_signal(&threads->has_work);

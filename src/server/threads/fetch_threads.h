@@ -1,8 +1,8 @@
 /* The node's fetcher (node/env.h): threads that load missed rows and blocks into the caches, and
- * run the slices of bulk scans.
+ * run the slices (short steps) of bulk scans.
  *
- * They start when they are needed. libuv's pool is not used: it has four threads, and name lookups
- * and password hashes would queue behind the disk.
+ * The threads start on demand. libuv's pool is not used: it has four threads, and name lookups and
+ * password hashes would queue behind the disk.
  */
 #ifndef Q_SERVER_THREADS_FETCH_THREADS_H
 #define Q_SERVER_THREADS_FETCH_THREADS_H
@@ -13,16 +13,16 @@
 
 struct fetch_threads;
 
-/* Borrows `table`, `rocks` below it, and `node`, where the node will be. The caller owns the
- * result. */
+/* Borrows the write-back cache `table`, the engine `rocks` below it, and `node`, where the node's
+ * pointer will be stored. The caller owns the result. */
 struct fetch_threads *fetch_threads_new(struct loop *loop,
                                         struct engine *table,
                                         struct engine *rocks,
                                         struct node *const *node);
 /* Borrowed until fetch_threads_close. */
 const struct fetcher *fetch_threads_fetcher(const struct fetch_threads *threads);
-/* Waits for the fetches under way; the node hears of none any more. Memory goes within the next
- * turns of the loop, and the fetcher may be used until then. NULL is fine. */
+/* Waits for the running fetches, and reports no more results to the node. The memory is freed
+ * within the next turns of the loop, and the fetcher may be used until then. NULL is fine. */
 void fetch_threads_close(struct fetch_threads *threads);
 
 #endif

@@ -24,7 +24,7 @@ static void start(void *context, int (*job)(void *argument), void *argument)
         (void)pthread_setname_np(thread->thread, "flush"); /* For top, perf and `make bench`. */
     } else {
         atomic_store(&thread->urgency.is_awaited, true);
-        (void)run(thread); /* The system has no thread left: slow is better than never. */
+        (void)run(thread); /* No thread could be started, so run the job here. */
     }
 }
 

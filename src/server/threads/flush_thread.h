@@ -1,5 +1,5 @@
-/* The flusher of the table (store/cache/write_cache.h): a thread for each job, of which there are
- * few. */
+/* Runs the flush jobs of the write-back cache (store/cache/write_cache.h). Jobs are rare, so each
+ * gets a new thread. */
 #ifndef Q_SERVER_THREADS_FLUSH_THREAD_H
 #define Q_SERVER_THREADS_FLUSH_THREAD_H
 
@@ -16,10 +16,10 @@ struct flush_thread {
     void *argument;
     int result;
     atomic_bool is_done;
-    struct flush_urgency urgency; /* For the job to look at. */
+    struct flush_urgency urgency; /* Read by the running job. */
 };
 
-/* `thread` is the caller's memory, and outlives the table. */
+/* `thread` is the caller's memory, and must outlive the cache. */
 struct flusher flush_thread_init(struct flush_thread *thread);
 
 #endif

@@ -1,5 +1,5 @@
-/* Has a thread tell the peers while the loop is held up (node/raft/stall_keepalive.h,
- * net/peer/keepalive.h). */
+/* Sets up a thread that sends keepalives to the peers while the event loop is stalled
+ * (node/raft/stall_keepalive.h, net/peer/keepalive.h). */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -8,7 +8,7 @@
 #include "node/raft/stall_keepalive.h"
 #include "server/server_private.h"
 
-/* The frames and addresses may be so old. */
+/* The prepared frames and addresses are refreshed at this interval. */
 #define PREPARE_MS 500
 
 static bool make_target(const struct server *server,
@@ -25,7 +25,8 @@ static bool make_target(const struct server *server,
                                     .to = link->id};
         const char *host = peer_link_tls_host(link->link);
         memcpy(out_target->tls_host, host, strlen(host) + 1);
-        /* Older releases send link reports only on the newest connection, which this may be. */
+        /* Older releases send link reports only on the newest connection, which could be the
+         * keepalive's standby connection. */
         out_target->is_standby = (host[0] != '\0' || !address_is_loopback(&out_target->address)) &&
                                  node_has_version(server->node->ctx, CLUSTER_VERSION_4);
         out_target->frame_size = FRAME_HEADER_SIZE + buf_size(&body);

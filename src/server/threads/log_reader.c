@@ -33,7 +33,7 @@ void log_reader_stop(struct log_reader *reader)
 {
     int result = 0;
     if (reader->thread != NULL) {
-        (void)worker_close(reader->thread, &result); /* Nobody is left to take the entries. */
+        (void)worker_close(reader->thread, &result); /* The result is dropped. */
     }
     *reader = (struct log_reader){0};
 }

@@ -5,13 +5,13 @@
 
 struct wal_scan;
 
-/* Zeroed, it has no thread: the first read starts one. */
+/* Zeroed = no thread yet; the first read starts one. */
 struct log_reader {
     struct worker *thread; /* Owned. */
     struct wal_scan *scan; /* Borrowed from the node while it runs. */
 };
 
-/* env.log_read_start; `context` is the server. */
+/* Implements env.log_read_start; `context` is the server. */
 void log_reader_start(void *context, struct wal_scan *scan);
 /* Waits for the running read, whose result is dropped. Call it before the node is freed. */
 void log_reader_stop(struct log_reader *reader);

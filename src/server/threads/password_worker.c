@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-/* A node does not start where this fails. */
+/* Fills `out` with random bytes. Cannot fail, because a node does not start without getrandom. */
 static void draw(uint8_t *out, size_t size)
 {
     const ssize_t drawn = getrandom(out, size, 0);
@@ -48,7 +48,7 @@ static struct bytes digest_of(struct bytes password, char out[PASSWORD_DIGEST_SI
     return bytes_of(out, PASSWORD_DIGEST_SIZE);
 }
 
-/* In a thread of the pool. */
+/* Runs in a thread of libuv's pool. */
 static void hash_running(uv_work_t *work)
 {
     const struct password_worker *worker = work->data;

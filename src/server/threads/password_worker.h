@@ -1,7 +1,7 @@
-/* Hashes passwords for the front, with OpenSSL, beside the loop.
+/* Hashes passwords for the front ends with OpenSSL, off the event loop.
  *
- * One at a time, in libuv's pool of threads: however many guess, they get one core, and the pool
- * stays free for looking up the names of peers.
+ * Jobs run one at a time in libuv's thread pool. So any number of password guessers get only one
+ * core, and the pool stays free for looking up the names of peers.
  */
 #ifndef Q_SERVER_THREADS_PASSWORD_WORKER_H
 #define Q_SERVER_THREADS_PASSWORD_WORKER_H
@@ -9,7 +9,7 @@
 #include "front/acl/password.h"
 #include "net/loop.h"
 
-/* For new users: what OWASP asks of PBKDF2-HMAC-SHA256. */
+/* For new passwords: OWASP's recommendation for PBKDF2-HMAC-SHA256. */
 #define PASSWORD_ITERATIONS 600000
 
 struct password_worker {
@@ -17,12 +17,13 @@ struct password_worker {
     uv_work_t work;
     struct password_job *running; /* NULL = none. */
     struct list waiting;
-    uint8_t key[32]; /* Of fingerprints. */
+    uint8_t key[32]; /* HMAC key of password fingerprints. */
 };
 
-/* The worker stays where it is until the loop is freed, which waits for the job that runs. */
+/* `worker` must not move until the loop is freed, which waits for the running job. */
 struct password_hasher password_worker_init(struct password_worker *worker, struct loop *loop);
-/* No session is left: ends the jobs that wait, without a hash. A zeroed worker is fine. */
+/* Ends the waiting jobs without a hash. Call it when no session is left. A zeroed worker is
+ * fine. */
 void password_worker_stop(struct password_worker *worker);
 
 #endif

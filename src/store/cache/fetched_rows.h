@@ -1,8 +1,6 @@
-/* Rows that other threads have read from the engine below the table, on their way into its cache.
- * The read that has missed a row then finds it there, without a second lookup below.
- *
- * The caller provides the locking.
- */
+/* A queue of rows that other threads have read from the engine below the write-back cache, on their
+ * way into that cache. The read that missed a row then finds it there, without a second lookup
+ * below. The caller provides the locking. */
 #ifndef Q_STORE_CACHE_FETCHED_ROWS_H
 #define Q_STORE_CACHE_FETCHED_ROWS_H
 
@@ -18,9 +16,10 @@ struct fetched_rows {
     struct buf encoded; /* Owned. */
 };
 
-/* Copies the row. False if it is too large, or too many wait. */
+/* Copies the row. Returns false if it is too large or the queue is full. */
 bool fetched_rows_add(struct fetched_rows *rows, struct write_cache_offer row);
-/* Offers all rows to the table, in its owner's thread. `rows` is empty afterwards. */
+/* Offers all rows to the write-back cache, in the thread of the cache's owner. `rows` is empty
+ * afterwards. */
 void fetched_rows_deliver(struct fetched_rows *rows, struct engine *write_cache);
 void fetched_rows_deinit(struct fetched_rows *rows);
 

@@ -14,7 +14,7 @@
 #define GAP_ROWS_MIN 256
 /* Beyond this memory, the least recently used gaps are forgotten. */
 #define GAPS_SIZE_MAX ((size_t)128 * 1024)
-/* Every put is checked against the gaps. So an unused gap is forgotten after so many writes for
+/* Every put is checked against the gaps. So an unused gap is forgotten after this many writes for
  * each of its rows, which also bounds the cost of finding it again. */
 #define GAP_WRITES_PER_ROW 16
 
@@ -25,8 +25,8 @@ struct gap {
     struct bytes from; /* The range [from, to), in `keys`. */
     struct bytes to;
     enum gap_part part;
-    uint64_t row_count; /* About as many deleted rows. */
-    uint64_t used_at;   /* By `write_count`. */
+    uint64_t row_count; /* Approximate number of deleted rows. */
+    uint64_t used_at;   /* `write_count` at the last use. */
     uint8_t keys[];
 };
 
@@ -45,15 +45,16 @@ struct gaps {
 
 /* Forgets all gaps, frees their memory and raises the version. */
 void gaps_clear(struct gaps *gaps);
-/* The key has a value now. Moves no gap before the key in `sorted`. */
+/* Notes that the key has a value, which splits or shortens its gap. Gaps before the key keep their
+ * index in `sorted`. */
 void gaps_note_put(struct gaps *gaps, struct bytes key);
 /* Counts writes, and forgets the gaps that have not been used for long. */
 void gaps_age(struct gaps *gaps, size_t write_count);
 
-/* One scan's use of the set. */
+/* The state of one scan that uses and records gaps. */
 struct gap_scan {
     struct gaps *gaps; /* Borrowed. */
-    uint64_t version;  /* Of the rows that it reads. */
+    uint64_t version;  /* Version of the rows that the scan reads. */
     struct buf since;  /* Owned: no live row lies between this key and the scan's position. */
     uint64_t skipped;  /* The caller adds the deleted rows that it steps over. */
     bool has_jumped;
@@ -61,9 +62,11 @@ struct gap_scan {
 
 /* The scan starts at `from`, or moves there past rows that may be live. */
 void gap_scan_restart(struct gap_scan *scan, struct bytes from);
-/* The end of the gap that has the key; empty if none has. Borrowed until the set changes. */
+/* Returns the end of the gap that contains the key; empty if there is none. Borrowed until the set
+ * changes. */
 struct bytes gap_scan_jump(struct gap_scan *scan, struct bytes key);
-/* The start of the first gap after the key; empty if there is none. Borrowed likewise. */
+/* Returns the start of the first gap after the key; empty if there is none. Borrowed until the set
+ * changes. */
 struct bytes gap_scan_next_gap(const struct gap_scan *scan, struct bytes key);
 /* The scan has reached a live row or its upper bound, which may end a gap. Empty = no bound. */
 void gap_scan_reach(struct gap_scan *scan, struct bytes key);

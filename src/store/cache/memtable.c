@@ -4,7 +4,7 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 
-/* Rows of a range whose sizes are looked at. */
+/* Rows that are sampled to estimate the size of a range. */
 #define SAMPLES_MAX 1024
 
 #define RANGE_SAMPLES_MAX 64
@@ -15,14 +15,14 @@ struct memtable {
     struct row_order ranges; /* Deleted, disjoint: a row's key is the end, its value the start. */
     struct buf retired;      /* Owned: pointers to its rows that are not in the cache's hash. */
     size_t retired_size;
-    size_t rows_size; /* With the retired ones. */
+    size_t rows_size; /* Includes the retired rows. */
     size_t written_size;
     size_t rewritten_count;
     uint64_t first_epoch;
     uint64_t epoch;
     struct order_position moved_to; /* Where memtable_move_rows goes on. */
     size_t moved_count;             /* Rows that it has passed. */
-    size_t hold_count;              /* With that of its maker. */
+    size_t hold_count;              /* Includes the creator's hold. */
     bool is_sealed;
 };
 
@@ -79,7 +79,8 @@ static const struct row *range_above(const struct memtable *memtable, struct byt
                : range;
 }
 
-/* Only the gaps between earlier ranges are added: those keep their epochs. */
+/* Adds only the parts of [from, to) that no earlier range covers, so that earlier ranges keep their
+ * epochs. */
 static void hide_range(struct memtable *memtable, struct bytes from, struct bytes to)
 {
     while (bytes_compare(from, to) < 0) {
@@ -121,7 +122,7 @@ static void skip_to_visible_row(struct memtable_cursor *cursor)
     }
 }
 
-/* ---- what others call ---- */
+/* ---- interface ---- */
 
 struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous)
 {
@@ -198,7 +199,7 @@ void memtable_put(struct memtable *memtable,
     }
 }
 
-/* Its own rows become tombstones: ranges hide only what is older. */
+/* The layer's own rows become tombstones, because a range hides only older rows. */
 Q_NOINLINE void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
 {
     struct row_order *order = &memtable->written;
@@ -369,7 +370,8 @@ size_t memtable_size_of(struct memtable *memtable, struct bytes from, struct byt
     row_order_merge(order);
     const struct order_position end = row_order_seek(order, to);
     struct order_position at = row_order_seek(order, from);
-    const size_t stride = (end.leaf - at.leaf) * 64 / SAMPLES_MAX + 1; /* A leaf has fewer rows. */
+    /* A leaf has under 64 rows. */
+    const size_t stride = (end.leaf - at.leaf) * 64 / SAMPLES_MAX + 1;
     size_t size = 0;
     for (size_t i = 0; at.leaf != end.leaf || at.item != end.item; i++) {
         if (i % stride == 0) {

@@ -1,12 +1,13 @@
-/* The writes of a stretch of time, in memory: one layer of the table (store/cache/write_cache.h).
+/* One layer of the write-back cache (store/cache/write_cache.h): the rows that were written during
+ * one period of time.
  *
- * It has the rows that were written in that time, in an order (store/cache/row_order.h) that serves
- * scans and the flush. Their memory is the row cache's, which also finds them by key. A key that is
- * written again is overwritten where it lies, unless a reader could see that: each hold begins a
- * new *epoch*, and rows of earlier ones stay while anybody holds. Layers have disjoint spans of
- * epochs, so a row's epoch says whose it is.
+ * The layer keeps its rows in key order (store/cache/row_order.h), for scans and the flush. The row
+ * cache owns their memory, and finds them by key. A key that is written again is overwritten in
+ * place, unless a reader could see that: each memtable_hold begins a new *epoch*, and rows of
+ * earlier epochs stay while any hold lasts. Layers have disjoint spans of epochs, so a row's epoch
+ * identifies its layer.
  *
- * A range deletion is kept to hide what is older than the layer.
+ * A range deletion is stored, to hide rows that are older than the layer.
  */
 #ifndef Q_STORE_CACHE_MEMTABLE_H
 #define Q_STORE_CACHE_MEMTABLE_H
@@ -19,15 +20,16 @@
 
 struct memtable;
 
-/* The layer that follows `previous`, which is sealed by this; NULL = the first. The caller holds
- * it. `cache` is borrowed. */
+/* Creates the layer that follows `previous`, and seals `previous`, which is NULL for the first
+ * layer. The caller has a hold on the result. `cache` is borrowed. */
 struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous);
-/* Keeps it, and all rows as they are now, until memtable_release. Returns the epoch to read by. */
+/* Keeps the layer, and all its rows as they are, until memtable_release. Returns the epoch to read
+ * at. */
 uint64_t memtable_hold(struct memtable *memtable);
-/* The last one frees it. */
+/* Releases a hold. The last release frees the layer. */
 void memtable_release(struct memtable *memtable);
 
-/* Somebody holds it besides the caller. */
+/* True if there is a hold besides the caller's. */
 bool memtable_is_shared(const struct memtable *memtable);
 
 /* For a flushed layer: whether nobody else holds it, and no row is left to move into a slab. */
@@ -38,9 +40,9 @@ void memtable_move_rows(struct memtable *memtable);
 /* Leaves the remaining rows where they are, because they are about to be evicted. */
 void memtable_skip_moves(struct memtable *memtable);
 
-/* The epoch of what is written now. */
+/* The epoch that new writes get. */
 uint64_t memtable_epoch(const struct memtable *memtable);
-/* The row was written here. */
+/* True if the row was written in this layer. */
 bool memtable_has(const struct memtable *memtable, const struct row *row);
 /* Makes the value or tombstone the newest row of its key, in the key's slot of the cache. `owner`
  * is the layer that has the row in that slot, or NULL. Copies key and value. Cannot fail. */
@@ -49,7 +51,7 @@ void memtable_put(struct memtable *memtable,
                   uint64_t hash,
                   struct row_slot *slot,
                   struct memtable *owner);
-/* One of its rows has left the cache's hash, and is to be freed with the layer. */
+/* Takes a row of this layer that has left the cache's hash, to be freed with the layer. */
 void memtable_retire(struct memtable *memtable, struct row *row);
 /* Deletes the keys [from, to). Cannot fail. */
 void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to);
@@ -62,10 +64,10 @@ typedef uint64_t (*range_size_fn)(void *context, struct bytes from, struct bytes
 uint64_t memtable_ranges_size(const struct memtable *memtable,
                               range_size_fn size_of,
                               void *context);
-/* A range that was deleted here makes the row obsolete. */
+/* True if a range deletion in this layer makes the row obsolete. */
 bool memtable_hides(const struct memtable *memtable, const struct row *row);
-/* The end of a deleted range that hides the key in what lies below, as of an epoch; empty = none.
- */
+/* Returns the end of a deleted range that, as of `epoch`, hides the key in older layers and the
+ * engine; empty = none. */
 struct bytes memtable_hides_until(const struct memtable *memtable,
                                   struct bytes key,
                                   uint64_t epoch);
@@ -79,18 +81,18 @@ struct memtable_cursor {
     uint64_t epoch;
     const struct row *row; /* NULL at the end. */
     struct order_position position;
-    size_t key_count; /* Of the order when `position` was right. */
+    size_t key_count; /* The order's count when `position` was last valid. */
 };
 struct memtable_cursor memtable_seek(const struct memtable *memtable,
                                      uint64_t epoch,
                                      struct bytes from);
 void memtable_next(struct memtable_cursor *cursor);
 
-/* Writes all that was written here to `engine`, as one sorted batch; returns what that says. May
- * run in another thread, beside readers, once it is sealed. */
+/* Writes the layer's contents to `engine` as one sorted batch, and returns the engine's result.
+ * Once the layer is sealed, this may run in another thread, beside readers. */
 int memtable_copy_to(const struct memtable *memtable, struct engine *engine);
 
-/* Something was written. */
+/* True if anything was written to the layer. */
 bool memtable_is_dirty(const struct memtable *memtable);
 /* Keys that were written. */
 size_t memtable_key_count(const struct memtable *memtable);
@@ -98,11 +100,12 @@ size_t memtable_key_count(const struct memtable *memtable);
 size_t memtable_rewritten_count(const struct memtable *memtable);
 /* Bytes of the keys and values that were written, as memtable_copy_to would write them. */
 size_t memtable_written_size(const struct memtable *memtable);
-/* As memtable_written_size, of the keys [from, to), estimated from a sample when there are many. */
+/* Like memtable_written_size, for the keys [from, to). Estimated from a sample if there are
+ * many. */
 size_t memtable_size_of(struct memtable *memtable, struct bytes from, struct bytes to);
-/* Bytes of its rows, ... */
+/* Bytes of the layer's rows. */
 size_t memtable_rows_size(const struct memtable *memtable);
-/* ... and of all its memory. */
+/* Bytes of all the layer's memory. */
 size_t memtable_size(const struct memtable *memtable);
 
 #endif

@@ -7,13 +7,13 @@
 #include "base/prefetch.h"
 #include "base/short_bytes.h"
 
-/* The hand jumps between groups of slots. In sequence it would leave all free slots behind itself,
- * and long runs of full ones before it. */
+/* The eviction hand jumps between groups of slots. Moving in sequence would leave all free slots
+ * behind the hand, and long runs of full slots ahead of it. */
 #define HAND_SLOTS  16
 #define HAND_STRIDE UINT64_C(0x9e3779b97f4a7c15)
 /* A miss costs about the same whatever the row's size, so memory is better spent on small rows.
- * Large ones have their own hand. While they take over a LARGE_PART of the memory, it is up to
- * LARGE_HAND_SPEED times as fast. */
+ * Large rows have their own eviction hand. While they take more than 1/LARGE_PART of the memory,
+ * that hand is up to LARGE_HAND_SPEED times as fast. */
 #define LARGE_PART       32
 #define LARGE_ROW_SIZE   2048
 #define LARGE_HAND_SPEED 16

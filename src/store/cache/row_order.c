@@ -7,27 +7,28 @@
 
 #include <endian.h>
 
-#define LEAF_ITEMS 63 /* With the count 1.5 KiB, a size that allocators have. */
-/* A merge divides an overfull leaf into leaves of at most so many items. */
+#define LEAF_ITEMS 63 /* A leaf then takes 1.5 KiB, a size class of allocators. */
+/* A merge divides an overfull leaf into leaves of at most this many items. */
 #define SPLIT_ITEMS 52
 /* Bounds the time of one merge. */
 #define QUEUE_MAX 16384
-/* A pass over all leaves pays off with so many keys, and one more for every so many leaves. */
+/* A pass over all leaves pays off from PASS_KEYS_MIN queued keys, plus one for every
+ * PASS_LEAVES_PER_KEY leaves. */
 #define PASS_KEYS_MIN       16
 #define PASS_LEAVES_PER_KEY 8
 #define PREFETCH_LEAVES     2
 
 _Static_assert(QUEUE_MAX <= UINT16_MAX, "a row holds its index in the queue");
 
-/* A prefix has the first bytes of a key, padded with zeros, and its next eight bytes compressed.
- * Equal prefixes cost a cache miss for the row, and those eight are a small number that tells the
- * pages of a collection apart (db/machine/keys.h). */
+/* A prefix has the first HEAD_SIZE bytes of a key, padded with zeros, and its next eight bytes in
+ * compressed form. Equal prefixes cost a cache miss for the row, and those eight bytes are a small
+ * number that distinguishes the pages of a collection (db/machine/keys.h). */
 #define HEAD_SIZE     13
 #define TAIL_BITS     (8 * (16 - HEAD_SIZE))
 #define MANTISSA_BITS (TAIL_BITS - 6)
 
 struct order_item {
-    uint64_t prefix[2]; /* Keys whose prefixes differ are ordered as those. */
+    uint64_t prefix[2]; /* Keys with different prefixes sort like their prefixes. */
     const struct row *row;
 };
 
@@ -36,7 +37,8 @@ struct order_leaf {
     struct order_item items[LEAF_ITEMS];
 };
 
-/* As a floating-point number of TAIL_BITS: small values are exact, and the order is kept. */
+/* Compresses `tail` to a floating-point number of TAIL_BITS: small values are exact, and the order
+ * is kept. */
 static uint64_t compress_tail(uint64_t tail)
 {
     const unsigned size = 64 - (unsigned)__builtin_clzll(tail | 1);
@@ -67,7 +69,7 @@ static inline int compare_prefixes(const struct order_item *a, const struct orde
     return a->prefix[1] < b->prefix[1] ? -1 : a->prefix[1] > b->prefix[1];
 }
 
-/* An item against `key`, whose prefix is that of `wanted`: <0, 0, >0. */
+/* Compares an item with `key`, whose prefix is in `wanted`: <0, 0, >0. */
 static inline int compare_item(const struct order_item *item,
                                const struct order_item *wanted,
                                struct bytes key)
@@ -105,7 +107,8 @@ static struct order_position locate_key(const struct row_order *order,
         return (struct order_position){.leaf = below};
     }
     const struct order_leaf *leaf = order->leaves[below - 1];
-    /* The leaf is seldom in a cache: all of it at once costs less than six lines one by one. */
+    /* The leaf is seldom in the CPU cache. Prefetching all of it costs less than missing six lines
+     * one by one. */
     prefetch_memory(leaf, sizeof *leaf);
     return (struct order_position){below - 1, count_below(leaf->items, leaf->count, wanted, key)};
 }
@@ -147,7 +150,7 @@ static void set_item(struct row_order *order, struct order_position at, struct o
     }
 }
 
-/* The order has a leaf. */
+/* The order must have at least one leaf. */
 static void insert_item(struct row_order *order, struct order_item item)
 {
     const struct order_position at = locate_key(order, &item, row_key(item.row));
@@ -172,7 +175,7 @@ static inline int compare_items(const void *left, const void *right)
     return order != 0 ? order : bytes_compare(row_key(a->row), row_key(b->row));
 }
 
-/* Both are sorted, and `items` has room for both. */
+/* Merges `added` into `items`. Both are sorted, and `items` has room for both. */
 static void merge_items(struct order_item *items,
                         size_t count,
                         const struct order_item *added,
@@ -218,7 +221,7 @@ static void append_merged(struct row_order *order,
     heap_free(items);
 }
 
-/* Builds a new directory, so that no split moves the rest of it. */
+/* Builds a new directory, so that a split need not shift the rest of the old one. */
 static void merge_in_one_pass(struct row_order *order)
 {
     const struct row_order old = *order;
@@ -249,9 +252,9 @@ static void merge_in_one_pass(struct row_order *order)
     heap_free(old.leaves);
 }
 
-/* ---- what others call ---- */
+/* ---- interface ---- */
 
-/* Behind the last item of a leaf is the first one of the next. */
+/* Turns the position after a leaf's last item into the first position of the next leaf. */
 static struct order_position normalize_position(const struct row_order *order,
                                                 struct order_position position)
 {

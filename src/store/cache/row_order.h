@@ -1,10 +1,10 @@
-/* Rows in the order of their keys: a B+-tree of two levels, which only grows.
+/* Keeps rows in the order of their keys: a B+-tree of two levels, which only grows.
  *
  * Leaves and their directory hold a 16-byte prefix of each key beside the pointer. Storage keys
  * differ within it, so a search touches a few cache lines and no row.
  *
  * New keys wait in a queue until the order is read, and are then sorted and merged into the leaves
- * in one pass. One at a time, each would miss the processor's cache.
+ * in one pass. Inserted one at a time, each would miss the CPU cache.
  */
 #ifndef Q_STORE_CACHE_ROW_ORDER_H
 #define Q_STORE_CACHE_ROW_ORDER_H
@@ -17,7 +17,7 @@ struct row_order {
     struct order_leaf **leaves; /* Owned, each too; none is empty. */
     size_t leaf_count;
     size_t leaf_capacity;
-    size_t count; /* Of keys in the leaves. Positions are valid as long as it stays the same. */
+    size_t count;             /* Keys in the leaves. Positions stay valid while it is unchanged. */
     struct order_item *queue; /* Owned. */
     size_t queue_count;
     size_t queue_capacity;
@@ -40,7 +40,7 @@ void row_order_merge(struct row_order *order);
 struct order_position row_order_seek(const struct row_order *order, struct bytes key);
 /* NULL at the end. */
 const struct row *row_order_at(const struct row_order *order, struct order_position position);
-/* Not at the end. */
+/* `position` must not be at the end. */
 struct order_position row_order_next(const struct row_order *order, struct order_position position);
 /* Bytes of memory, without the rows. */
 size_t row_order_size(const struct row_order *order);

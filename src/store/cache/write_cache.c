@@ -7,20 +7,20 @@
 #include "base/os/heap.h"
 #include "store/cache/write_cache_private.h"
 
-/* A layer is sealed when it has this part of the memory. */
+/* A share is 1/SHARES of the memory. A layer is sealed when it has one share. */
 #define SHARES 4
-/* One whose rows are written again and again saves that much flushing, and may have so many halves
- * of a share, if this part of its keys were written more than once. */
+/* A layer is hot if 1/HOT_PART of its keys were written more than once. Overwrites save flushing,
+ * so a hot layer may grow to HOT_HALF_SHARES halves of a share. */
 #define HOT_HALF_SHARES 5
 #define HOT_PART        8
-/* With less a layer would be full before its first row. */
+/* With a smaller share, a layer would be full before its first row. */
 #define SHARE_MIN 4096
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
 #define PREFETCH_COUNT 16
 /* Taken to be freed by deleting a row that no layer has. */
 #define UNKNOWN_ROW_SIZE 4096
-/* After write_cache_is_stalled has returned false, writes of this part of the memory do not wait.
- */
+/* After write_cache_is_stalled has returned false, writes of 1/GRACE_PART of the memory do not
+ * wait. */
 #define GRACE_PART 16
 /* Steps of a sweep in each call of write_cache_vacate. */
 #define VACATE_SWEEPS 4
@@ -65,7 +65,7 @@ static void drop_layer(struct write_cache *write_cache, struct memtable *layer)
     write_cache->pinned[write_cache->pinned_count++] = layer;
 }
 
-/* Frees the flushed layers that nobody reads any more. */
+/* Frees the flushed layers that no snapshot reads any more. */
 static void release_pinned(struct write_cache *write_cache)
 {
     write_cache->pinned_size = 0;
@@ -110,7 +110,8 @@ static bool may_seal(const struct write_cache *write_cache)
 static void seal_layer(struct write_cache *write_cache)
 {
     Q_CHECK(may_seal(write_cache));
-    /* The flush will delete rows below that older snapshots still see, so they use no more gaps. */
+    /* The flush will delete rows below that older snapshots still see, so those snapshots must stop
+     * using the shared gaps. */
     write_cache->scans.gaps_below.version++;
     write_cache->sealed_count++;
     memmove(&write_cache->layers[1], &write_cache->layers[0],
@@ -131,7 +132,7 @@ static bool is_due(const struct write_cache *write_cache)
                            : write_cache_share(write_cache));
 }
 
-/* After write_cache_advance: the active layer takes no more until a flush has ended. */
+/* True if, after write_cache_advance, the active layer can take no more until a flush has ended. */
 static bool is_full(const struct write_cache *write_cache)
 {
     return write_cache->sealed_count > 0 &&
@@ -203,7 +204,8 @@ static int write_cache_flush(struct engine *engine, bool wait)
     return err;
 }
 
-/* By a put or deletion of the key whose newest row is `old`. */
+/* Estimates the bytes that a put or deletion frees in the engine below. `old` is the key's newest
+ * row. */
 static size_t freed_by(const struct write_cache *write_cache,
                        const struct engine_operation *operation,
                        const struct row *old)
@@ -240,7 +242,8 @@ Q_NOINLINE static void update_gaps(struct write_cache_scans *scans,
     gaps_age(&scans->gaps_below, count);
 }
 
-/* Rows that are given to the engine below directly may fall into any gap. */
+/* Forgets all gaps, because rows that are ingested directly into the engine below may fall into any
+ * of them. */
 static void reset_gaps(struct write_cache_scans *scans, bool ignores_gaps)
 {
     gaps_clear(&scans->gaps);
@@ -344,7 +347,7 @@ static struct engine_iterator *new_iterator(struct engine *engine,
     return iterator;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static const char *write_cache_error_text(const struct engine *engine)
 {

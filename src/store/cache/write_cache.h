@@ -26,11 +26,12 @@ enum flusher_need {
     FLUSHER_NOW   /* The caller waits. */
 };
 
-/* Runs one job at a time away from the table's owner: a thread, or the simulator when it likes. */
+/* Runs one job at a time outside the thread of the cache's owner: in a thread, or at a time that
+ * the simulator chooses. */
 struct flusher {
     void *context;
     void (*start)(void *context, int (*job)(void *argument), void *argument);
-    /* True once, with its result, when the job has ended. */
+    /* Returns true once, with the job's result, when the job has ended. */
     bool (*finish)(void *context, enum flusher_need need, int *out_result);
 };
 
@@ -39,7 +40,7 @@ struct write_cache_options {
      * snapshot or iterator keeps those alive that were not flushed when it was made; up to three
      * quarters of the memory, the other layers shrink by as much. */
     size_t memory_max;
-    size_t unflushed_max; /* Unless 0, the layers together get no more than this part of that. */
+    size_t unflushed_max; /* Unless 0, a limit for all layers together. */
     uint64_t hash_seed;   /* Secret, so that no client can choose keys that collide. */
     /* Allocate rows from slabs (store/cache/row_slabs.h), so that eviction frees whole pages. They
      * take a few MiB however few rows there are. */
@@ -53,24 +54,24 @@ struct write_cache_options {
 
 struct write_cache_stats {
     size_t memory;            /* Bytes. */
-    uint64_t hits;            /* Reads that the table answered, ... */
-    uint64_t misses;          /* ... and those that went below. */
+    uint64_t hits;            /* Reads that the cache answered. */
+    uint64_t misses;          /* Reads that went to the engine below. */
     uint64_t put_off;         /* Misses that got Q_EAGAIN, and are repeated after a fetch. */
     uint64_t capacity_misses; /* Misses that found a row while the memory was full. */
     uint64_t written;         /* Bytes of the keys and values of all writes. */
     uint64_t evictions;       /* Times that rows were freed because the memory was full. */
-    uint64_t flushes;         /* Of layers. */
+    uint64_t flushes;         /* Layers that were flushed. */
     uint64_t stalls;          /* Times that writes had to wait for the flusher. */
     uint64_t deleted_ranges;  /* Their sizes are not part of `freed`. */
-    uint64_t seeks;           /* By scans. */
+    uint64_t seeks;           /* Seeks by scans. */
     uint64_t rows;            /* Live rows of scans, and gets at a snapshot. */
     uint64_t skipped;         /* Deleted rows that scans have stepped over. */
     size_t unflushed;         /* Bytes of keys and values. */
-    size_t dirty_layers;      /* The flushes that those need; 0 after one has failed. */
+    size_t dirty_layers;      /* Layers still to be flushed; 0 after a failed flush. */
     size_t freed; /* A guess of the bytes that the writes to the active layer make obsolete. */
 };
 
-/* A row that was read from the engine below, and not through the table. */
+/* A row that was read directly from the engine below, bypassing the cache. */
 struct write_cache_offer {
     uint64_t version; /* From write_cache_below_version, before that read. */
     struct bytes key;
@@ -78,10 +79,11 @@ struct write_cache_offer {
 };
 
 /* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
- * table waits for the job under way and drops what is not flushed. Keys are below 64 KiB. */
+ * cache waits for the running job, and drops unflushed rows. Keys must be shorter than 64 KiB. */
 struct engine *write_cache_new(struct engine *below, const struct write_cache_options *options);
 struct write_cache_stats write_cache_stats(const struct engine *engine);
-/* Changes when the table learns of a change to the engine below. Any thread may call it. */
+/* A counter that changes when the cache learns of a change to the engine below. Any thread may call
+ * this. */
 uint64_t write_cache_below_version(struct engine *engine);
 /* Caches a copy of the row, unless its key may have changed since it was read. */
 void write_cache_offer(struct engine *engine, struct write_cache_offer row);
@@ -90,16 +92,18 @@ void write_cache_poll(struct engine *engine);
 /* Makes one short step of the background work: sweeping deleted ranges, moving flushed rows into
  * slabs, and freeing sparse slabs. True if more is left. */
 bool write_cache_maintain(struct engine *engine);
-/* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */
+/* Changes `memory_max`. Frees flushed rows above the new limit at once, and does not wait for
+ * unflushed ones. */
 void write_cache_resize(struct engine *engine, size_t memory_max);
 /* True when a write would wait for the flusher, which is hurried then. After false, several
  * writes go on without waiting, up to a sixteenth of the layers' initial memory. */
 bool write_cache_is_stalled(struct engine *engine);
-/* Deletes the keys [from, to) so that the engine below can be given others directly. Q_OK once the
- * deletion is below and no row of the range is cached; until then Q_EAGAIN, unless `wait`. One
- * range can be vacant at a time, and must not be written. */
+/* Deletes the keys [from, to), so that new rows can be ingested directly into the engine below.
+ * Returns Q_OK once the deletion has reached that engine and no row of the range is cached; until
+ * then Q_EAGAIN, unless `wait`. Only one range can be vacant at a time, and it must not be
+ * written. */
 int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
-/* Reads of the vacant range are cached again. */
+/* Ends the vacancy that write_cache_vacate began: reads of the range are cached again. */
 void write_cache_end_vacancy(struct engine *engine);
 /* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
 size_t write_cache_unflushed_size(struct engine *engine, struct bytes from, struct bytes to);

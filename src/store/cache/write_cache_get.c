@@ -1,4 +1,4 @@
-/* Reads of single keys from the table, which caches what they find in the engine below. */
+/* Point reads from the write-back cache. Results from the engine below are cached. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/inline.h"
@@ -31,7 +31,7 @@ static struct engine_value pin(struct row *row)
     return (struct engine_value){.bytes = row_value(row), .pin = row};
 }
 
-/* A value that is in no cache, and goes when it is released. */
+/* Returns an uncached copy of the value, which is freed when it is released. */
 Q_NOINLINE static struct engine_value copy_of(struct write_cache *write_cache, struct bytes value)
 {
     struct row *row = row_cache_new_fixed_row(&write_cache->cache, (struct bytes){0}, value.size);
@@ -93,8 +93,7 @@ Q_NOINLINE static int get_from_below(struct write_cache *write_cache,
     }
     count_found_below(write_cache);
     write_cache->has_read_large |= value.bytes.size >= LARGE_SIZE;
-    (void)write_cache_advance(write_cache,
-                              false); /* What can be read is right, whatever became of a flush. */
+    (void)write_cache_advance(write_cache, false); /* A failed flush does not affect reads. */
     *out_value = may_cache && value.bytes.size <= write_cache_share(write_cache)
                      ? pin(cache_row(write_cache, hash, key, ROW_CACHED, value.bytes))
                      : copy_of(write_cache, value.bytes);
@@ -131,8 +130,8 @@ uint64_t write_cache_below_version(struct engine *engine)
     return atomic_load(&write_cache_of(engine)->below_version);
 }
 
-/* A write leaves a row or a deleted range in the table until its flush has changed the version. So
- * with the same version and neither of those, the engine below still has the newest value. */
+/* A write leaves a row or a deleted range in the cache until its flush has changed the version. So
+ * if the version is unchanged and there is neither, the offered value is still the newest. */
 void write_cache_offer(struct engine *engine, struct write_cache_offer row)
 {
     struct write_cache *write_cache = write_cache_of(engine);

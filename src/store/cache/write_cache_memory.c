@@ -8,7 +8,8 @@
 #include "base/min_max.h"
 #include "store/cache/write_cache_private.h"
 
-/* Eviction would search long for rows that take less than this part of the memory. */
+/* Eviction would search too long if the evictable rows take less than 1/EVICTABLE_PART of the
+ * memory. */
 #define EVICTABLE_PART 32
 /* A full cache leaves this part of its memory to free slots, so that it need not move rows. The
  * maximum bounds the rows that are evicted at once when the limit falls to the cache's size. */
@@ -145,7 +146,7 @@ bool write_cache_maintain(struct engine *engine)
 void write_cache_poll(struct engine *engine)
 {
     struct write_cache *write_cache = write_cache_of(engine);
-    (void)write_cache_advance(write_cache, false); /* A failure stays, for the next write. */
+    (void)write_cache_advance(write_cache, false); /* The next write reports a failure. */
     write_cache_evict(write_cache, 0);
 }
 

@@ -8,9 +8,11 @@
 
 #include <stdatomic.h>
 
-/* The cache counts as full until it has lost this part of the keys of its last eviction. */
+/* The cache counts as full until it has lost 1/FULL_PART of the keys that it had at its last
+ * eviction. */
 #define FULL_PART 8
-/* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
+/* A value is large from this size on. Overwriting it with less than a quarter of this size counts
+ * like a deletion. */
 #define LARGE_SIZE 1024
 
 /* A flushed layer whose deleted ranges may still hide rows of the cache. */
@@ -24,23 +26,23 @@ struct write_cache {
     struct engine *below;
     struct write_cache_options options;
     struct memtable
-        *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
+        *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first. The first is the active layer. */
     struct row_cache cache;
-    size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
-    struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
+    size_t sealed_count;       /* Sealed layers that are not flushed yet. Invariant: < SHARES. */
+    struct memtable *flushing; /* The oldest sealed layer, while it is being flushed. */
     struct memtable **pinned;  /* Owned array, each held: flushed, but not spent yet. */
     size_t pinned_count;
-    size_t pinned_size;         /* Their bytes. */
+    size_t pinned_size;         /* Bytes of the pinned layers. */
     struct layer_sweep *sweeps; /* Owned array, oldest first. */
     size_t sweep_count;
     uint64_t sweep_due_at;  /* The value of stats.written at which writes advance the sweep. */
-    struct buf vacant_from; /* Owned, like the next: the range of write_cache_vacate. */
-    struct buf vacant_to;   /* Empty = there is none. */
-    const struct memtable *vacating; /* The layer with its deletion, until that is swept. */
-    bool wants_flush;                /* Of the active one, as soon as the flusher is free. */
+    struct buf vacant_from; /* Owned: start of the range of write_cache_vacate. */
+    struct buf vacant_to;   /* Owned: end of that range; empty = no range. */
+    const struct memtable *vacating; /* The layer with that range's deletion, until swept. */
+    bool wants_flush;                /* Flush the active layer as soon as the flusher is free. */
     bool is_stalled;
     bool has_ranges;     /* False only if no unflushed or unswept layer has a range. */
-    bool has_read_large; /* Since the last write. */
+    bool has_read_large; /* A large value was read since the last write. */
     int failure;
     size_t full_key_count; /* The number of keys at the last eviction; 0 = there was none. */
     size_t grace_size;
@@ -59,18 +61,18 @@ static inline struct write_cache *write_cache_of(struct engine *engine)
 
 /* ---- write_cache.c ---- */
 
-/* The size at which a layer is sealed. The hash, and what snapshots keep alive, make the layers
- * smaller, down to a quarter. */
+/* The size at which a layer is sealed. The hash table, and the layers that snapshots keep alive,
+ * reduce this size down to a quarter. */
 size_t write_cache_share(const struct write_cache *write_cache);
 /* The layer that has the row. NULL = none has, so the engine below has the same value. */
 struct memtable *write_cache_owner_of(const struct write_cache *write_cache, const struct row *row);
-/* Takes note of a job that has ended (`wait` until it has), seals what is due and may be, and
- * starts the next job. Returns the failure of any flush so far. */
+/* Collects a finished flush (with `wait`, blocks until it finishes), seals the active layer if that
+ * is due and possible, and starts the next flush. Returns the error of any flush so far. */
 int write_cache_advance(struct write_cache *write_cache, bool wait);
 
 /* ---- write_cache_memory.c ---- */
 
-/* Frees rows that no layer has until the memory is within its limit. `more` is the number of rows
+/* Evicts rows that no layer has, until the memory is within its limit. `more` is the number of rows
  * that the caller is about to add. */
 void write_cache_evict(struct write_cache *write_cache, size_t more);
 /* Bytes of the rows, the hash table and the layers. */
@@ -111,7 +113,7 @@ bool write_cache_ranges_hide(const struct write_cache *write_cache,
                              struct bytes key,
                              const struct row *row);
 
-/* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
+/* Whether a deleted range hides the key. `row` is the key's newest row, or NULL. */
 static inline bool write_cache_hides(const struct write_cache *write_cache,
                                      struct bytes key,
                                      const struct row *row)

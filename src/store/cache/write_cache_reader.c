@@ -6,7 +6,7 @@ struct write_cache_reader {
     struct engine engine; /* First, so that a struct engine is a struct write_cache_reader. */
     struct engine_ops ops;
     struct write_cache_parts write_cache;
-    struct engine *below; /* Owned: a reader of table.below. */
+    struct engine *below; /* Owned: a reader of write_cache.below. */
     struct write_cache_scans scans;
 };
 
@@ -15,7 +15,8 @@ static struct write_cache_reader *reader_of_engine(struct engine *engine)
     return (struct write_cache_reader *)(void *)engine;
 }
 
-/* A reader hears of no writes, so its gaps last only while the table's keep their version. */
+/* A reader is not told of writes, so its gaps are valid only while the cache's gaps keep their
+ * version. */
 static void follow_gaps(struct gaps *own, const struct gaps *of_table)
 {
     if (own->version != of_table->version) {

@@ -6,7 +6,7 @@
 
 struct engine_snapshot {
     struct memtable *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first. */
-    uint64_t epochs[WRITE_CACHE_LAYERS_MAX];         /* In which each is read. */
+    uint64_t epochs[WRITE_CACHE_LAYERS_MAX];         /* The epoch at which each layer is read. */
     bool has_ranges[WRITE_CACHE_LAYERS_MAX];
     size_t layer_count;
     struct engine *below;
@@ -14,10 +14,10 @@ struct engine_snapshot {
     struct write_cache_scans *scans;  /* Borrowed. */
     uint64_t gaps_version;
     uint64_t gaps_below_version;
-    /* The gaps of its own rows, for when the table's sets describe a later state. */
+    /* The snapshot's own gaps, used when the cache's gaps describe a later state. */
     struct gaps own_gaps;
     struct gaps own_gaps_below;
-    size_t user_count; /* Its maker, and iterators. */
+    size_t user_count; /* Its creator, plus its iterators. */
 };
 
 struct engine_iterator {
@@ -30,14 +30,15 @@ struct engine_iterator {
     struct buf below_until; /* Owned: the gap at which `of_below` ends; empty = it ends at `to`. */
     uint64_t below_skipped; /* Deleted rows that `of_below` crossed to reach its key. */
     bool below_has_key;
-    bool below_is_used; /* Its key has had its turn. It moves on late: `key` may borrow from it. */
+    bool below_is_used; /* Its key is consumed. It advances lazily: `key` may borrow from it. */
     struct bytes key;
     struct bytes value;
     size_t to_size;
     uint8_t to[];
 };
 
-/* Only the newest layer can change. The rows that the snapshot sees never do. */
+/* Only the newest layer (depth 0) can change, so only it is locked. The rows that the snapshot sees
+ * never change. */
 static void lock_layer(const struct engine_snapshot *snapshot, size_t depth)
 {
     if (depth == 0 && snapshot->scans->mutex != NULL) {
@@ -66,7 +67,8 @@ static struct bytes layer_hides_until(const struct engine_snapshot *snapshot,
     return end;
 }
 
-/* The end of a range with the key that a layer above `depth` has deleted; empty = none. */
+/* Returns the end of a range that contains the key and that a layer newer than `depth` has deleted;
+ * empty = none. */
 static struct bytes hidden_until(const struct engine_snapshot *snapshot,
                                  size_t depth,
                                  struct bytes key)
@@ -120,7 +122,8 @@ static void seek_below(struct engine_iterator *iterator, struct bytes from)
     open_below(iterator, from);
 }
 
-/* Jumps over gaps, and over deleted ranges: one may be a whole shard. */
+/* Advances the iterator of the engine below. Jumps over gaps, and over deleted ranges, which may be
+ * whole shards. */
 static bool next_below(struct engine_iterator *iterator)
 {
     const struct engine_snapshot *snapshot = iterator->snapshot;
@@ -185,7 +188,8 @@ static void pass_key_in_layers(struct engine_iterator *iterator)
     }
 }
 
-/* Moves to the next key that anybody has, deleted or not. False at the end, and on an error. */
+/* Moves to the next key in any layer or the engine below, deleted or not. False at the end, and on
+ * an error. */
 static bool step_iterator(struct engine_iterator *iterator, bool *out_is_live)
 {
     const struct engine_ops *below = iterator->below;
@@ -198,7 +202,7 @@ static bool step_iterator(struct engine_iterator *iterator, bool *out_is_live)
     }
     size_t depth = 0;
     const struct row *row = first_row(iterator, &depth);
-    int order = -1; /* Of the row against the key below. */
+    int order = -1; /* Compares the row's key with the key below. */
     if (iterator->below_has_key) {
         iterator->key = below->iterator_key(iterator->of_below);
         order = row != NULL ? bytes_compare(row_key(row), iterator->key) : 1;
@@ -342,7 +346,8 @@ bool write_cache_iterator_next(struct engine_iterator *iterator)
         if (gap_end.size > 0) {
             seek_iterator(iterator, gap_end);
         } else {
-            /* A few deletions in the layers may join many short runs of them below. */
+            /* A few deletions in the layers may join many short runs of deleted rows below into one
+             * gap. */
             iterator->scan.skipped += 1 + (iterator->below_is_used ? iterator->below_skipped : 0);
         }
     }

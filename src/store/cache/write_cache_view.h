@@ -1,7 +1,6 @@
-/* Snapshots and iterators of the table: its unflushed layers as they were, over the engine below.
- *
- * A layer that is being flushed may be below already; seeing it twice changes nothing.
- */
+/* Snapshots and iterators of the write-back cache. They merge its unflushed layers, as of the
+ * snapshot, with the engine below. A layer that is being flushed may already be in that engine;
+ * seeing it twice changes nothing. */
 #ifndef Q_STORE_CACHE_WRITE_CACHE_VIEW_H
 #define Q_STORE_CACHE_WRITE_CACHE_VIEW_H
 
@@ -13,14 +12,14 @@
 #define WRITE_CACHE_LAYERS_MAX 4
 
 /* Guards the active layer while other threads have snapshots of it
- * (store/cache/write_cache_reader.h). They hold it for one search in memory, and never during I/O.
- */
+ * (store/cache/write_cache_reader.h). Those threads hold the lock for one search in memory, and
+ * never during I/O. */
 struct layer_lock {
     pthread_mutex_t mutex;
-    size_t snapshot_count; /* Only the table's owner uses it. */
+    size_t snapshot_count; /* Used only by the cache's owner. */
 };
 
-/* The table's owner calls these around each change of the active layer. */
+/* The cache's owner calls these around each change of the active layer. */
 static inline void layer_lock_enter(struct layer_lock *lock)
 {
     if (lock->snapshot_count > 0) {
@@ -35,11 +34,12 @@ static inline void layer_lock_leave(struct layer_lock *lock)
     }
 }
 
-/* What the scans of one table, or of one of its readers, share. */
+/* State shared by the scans of one cache, or of one of its readers. Gaps are key ranges with only
+ * deleted rows (store/cache/gaps.h). */
 struct write_cache_scans {
-    struct gaps gaps; /* Of the table's newest state. */
-    /* Of the engine below, apart from rows that a layer still has. Its iterator looks for its own
-     * next row, even if a layer has an earlier one. */
+    struct gaps gaps; /* Gaps in the cache's newest state. */
+    /* Gaps in the engine below, ignoring the layers. They are separate because that engine's
+     * iterator looks for its own next row, even if a layer has an earlier one. */
     struct gaps gaps_below;
     bool ignores_gaps;      /* The engine below is being written directly. */
     pthread_mutex_t *mutex; /* Borrowed from the layer_lock; NULL for the owner's scans. */
@@ -48,22 +48,24 @@ struct write_cache_scans {
     uint64_t skipped; /* Deleted rows, in the layers and below. */
 };
 
-/* The layer has been written below, and leaves the table. */
+/* Updates the gaps after the layer has been flushed to the engine below. */
 void write_cache_scans_note_flush(struct write_cache_scans *scans, const struct memtable *layer);
 
-/* Holds the layers, newest first. The caller owns it: write_cache_snapshot_free. */
+/* Takes a hold on the layers, which are given newest first. The caller frees the result with
+ * write_cache_snapshot_free. */
 struct engine_snapshot *write_cache_snapshot_new(struct engine *below,
                                                  struct write_cache_scans *scans,
                                                  struct memtable *const *layers,
                                                  size_t layer_count);
 void write_cache_snapshot_free(struct engine_snapshot *snapshot);
-/* As `get`. The value is pinned in the engine below, or else has no pin and is borrowed from the
- * snapshot. */
+/* Like the engine's `get`. The value is pinned in the engine below, or else has no pin and is
+ * borrowed from the snapshot. */
 int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
                              struct bytes key,
                              struct engine_value *out_value);
 
-/* Keeps the snapshot alive. This and the following are the operations of store/engine.h. */
+/* The iterator keeps the snapshot alive. This and the following functions implement
+ * store/engine.h. */
 struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapshot,
                                                  struct bytes from,
                                                  struct bytes to);

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 
-/* A row takes about so many times its size until the compaction ends: in the block that it came
+/* Until the compaction ends, a row takes about this many times its size: in the block that it came
  * from, and in the output's buffers, which grow by doubling. */
 #define ROW_COPIES 6
 
@@ -76,7 +76,8 @@ void compaction_gate_drain(struct compaction_gate *gate, uint64_t bytes)
 bool compaction_gate_exempts_flush(struct compaction_gate *gate)
 {
     lock_gate(gate);
-    /* With none of its own, the thread may be asleep at the gate of another cell. */
+    /* If no compaction of this engine runs, the shared thread may be asleep at another cell's
+     * gate. */
     const bool is_running = gate->memory.held > 0 && gate->memory.wanted == 0;
     const bool is_exempt = gate->terms.is_urgent && !is_running;
     unlock_gate(gate);

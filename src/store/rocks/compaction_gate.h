@@ -1,4 +1,5 @@
-/* Keeps RocksDB's compactions within the terms of the memory ledger (base/resources/ledger.h).
+/* Keeps RocksDB's compactions within the limits ("terms") set by the memory ledger
+ * (base/resources/ledger.h).
  *
  * A compaction holds a block of each input file and several of its output, and a block contains
  * whole rows. So with the largest values it needs tens of MiB, which it frees only at its end. It
@@ -15,7 +16,7 @@
 
 struct compaction_memory {
     uint64_t held;
-    uint64_t wanted; /* In all, by a compaction that sleeps; else 0. */
+    uint64_t wanted; /* Total that a sleeping compaction needs; else 0. */
 };
 
 struct compaction_gate {
@@ -25,7 +26,7 @@ struct compaction_gate {
     struct compaction_memory memory;
     atomic_bool is_closed; /* A copy of terms.is_urgent. */
     uint64_t unknown_bytes;
-    /* Of the compaction's thread. */
+    /* Used only by the compaction's thread. */
     uint64_t base_bytes;
     size_t largest_row;
 };
@@ -34,10 +35,11 @@ struct compaction_gate {
 void compaction_gate_init(struct compaction_gate *gate, uint64_t unknown_bytes);
 void compaction_gate_deinit(struct compaction_gate *gate);
 
-/* Sets the terms. The result includes a sleeping compaction that they admit. Does not wait. */
+/* Sets the terms, without waiting. The result includes a sleeping compaction that the new terms
+ * admit. */
 struct compaction_memory compaction_gate_update(struct compaction_gate *gate,
                                                 struct compaction_terms terms);
-/* For a start, before the event loop runs: lets no compaction begin, and waits for the end of one
+/* For startup, before the event loop runs: lets no compaction begin, and waits for the end of one
  * that holds more than `bytes`. */
 void compaction_gate_drain(struct compaction_gate *gate, uint64_t bytes);
 
@@ -46,12 +48,13 @@ static inline bool compaction_gate_is_closed(const struct compaction_gate *gate)
 {
     return atomic_load(&gate->is_closed);
 }
-/* Whether a flush must not wait for compactions: they may wait for a command that needs it. */
+/* True if a flush must not wait for compactions, because those may be waiting for a command that
+ * needs the flush. */
 bool compaction_gate_exempts_flush(struct compaction_gate *gate);
 
-/* For the compaction's thread: before it opens its inputs, before it writes a row, and after it has
- * freed its buffers. The first two may sleep. `base_bytes` is what it holds before its first row;
- * above UINT32_MAX = not known. */
+/* The compaction's thread calls these: begin before it opens its inputs, step before it writes a
+ * row, and end after it has freed its buffers. The first two may sleep. `base_bytes` is the memory
+ * that it holds before its first row; above UINT32_MAX = unknown. */
 void compaction_gate_begin(struct compaction_gate *gate, uint64_t base_bytes);
 void compaction_gate_step(struct compaction_gate *gate, size_t row_size);
 void compaction_gate_end(struct compaction_gate *gate);

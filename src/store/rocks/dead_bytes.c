@@ -103,7 +103,7 @@ void dead_bytes_load(struct dead_bytes *garbage, const char *path)
             dead_bytes_add(garbage, range);
         }
     }
-    (void)fclose(file); /* It was only read. */
+    (void)fclose(file); /* Nothing was written. */
 }
 
 void dead_bytes_save(const struct dead_bytes *garbage, const char *path)

@@ -33,12 +33,13 @@ struct dead_bounds dead_bytes_bounds_of(const struct dead_range *range);
 
 /* Ranges that overlap become one. */
 void dead_bytes_add(struct dead_bytes *garbage, struct dead_range range);
-/* Takes up to range.size from the ranges that overlap `range`. Returns their size before that. */
+/* Subtracts up to range.size from the ranges that overlap `range`. Returns their total size before
+ * the subtraction. */
 uint64_t dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range);
 uint64_t dead_bytes_size(const struct dead_bytes *garbage);
 void dead_bytes_deinit(struct dead_bytes *garbage);
 
-/* The estimate outlives the process in a file that is not synced. One that is missing or damaged
+/* The estimate is kept across restarts in a file that is not synced. A missing or damaged file
  * reads as no garbage, and a failure to write it is ignored. */
 void dead_bytes_load(struct dead_bytes *garbage, const char *path);
 void dead_bytes_save(const struct dead_bytes *garbage, const char *path);

@@ -4,21 +4,22 @@
 
 #include <sys/resource.h>
 
-/* A read that takes less is not worth the trip to another thread. */
+/* A faster read is not worth handing off to another thread. */
 #define SLOW_READ_US 250
-/* The disk counts as slow for at most this time after such a read. */
+/* The disk counts as slow for at most this time after a slow read. */
 #define SLOW_FOR_US 5000000
-/* About the CPU time of that trip. */
+/* Approximate CPU time of handing off one read. */
 #define HANDOFF_US 25
 /* A disk that has become fast is noticed within a thousand reads. */
 #define CREDIT_MAX_US ((uint64_t)1000 * HANDOFF_US)
-/* A thread hardly sleeps between two reads that are so close; that saves a system call. */
+/* A thread is assumed not to sleep between two reads this close together, which saves a system
+ * call. */
 #define NO_SLEEP_US 20
 
 static long sleeps_of_thread(void)
 {
     struct rusage used = {0};
-    (void)getrusage(RUSAGE_THREAD, &used); /* It cannot fail for this thread. */
+    (void)getrusage(RUSAGE_THREAD, &used); /* Cannot fail. */
     return used.ru_nvcsw;
 }
 
@@ -45,7 +46,7 @@ void read_timer_end(struct read_timer *timer, struct disk_speed *speed)
 {
     const uint64_t now_us = clock_monotonic_us();
     const uint64_t took_us = now_us - timer->at_us;
-    /* Shorter waits do not make a disk slow, but they keep it so. */
+    /* Shorter waits do not mark a disk as slow, but they extend that state. */
     const uint64_t least_us = disk_speed_is_slow(speed) ? 2 * HANDOFF_US : SLOW_READ_US;
     if (took_us >= least_us && sleeps_of_thread() != timer->sleeps) {
         change_credit(speed, took_us, 0);

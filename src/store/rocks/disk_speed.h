@@ -1,11 +1,11 @@
-/* Tells reads that wait for a slow disk from those that the kernel's page cache serves.
+/* Detects whether reads wait for a slow disk or are served by the kernel's page cache.
  *
  * A read was slow if it took long and its thread slept meanwhile. Time alone would also count a
  * thread that was preempted.
  *
- * After a slow read, reads go to other threads, which costs several times a read from the page
- * cache. That goes on only while the time that reads wait pays for it, so one stray wait, for a
- * page or a lock, slows few reads down.
+ * After a slow read, reads are handed off to other threads, which costs several times as much as a
+ * read from the page cache. Handoffs continue only while the time that reads have waited exceeds
+ * their cost, so one stray wait, for a page or a lock, slows few reads down.
  */
 #ifndef Q_STORE_ROCKS_DISK_SPEED_H
 #define Q_STORE_ROCKS_DISK_SPEED_H
@@ -20,10 +20,10 @@ struct disk_speed {
     _Atomic uint64_t credit_us;     /* Time that reads have waited, less the cost of handoffs. */
 };
 
-/* Of one thread. Zeroed before its first read. */
+/* One per thread. Zeroed before its first read. */
 struct read_timer {
     uint64_t at_us; /* When the last read began or ended. */
-    long sleeps;    /* Of the thread, when the read began. */
+    long sleeps;    /* The thread's count of sleeps when the read began. */
 };
 
 void read_timer_begin(struct read_timer *timer);

@@ -12,7 +12,7 @@
 
 /* The pause is at least this multiple of the time that the last pass took. */
 #define FULL_COMPACTION_BACKOFF_FACTOR 20
-/* It doubles from the first of these up to the second. */
+/* The pause doubles from MIN_MS up to MAX_MS. */
 #define FULL_COMPACTION_BACKOFF_MIN_MS ((uint64_t)500)
 #define FULL_COMPACTION_BACKOFF_MAX_MS ((uint64_t)6 * 3600 * 1000)
 /* A compaction has freed space if it has freed this part of the database. */
@@ -22,7 +22,7 @@
 struct full_compaction_backoff {
     uint64_t began_ms;
     uint64_t min_ms;
-    uint64_t backoff_ms; /* 0 = no pass was in vain. */
+    uint64_t backoff_ms; /* 0 = no pass has failed to free space. */
 };
 
 static inline bool full_compaction_backoff_is_over(const struct full_compaction_backoff *pause,
@@ -31,7 +31,7 @@ static inline bool full_compaction_backoff_is_over(const struct full_compaction_
     return now_ms >= pause->began_ms + max_u64(pause->min_ms, pause->backoff_ms);
 }
 
-/* A pass has ended, or has found that the live rows do not fit. */
+/* Starts the pause, after a pass has ended or has found that the live rows do not fit. */
 static inline void full_compaction_backoff_begin(struct full_compaction_backoff *pause,
                                                  uint64_t now_ms,
                                                  uint64_t took_ms)
@@ -43,7 +43,7 @@ static inline void full_compaction_backoff_begin(struct full_compaction_backoff 
     pause->backoff_ms = min_u64(2 * last_ms, FULL_COMPACTION_BACKOFF_MAX_MS);
 }
 
-/* The shortage has ended. */
+/* Call when the shortage of space has ended. */
 static inline void full_compaction_backoff_reset(struct full_compaction_backoff *pause)
 {
     pause->backoff_ms = 0;

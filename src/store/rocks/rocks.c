@@ -1,7 +1,8 @@
-/* The RocksDB engine. Nothing of RocksDB's C API (error texts least of all) leaves rocks*.c.
+/* The storage engine (store/engine.h) on RocksDB. Nothing of RocksDB's C API, including its error
+ * texts, is exposed outside store/rocks.
  *
- * One column family: with the WAL off, flushing one family of several would leave the applied
- * index without its data after a crash, or the other way round.
+ * There is one column family: with RocksDB's WAL off, flushing one family of several could, after a
+ * crash, leave the applied index without its data or the reverse.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -33,18 +34,19 @@
 
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
-/* Below the table, this part of the cache's memory goes to the filter of all keys. */
+/* Below the write-back cache, this part of the cache's memory goes to the filter of all keys. */
 #define FILTER_PART 4
 /* RocksDB keeps so many files open, so their properties are in memory. */
 #define MEASURED_FILES_MAX 400
 
-/* Between rocks_begin_try and rocks_end_try. */
+/* State of a try: reads between rocks_begin_try and rocks_end_try, which fail instead of waiting
+ * for a slow disk. */
 struct attempt {
     bool is_on;
     bool may_miss;
     bool has_missed;
     bool is_scan;
-    struct buf key; /* Owned, both: of the first miss. */
+    struct buf key; /* Owned, like `to`: where the first miss happened. */
     struct buf to;
 };
 
@@ -57,16 +59,16 @@ struct rocks {
     rocksdb_readoptions_t *read_cached;
     rocksdb_readoptions_t *read_persisted;
     rocksdb_writeoptions_t *write;
-    struct rocks_loader *loader; /* Below the table, or NULL. */
-    struct reclaimer *reclaimer; /* Likewise. */
-    struct rocks_filter *filter; /* Likewise. */
-    bool is_reader;              /* It borrows `db`, and owns nothing. */
+    struct rocks_loader *loader; /* NULL unless below the write-back cache. */
+    struct reclaimer *reclaimer; /* NULL without `loader`. */
+    struct rocks_filter *filter; /* NULL without `loader`. */
+    bool is_reader;              /* Made by reader_new: borrows `db`, and owns nothing. */
     size_t cache_size;
     struct disk_speed speed;
     struct read_timer timer;
     struct attempt attempt;
     char read_error[ERROR_TEXT_SIZE];
-    /* Writes and flushes may come from another thread: their first failure is written once. */
+    /* Writes and flushes may come from another thread, so only their first failure is stored. */
     char write_error[ERROR_TEXT_SIZE];
     atomic_bool has_write_error;
 };
@@ -84,7 +86,7 @@ struct engine_iterator {
     rocksdb_perfcontext_t *counters;
     char *to; /* RocksDB borrows the bound. */
     size_t to_size;
-    pthread_t thread; /* Whose `counters` it has. */
+    pthread_t thread; /* The thread that `counters` belongs to. */
     uint64_t skipped;
     bool may_miss;
     bool is_started;
@@ -119,9 +121,9 @@ static int translate_error(const char *text, char out_copy[ERROR_TEXT_SIZE])
     } else if (starts_with(text, "Corruption")) {
         err = Q_ECORRUPT;
     } else if (starts_with(text, "Result incomplete")) {
-        err = Q_EAGAIN; /* Only of ROCKS_READ_TIER_CACHE. */
+        err = Q_EAGAIN; /* Only with ROCKS_READ_TIER_CACHE. */
     } else if (starts_with(text, "Operation failed. Try again")) {
-        err = Q_EBUSY; /* A flush that nobody waits for, while writes are stopped. */
+        err = Q_EBUSY; /* A flush without `wait` while writes are stopped. */
     }
     return err;
 }
@@ -148,7 +150,7 @@ static int take_write_error(struct rocks *rocks, char *text)
 static rocksdb_readoptions_t *new_read_options(int tier)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_verify_checksums(read, 1); /* The default, on which everything rests. */
+    rocksdb_readoptions_set_verify_checksums(read, 1); /* The default; damage must be detected. */
     rocksdb_readoptions_set_read_tier(read, tier);
     return read;
 }
@@ -233,7 +235,8 @@ static bool rocks_may_have(struct engine *engine, struct bytes key)
     return filter == NULL || rocks_filter_may_have(filter, key);
 }
 
-/* RocksDB refuses even an empty write with the error that has stopped it. */
+/* Returns the background error that has stopped RocksDB, which reports it even for an empty
+ * write. */
 static int background_error(struct rocks *rocks)
 {
     rocksdb_writebatch_t *nothing = rocksdb_writebatch_create();
@@ -253,7 +256,7 @@ static int rocks_get_persisted(struct engine *engine,
                                struct bytes key,
                                struct engine_value *out_value)
 {
-    /* A flush that failed in the background says so nowhere else until the next write. */
+    /* Without this check, a failed background flush would go unnoticed until the next write. */
     if (rocks_number(rocks_of(engine)->db, ROCKS_BACKGROUND_ERRORS) > 0) {
         return background_error(rocks_of(engine));
     }
@@ -308,8 +311,7 @@ static int rocks_write(struct engine *engine,
 static int rocks_flush(struct engine *engine, bool wait)
 {
     if (rocks_of(engine)->loader != NULL) {
-        return Q_OK; /* Nothing is in memory, and RocksDB would wait for compactions all the same.
-                      */
+        return Q_OK; /* Nothing is in memory, and RocksDB would still wait for compactions. */
     }
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, wait);
@@ -384,7 +386,7 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
     if (iterator->may_miss) {
         rocksdb_readoptions_set_read_tier(iterator->read, ROCKS_READ_TIER_CACHE);
     }
-    /* RocksDB wants no bound below the start. */
+    /* RocksDB does not allow an upper bound below the start. */
     iterator->is_done = to.size > 0 && bytes_compare(from, to) >= 0;
     rocks_cursor_open(&iterator->cursor, rocks_of(engine)->db, iterator->read);
     iterator->counters = thread_counters();
@@ -510,7 +512,7 @@ struct open_mode {
     size_t cache_size;
     size_t filter_size;
     bool to_read;
-    const struct rocks_settings *settings; /* Not NULL: below the table. */
+    const struct rocks_settings *settings; /* Not NULL: below the write-back cache. */
 };
 
 static int open_in(const char *directory,

@@ -1,9 +1,9 @@
-/* Opens RocksDB as the engine below the table (store/cache/write_cache.h), for few and large
- * batches.
+/* Opens RocksDB as the engine below the write-back cache (store/cache/write_cache.h), for few and
+ * large batches.
  *
- * A batch is not empty. It has disjoint range deletions first and then each key once, both
+ * A batch must not be empty. It has disjoint range deletions first and then each key once, both
  * ascending. It is persistent when its write returns. RocksDB's write buffers are not used, so the
- * engine's memory is its cache and what one compaction needs.
+ * engine's memory is its block cache and what one compaction needs.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_BELOW_CACHE_H
 #define Q_STORE_ROCKS_ROCKS_BELOW_CACHE_H
@@ -12,28 +12,30 @@
 
 #include <stdatomic.h>
 
-/* How soon the table's thread needs the flush that is under way. */
+/* How soon the owner of the write-back cache needs the running flush. */
 struct flush_urgency {
     atomic_bool is_urgent;  /* The flush is not paced. */
-    atomic_bool is_awaited; /* The table's thread is blocked until it ends. */
+    atomic_bool is_awaited; /* The owner's thread is blocked until the flush ends. */
 };
 
 struct rocks_settings {
     const struct flush_urgency *urgency; /* Borrowed. */
     size_t cache_size;                   /* Bytes of blocks, indexes and filters. */
-    bool is_scratch;    /* See store/rocks/rocks_scratch.h. Its compactions yield to nothing. */
+    bool is_scratch;    /* See store/rocks/rocks_scratch.h. Compactions are not paced. */
     bool starts_paused; /* No compaction begins before rocks_reclaim has found space for it. */
     /* A compaction holds the largest row of each file in level 0. While four or more files are
      * there and those rows add up to so many bytes, a flush waits for up to 10 s, or 1 s if it is
      * awaited. 0 = no limit. */
     uint64_t level0_rows_max;
-    /* The engines of a process share one compaction thread, so none may rest in it while another
-     * has an urgent compaction. They count their reasons here. Borrowed; NULL = not shared. */
+    /* The engines of a process share one compaction thread, so none may pause in it while another
+     * has an urgent compaction. This counts all engines' reasons for urgency. Borrowed; NULL = not
+     * shared. */
     atomic_uint *process_reasons;
 };
 
-/* Tries the properties and statistics that steer flushes and compactions on a database in memory.
- * Q_EINVAL if the linked RocksDB reports one of them differently; `error` names it. */
+/* Checks, on a database in memory, the properties and statistics that steer flushes and
+ * compactions. Returns Q_EINVAL if the linked RocksDB reports one of them differently than
+ * expected; `error` names it. */
 int rocks_check_library(char *error, size_t error_size);
 
 /* `directory` is absolute. On failure `error` says what and where. */

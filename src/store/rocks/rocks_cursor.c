@@ -10,7 +10,8 @@
  * ahead. Those do not recur when the move is repeated. */
 #define REPEATS_MAX 2
 
-/* Takes over the iterator's state after a move. False if the move may have lost an error. */
+/* Updates the cursor from the iterator's state after a move. False if the move may have lost an
+ * error. */
 static bool accept_move(struct rocks_cursor *cursor)
 {
     cursor->is_valid = rocksdb_iter_valid(cursor->iterator);

@@ -12,21 +12,22 @@
 #include <pthread.h>
 #include <stdio.h>
 
-/* A key sets so many bits, all in one word. */
+/* A key sets this many bits, all in one word. */
 #define BITS_PER_KEY 4
 /* With more keys, over a quarter of the absent ones pass even a new filter. */
 #define KEYS_PER_WORD_MAX 20
 /* Keys whose words are fetched from memory together. */
 #define ADD_COUNT 32
 
-/* A rebuild is considered after every so many lookups of absent keys. */
+/* A rebuild is considered once per this many lookups of absent keys. */
 #define LOOKUPS_MIN 4096
-/* One lookup takes about as long as scanning so many keys, or bytes. */
+/* One lookup takes about as long as scanning this many keys, or bytes. */
 #define KEYS_PER_LOOKUP  8
 #define BYTES_PER_LOOKUP 4096
-/* A usable filter is lost while it is rebuilt, so it must have wasted the cost of several scans. */
+/* A usable filter is unavailable during a rebuild, so it is replaced only after false positives
+ * have cost as much as this many scans. */
 #define SCANS_TO_REPLACE 8
-/* An iterator keeps files from being deleted, so the scan takes a new one after so many bytes. */
+/* An iterator keeps files from being deleted, so the scan takes a new one after this many bytes. */
 #define PART_SIZE ((size_t)4 * 1024 * 1024)
 
 #define ERROR_SIZE 256
@@ -40,14 +41,14 @@ struct rocks_filter {
     pthread_t thread;
     bool has_thread;
     bool lacks_keys; /* Overrides is_usable, which a rebuild that began earlier may still set. */
-    atomic_bool is_usable; /* It has every key. Only the owner clears this. */
+    atomic_bool is_usable; /* The filter has every key. Only the owner clears this. */
     atomic_bool is_stale;  /* Keys were deleted since the last rebuild. */
     atomic_bool is_building;
     atomic_bool is_closing;
     /* A rebuild increments it after clearing, and a writer before setting bits. So either the scan
      * sees the write, or the bits are set after they were cleared. */
     atomic_uint barrier;
-    char error[ERROR_SIZE]; /* Why the last scan failed, or empty. The rebuild's while it runs. */
+    char error[ERROR_SIZE]; /* Why the last scan failed, or empty. A running rebuild owns it. */
     bool is_error_taken;
 };
 
@@ -80,7 +81,7 @@ static enum pace_need scan_need(void *context)
     return atomic_load(&filter->is_closing) ? PACE_NOW : PACE_SOON;
 }
 
-/* Adds some keys from `from` on, and leaves the next one there. */
+/* Adds some keys starting at `from`, and sets `from` to the next key. */
 static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
@@ -166,7 +167,7 @@ static void start_rebuild(struct rocks_filter *filter)
     }
 }
 
-/* ---- what others call ---- */
+/* ---- interface ---- */
 
 struct rocks_filter *rocks_filter_new(rocksdb_t *db, const struct rocks_pace *pace, size_t size)
 {

@@ -25,7 +25,7 @@ struct rocks_ingester {
     struct engine *table;
     struct rocks_handles rocks;
     rocksdb_envoptions_t *env;       /* Owned. */
-    rocksdb_sstfilewriter_t *writer; /* Owned: of the open part, or NULL. */
+    rocksdb_sstfilewriter_t *writer; /* Owned: the open part's writer, or NULL. */
     struct writeback writeback;      /* Open while `writer` is. */
     char directory[];
 };
@@ -133,10 +133,12 @@ static int ingest_files(rocksdb_t *db, char **paths, uint32_t count, bool is_com
 {
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
-    /* Numbering a file costs a sync under the database's mutex. A snapshot from before the deletion
-     * keeps the tombstone alive, and files that overlap it are numbered in any case. */
+    /* Giving a file a sequence number costs a sync under the database's mutex, so it is avoided
+     * after a compaction. That is safe: a snapshot from before the deletion keeps the tombstone
+     * alive, and files that overlap the tombstone get a number in any case. */
     rocksdb_ingestexternalfileoptions_set_snapshot_consistency(options, !is_compacted);
-    /* Level 0 is ordered by sequence numbers, which an open snapshot forces. */
+    /* Files in level 0 need sequence numbers, and an open snapshot forces RocksDB to assign
+     * them. */
     const rocksdb_snapshot_t *snapshot = is_compacted ? NULL : rocksdb_create_snapshot(db);
     char *error = NULL;
     rocksdb_ingest_external_file(db, (const char *const *)paths, count, options, &error);

@@ -23,7 +23,7 @@
 #define LEVEL_COUNT 7
 /* No stored key is this long (store/cache/write_cache.h). */
 #define ABSENT_KEY_SIZE ((size_t)64 * 1024)
-/* Of a row in a table file: its header, its sequence number and its part of the filter. */
+/* Overhead of a row in a table file: its header, its sequence number and its part of the filter. */
 #define ROW_OVERHEAD 16
 /* The index and the block trailers take less than this part of a file. */
 #define INDEX_PART 32
@@ -170,7 +170,7 @@ struct rocks_files rocks_files_in(const char *directory)
             *(is_table ? &files.tables : &files.flushing) += (uint64_t)status.st_size;
         }
     }
-    (void)closedir(listing); /* It was only read. */
+    (void)closedir(listing); /* Nothing was written through it. */
     return files;
 }
 
@@ -202,7 +202,7 @@ void rocks_layout_delete_obsolete(rocksdb_t *db, const char *directory)
     char *error = NULL;
     rocksdb_disable_file_deletions(db, &error);
     enable_file_deletions(db, &error);
-    rocksdb_free(error); /* The files are looked for again. */
+    rocksdb_free(error); /* A later call tries again. */
 }
 
 void rocks_layout_await_space(rocksdb_t *db, const char *directory)

@@ -1,5 +1,5 @@
-/* What the table files of a database say about the space that compacting them takes and frees.
- * Internal to store/rocks*. All of it may block, so it is not for the event loop. */
+/* Derives from a database's table files how much space a compaction takes and frees. Internal to
+ * store/rocks. All functions may block, so they are not for the event loop. */
 #ifndef Q_STORE_ROCKS_ROCKS_LAYOUT_H
 #define Q_STORE_ROCKS_ROCKS_LAYOUT_H
 
@@ -18,7 +18,7 @@ struct rocks_layout {
         uint64_t size;
     } level0;
     uint64_t size;
-    uint64_t unmerged;       /* Above the last level: these rows may hide as many older ones. */
+    uint64_t unmerged;       /* Bytes above the last level, which may hide as many older ones. */
     uint64_t compaction_max; /* About the input of the largest single compaction. */
 };
 
@@ -45,8 +45,8 @@ void rocks_layout_split_wide(rocksdb_t *db,
                              struct bytes to,
                              uint64_t overlap_max);
 
-/* Whether all live rows fit in `size` bytes without compression. Reads them until they do not, or
- * until *is_cancelled. */
+/* Whether all live rows fit in `size` bytes without compression. Stops reading once they exceed
+ * that, or when *is_cancelled is set. */
 bool rocks_layout_rows_fit(rocksdb_t *db, uint64_t size, const atomic_bool *is_cancelled);
 
 /* Deletes the table files that are neither live nor being read. RocksDB looks for them only when a

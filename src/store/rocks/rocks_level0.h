@@ -1,8 +1,9 @@
-/* When level 0 is compacted, and how far behind that is. Internal to store/rocks*.
+/* Decides when RocksDB compacts level 0, and measures the backlog of compactions. Does no I/O.
+ * Internal to store/rocks.
  *
  * Every flush contains a shard's applied index, so it overlaps most of the base level, and each
  * compaction of level 0 rewrites that level. Collecting more flushes first saves writes, but costs
- * disk space and read time (docs/decisions/0179-deferred-merges.md). Nothing here does I/O.
+ * disk space and read time (docs/decisions/0179-deferred-merges.md).
  */
 #ifndef Q_STORE_ROCKS_ROCKS_LEVEL0_H
 #define Q_STORE_ROCKS_ROCKS_LEVEL0_H
@@ -37,7 +38,7 @@ size_t rocks_level0_note_compaction(struct level0_history *history,
                                     size_t count);
 /* About how many bytes a compaction of the last `files` holds before it has written a row. */
 uint64_t rocks_level0_compaction_bytes(const struct level0_history *history, uint64_t files);
-/* Whether a compaction of so many files is due, and their rows reach the limit. */
+/* Whether a compaction of this many files is due, and their rows reach the limit. */
 bool rocks_level0_is_crowded(const struct level0_history *history, uint64_t files);
 /* Whether a batch of files like the last ones stays below the limit. */
 bool rocks_level0_may_batch(const struct level0_history *history);

@@ -21,8 +21,9 @@
 
 #define FILE_NAME "/incoming"
 
-/* A flush has time while it is on course to end before clients have written three quarters of its
- * size again, and at most so much: the log that it will release stays in memory meanwhile. */
+/* A flush is not hurried while it is on course to end before clients have written another three
+ * quarters of its size, or this many bytes if that is less. The log that the flush will release
+ * stays in memory meanwhile. */
 #define FLUSH_WITHIN_SIZE ((uint64_t)24 * 1024 * 1024)
 #define READ_SIZE         (64 * 1024)
 
@@ -36,16 +37,19 @@
 /* The size of a smaller file says little about its rows. */
 #define JUDGED_SIZE_MIN ((uint64_t)1024 * 1024)
 
-/* The longest wait of a flush for a full level 0; RocksDB would hold up only ordinary writes. */
+/* The longest wait of a flush for a full level 0. RocksDB itself would stall only ordinary writes,
+ * not ingested files. */
 #define FULL_WAIT_MS 1000
 #define FULL_POLL_US 1500
-/* The same while a compaction runs and level 0 has reached its memory limit. It does not apply if
- * the event loop is blocked on the flush, because its node would lose its leaderships. */
+/* The longest wait of a flush while a compaction runs and level 0 has reached its memory limit. It
+ * does not apply if the event loop is blocked on the flush, because the node would lose its
+ * leaderships. */
 #define CROWDED_WAIT_MS 10000
 /* The estimate for a compaction of files whose rows are not known. */
 #define UNKNOWN_BYTES (UINT64_MAX / 2)
-/* With readahead a compaction holds its input rows twice. It is left off under a lower memory limit
- * for those, which fewer than eight files of the largest values would reach. */
+/* With readahead a compaction holds its input rows twice. So readahead is off if the memory limit
+ * for those rows is below this size, which fewer than eight files of the largest values would
+ * reach. */
 #define READAHEAD_ROWS_MIN ((uint64_t)256 * 1024 * 1024)
 
 /* What the loader knows about level 0. */
@@ -65,8 +69,8 @@ struct rocks_loader {
     rocksdb_options_t *large_options; /* Owned. For files with more than small_rows_max rows. */
     rocksdb_options_t *small_options; /* Owned. For the others. */
     size_t small_rows_max;
-    int compression;     /* The database's. */
-    unsigned plain_left; /* Files that are still to be written without it. */
+    int compression;     /* The database's compression type. */
+    unsigned plain_left; /* Files that are still to be written uncompressed. */
     const struct flush_urgency *urgency;
     struct rocks_pace pace;
     struct paced_job compaction; /* One compaction runs at a time. */
@@ -83,7 +87,7 @@ struct rocks_loader {
 struct flush {
     struct rocks_loader *loader;
     struct paced_job job;
-    uint64_t written_max; /* It is on course while clients have written no more. */
+    uint64_t written_max; /* The flush is on course until clients have written this much. */
     uint64_t file_size;   /* Once the file is complete. */
 };
 
@@ -118,7 +122,8 @@ static enum pace_need compaction_need(void *context)
     return backlog == BACKLOG_NONE ? PACE_ANY_TIME : PACE_SOON;
 }
 
-/* A filter that keeps everything: the rate limiter of the C API has one rate for ever. */
+/* A compaction filter that keeps every row, and is used only to pace the compaction. The rate
+ * limiter of the C API cannot change its rate. */
 /* NOLINTBEGIN(readability-function-size,readability-non-const-parameter): RocksDB's signature. */
 static unsigned char pace_compaction(void *context,
                                      int level,
@@ -306,7 +311,7 @@ void rocks_loader_set_plan(struct rocks_loader *loader, rocksdb_t *db, struct le
 
 /* ---- batches ---- */
 
-/* Rows lie in the order in which they came, so each is a miss of the processor's cache and TLB.
+/* Rows lie in memory in the order of their arrival, so each one misses the CPU cache and the TLB.
  * Page walks overlap only if their prefetches are close together. */
 static void prefetch_rows(const struct engine_operation *operations, size_t count)
 {
@@ -350,8 +355,8 @@ static void note_compaction(struct rocks_loader *loader, rocksdb_t *db)
     unlock_level0(loader);
 }
 
-/* Before the file is ingested, which may start a compaction. Level 0 is measured again, because a
- * compaction may have ended while the file was written. */
+/* Call it before the file is ingested, which may start a compaction. Level 0 is measured again,
+ * because a compaction may have ended while the file was written. */
 static void note_file(struct rocks_loader *loader, rocksdb_t *db, struct level0_file file)
 {
     const uint64_t files = rocks_level0_measure(db).files;
@@ -385,7 +390,8 @@ static void choose_compression(struct rocks_loader *loader, uint64_t file_size, 
     }
 }
 
-/* Within one file a range deletion leaves the keys alone, as if it came first. */
+/* Writes the batch as one table file. A range deletion does not delete keys of the same file, as if
+ * it came first. */
 static char *write_file(struct flush *flush,
                         const struct engine_operation *operations,
                         size_t count)
@@ -435,14 +441,15 @@ static char *write_file(struct flush *flush,
     return error;
 }
 
-/* RocksDB drops the file from the page cache, and scans in the loop's thread would wait for it. */
+/* Reads the new file into the page cache. RocksDB drops it from there, and scans on the event loop
+ * would wait for the disk. */
 static void read_into_cache(struct flush *flush)
 {
     const int fd = open(flush->loader->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return; /* It was only a favour. */
+        return; /* This is only an optimization. */
     }
-    flush->written_max = 0; /* Its time is used up. */
+    flush->written_max = 0; /* The flush has no time to spare. */
     uint8_t piece[READ_SIZE];
     while (read(fd, piece, sizeof piece) > 0) {
         paced_job_step(&flush->job, sizeof piece);
@@ -543,7 +550,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->level0.history.row_bytes_max = settings->level0_rows_max;
     loader->level0.plan = rocks_level0_default_plan(LEVEL0_PROMPT);
     compaction_gate_init(&loader->gate, settings->level0_rows_max);
-    /* A compaction loads this first. That shows TSan the order that RocksDB's locks ensure. */
+    /* A compaction loads `db` first, so this store shows TSan the ordering that RocksDB's locks
+     * ensure. */
     atomic_store(&loader->db, NULL);
     if (settings->is_scratch) {
         rocks_options_set_scratch(options);
@@ -554,7 +562,7 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     }
     rocksdb_compactionfilterfactory_t *factory =
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
-    rocksdb_options_set_compaction_filter_factory(options, factory); /* They own it. */
+    rocksdb_options_set_compaction_filter_factory(options, factory); /* The options own it. */
     return loader;
 }
 
@@ -592,8 +600,8 @@ char *rocks_load(struct rocks_loader *loader,
                  const struct engine_operation *operations,
                  size_t count)
 {
-    /* RocksDB moves by link and unlink. After a crash between the two the name is still one of a
-     * file of the database, which must not be written over. */
+    /* RocksDB moves a file by link and unlink. After a crash between the two, this name still
+     * refers to a file of the database, which must not be overwritten. */
     if (unlink(loader->path) != 0 && errno != ENOENT) {
         static const char TEXT[] = "IO error: cannot remove db" FILE_NAME;
         return memcpy(heap_alloc_raw(sizeof TEXT), TEXT, sizeof TEXT);
@@ -607,7 +615,7 @@ char *rocks_load(struct rocks_loader *loader,
     }
     read_into_cache(&flush);
     note_file(loader, db, (struct level0_file){flush.file_size, largest_row(operations, count)});
-    /* A failure leaves the file, for the next open. */
+    /* A failure leaves the file in place, for rocks_open_after_failed_load. */
     return ingest_batch(loader, db, operations, count);
 }
 
@@ -615,7 +623,8 @@ rocksdb_t *rocks_open_after_failed_load(const char *directory,
                                         const rocksdb_options_t *options,
                                         char **error)
 {
-    /* RocksDB 7 names the file that it has tried last, which is LevelDB's; RocksDB 9 its own. */
+    /* The error names the missing file: RocksDB 7 with LevelDB's suffix, which it has tried last,
+     * and RocksDB 9 with its own. */
     const char *end = strstr(*error, ".ldb: No such file");
     end = end != NULL ? end : strstr(*error, ".sst: No such file");
     if (end == NULL) {

@@ -1,8 +1,6 @@
-/* Writes sorted batches as RocksDB files, and decides how urgent flushes and compactions are.
- *
- * Internal to store/rocks*. Through RocksDB's memtable, a flush would be copied twice more, and
- * could not be paced (store/rocks/rocks_pace.h).
- */
+/* The loader writes sorted batches as RocksDB table files, and decides how urgent flushes and
+ * compactions are. Internal to store/rocks. Going through RocksDB's memtable would copy a flush
+ * twice more, and could not be paced (store/rocks/rocks_pace.h). */
 #ifndef Q_STORE_ROCKS_ROCKS_LOAD_H
 #define Q_STORE_ROCKS_ROCKS_LOAD_H
 
@@ -15,8 +13,8 @@
 struct compaction_gate;
 struct rocks_loader;
 
-/* Before the database is opened with `options`, which are borrowed. The caller owns it, and frees
- * it after the database is closed. */
+/* Call it before the database is opened with `options`, which are borrowed. The caller owns the
+ * result, and frees it after the database is closed. */
 struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
                                       const struct rocks_settings *settings);
@@ -26,8 +24,9 @@ void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db);
 struct rocks_pace *rocks_loader_pace(struct rocks_loader *loader);
 struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
 
-/* In any thread, before and after an ingestion of files that the loader has not written. As after a
- * start, compactions count as large until a later flush finds none of those in level 0. */
+/* Call it, in any thread, before and after ingesting files that the loader has not written. Their
+ * rows are unknown, as after a start, so compactions count as large until a later flush finds no
+ * such file in level 0. */
 void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting);
 
 /* These four are for any thread. Compactions are paced by how far they are behind the plan. */
@@ -41,18 +40,19 @@ uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db);
 /* In any thread: slows compactions down again once their backlog has shrunk, because the next flush
  * may be far off. */
 void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db);
-/* Before each batch: checks the backlog until the batch need wait no longer. */
+/* Call it before each batch. Blocks while the backlog of compactions requires the batch to wait. */
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db);
-/* A batch as rocks_open_below_cache wants it, atomically and durably. Returns NULL, or RocksDB's
- * text of the error, which the caller frees. */
+/* Writes a batch, in the form that rocks_open_below_cache describes, atomically and durably.
+ * Returns NULL, or RocksDB's error text, which the caller frees. */
 char *rocks_load(struct rocks_loader *loader,
                  rocksdb_t *db,
                  const struct engine_operation *operations,
                  size_t count);
 
-/* When the sync of its manifest fails, RocksDB deletes the file that it was ingesting, though the
- * manifest may name it. If the `*error` of an open is that: puts the file back, opens, and frees
- * and clears the error. Else NULL, and all is as it was. */
+/* Repairs a database after a failed ingestion. When the sync of its manifest fails, RocksDB deletes
+ * the file that it was ingesting, although the manifest may name it. If `*error` from an open
+ * reports that file as missing, this puts the file back, opens the database, and frees and clears
+ * the error. Otherwise it returns NULL and changes nothing. */
 rocksdb_t *rocks_open_after_failed_load(const char *directory,
                                         const rocksdb_options_t *options,
                                         char **error);

@@ -33,8 +33,8 @@ static void set_from_text(rocksdb_options_t *options, const char *text)
     Q_CHECK(error == NULL);
 }
 
-/* Hot rows are in the table, so data blocks that were read once must not evict indexes and filters:
- * those may have seven eighths of the cache. */
+/* Hot rows are in the write-back cache, so data blocks that were read once must not evict indexes
+ * and filters. Those have priority in the block cache. */
 static void set_block_cache(rocksdb_options_t *options, size_t size)
 {
     char text[128];
@@ -61,7 +61,7 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
 {
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(options, 1);
-    /* The default; said here because everything rests on it: damage is an error, never a guess. */
+    /* This is the default, but essential: damage must be reported as an error. */
     rocksdb_options_set_paranoid_checks(options, 1);
     rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS);
@@ -90,9 +90,9 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
     rocksdb_options_set_stats_dump_period_sec(options, 0);
 
     rocksdb_block_based_table_options_t *table = new_table_format();
-    /* Index and filter blocks count against the cache: memory stays bounded. They are in parts,
-     * because the filter of a large file is larger than a shard of the cache: it would never be
-     * kept, and read as a whole for each key. */
+    /* Index and filter blocks count against the cache, so memory stays bounded. They are
+     * partitioned, because the filter of a large file is larger than a shard of the cache: it would
+     * never be kept, and would be read whole for each key. */
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_partition_filters(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
@@ -149,5 +149,5 @@ void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t
     }
     char *error = NULL;
     rocksdb_set_options(db, (int)count, names, values, &error);
-    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
+    rocksdb_free(error); /* Only saving the options to that file can fail. */
 }

@@ -1,4 +1,4 @@
-/* The options of a database. Internal to store/rocks*. */
+/* Builds and changes RocksDB's options. Internal to store/rocks. */
 #ifndef Q_STORE_ROCKS_ROCKS_OPTIONS_H
 #define Q_STORE_ROCKS_ROCKS_OPTIONS_H
 
@@ -8,7 +8,8 @@
 
 /* The options with which a database is opened. The caller owns them. */
 rocksdb_options_t *rocks_options_new(size_t cache_size);
-/* Changes them for a database that serves no clients, and whose lookups mostly find their key. */
+/* Adapts the options to a database that serves no clients, and whose lookups mostly find their
+ * key. */
 void rocks_options_set_scratch(rocksdb_options_t *options);
 /* A copy for writing a file whose filter is not partitioned, which saves each lookup a search of
  * the filter's index. The caller owns it. */

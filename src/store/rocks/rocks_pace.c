@@ -7,8 +7,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* A slice is about as long as a sync of the log. The rests leave it a sixth or a twentieth of a
- * core. */
+/* A slice is about as long as a sync of the log. With the two lengths of rest, a job gets a sixth
+ * or a twentieth of a core. */
 #define SLICE_US         300
 #define SOON_REST_US     1500
 #define ANY_TIME_REST_US 5700
@@ -18,7 +18,7 @@
 #define NAP_US 6000
 /* Clients count as present for this time after their last read or write. */
 #define CLIENTS_US 100000
-/* The clock is read once for so many bytes. */
+/* The clock is read once per this many bytes. */
 #define LOOK_SIZE 4096
 /* Half of SstFileWriter's buffer, so the disk writes one buffer while the next is filled. */
 #define WRITEBACK_SIZE ((size_t)512 * 1024)
@@ -67,7 +67,8 @@ uint64_t rocks_pace_rest_us(enum pace_need need,
     }
     const uint64_t cpu_rest_us = need == PACE_SOON ? SOON_REST_US : ANY_TIME_REST_US;
     const uint64_t rest_us = has_clients ? cpu_rest_us : 0;
-    /* The disk goes on writing during a rest for the CPU, so work that has time counts that too. */
+    /* The disk keeps writing during a rest for the CPU, so work that is not urgent counts that rest
+     * as use of the disk. */
     const uint64_t used_us = worked_us + (need == PACE_ANY_TIME ? rest_us : 0);
     return min_u64(rest_us + disk_allowance_rest(disk_percent, used_us), REST_MAX_US);
 }

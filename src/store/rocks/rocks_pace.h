@@ -14,9 +14,9 @@
 
 enum pace_need { PACE_ANY_TIME, PACE_SOON, PACE_NOW };
 
-/* Why compactions are urgent. */
+/* Reasons for compactions to be urgent. */
 enum pace_reason {
-    PACE_FOR_WRITES = 1, /* Their backlog would soon stall flushes. */
+    PACE_FOR_WRITES = 1, /* The backlog of compactions would soon stall flushes. */
     PACE_FOR_SPACE = 2,
     PACE_FOR_INGESTION = 4, /* A shard is closed until its range is compacted. */
 };
@@ -32,7 +32,7 @@ struct rocks_pace {
 
 void rocks_pace_follow(struct rocks_pace *pace, struct rocks_foreground foreground);
 void rocks_pace_set_reason(struct rocks_pace *pace, enum pace_reason reason, bool holds);
-/* Whether this engine has a reason, or another one that shares its compaction thread. */
+/* Whether this engine, or another that shares its compaction thread, has a reason for urgency. */
 bool rocks_pace_is_urgent(const struct rocks_pace *pace);
 /* Withdraws the engine's reasons from the process. */
 void rocks_pace_deinit(struct rocks_pace *pace);
@@ -46,7 +46,7 @@ uint64_t rocks_pace_rest_us(enum pace_need need,
 /* One flush, compaction or scan. The caller sets the first three fields, and zeroes the others. */
 struct paced_job {
     const struct rocks_pace *pace;
-    enum pace_need (*need)(void *context); /* Also called during a rest, which it may end. */
+    enum pace_need (*need)(void *context); /* Also called during a rest, which urgency ends. */
     void *context;
     size_t size; /* Bytes done since the clock was read. */
     uint64_t slice_began_us;

@@ -1,7 +1,7 @@
 /* The properties and statistics that the store reads from RocksDB. Internal to store/rocks*.
  *
- * Their names and texts are no stable interface, and one that is not understood reads as zero. So
- * rocks_check_library tries each of them on a small database before a node starts.
+ * Their names and texts are not a stable interface, and a value that is not understood reads as
+ * zero. So rocks_check_library tries each of them on a small database before a node starts.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_PROPERTIES_H
 #define Q_STORE_ROCKS_ROCKS_PROPERTIES_H
@@ -42,7 +42,7 @@ struct level0_size {
 };
 struct level0_size rocks_level0_measure(rocksdb_t *db);
 
-/* Bytes of all keys and values before compression. It may open every table file. */
+/* Bytes of all keys and values before compression. May open every table file. */
 uint64_t rocks_raw_size(rocksdb_t *db);
 /* The rows in all files, with overwritten ones and deletions. RocksDB looks at each file under its
  * mutex, so with more than `files_max` the result is estimated from one level, and this is false.

@@ -16,12 +16,14 @@
 
 #define FILE_NAME "/GARBAGE"
 
-/* Old values that one flush looks up, for its deletions and for its small values each. */
+/* One flush looks up at most this many old values for its deletions, and as many for its small
+ * values. */
 #define SAMPLES_MAX 256
 /* A value below this size may stand for a deletion, as a leaderless tombstone does. */
 #define SMALL_VALUE_SIZE 256
 
-/* A compaction is worth it from so much garbage on, and from this part of what it rewrites. */
+/* A range is worth compacting if its garbage is at least SIZE_MIN bytes and 1/PART of the range.
+ * EAGER applies with reclaim_order.is_eager, SMALL with stays_small, and BUSY otherwise. */
 #define BUSY_SIZE_MIN  ((uint64_t)64 * 1024 * 1024)
 #define BUSY_PART      2
 #define EAGER_SIZE_MIN ((uint64_t)64 * 1024)
@@ -31,7 +33,7 @@
 /* A deletion is large from BUSY_SIZE_MIN and this part of the database on. What is left of it is
  * compacted at once, without rests. */
 #define LARGE_PART 8
-/* Garbage that is not worth it is looked at again so seldom. */
+/* Interval between checks of garbage that is not worth compacting. */
 #define LOOK_MS 1000
 /* For the files that RocksDB writes besides tables. */
 #define FREE_MIN ((uint64_t)1024 * 1024)
@@ -46,33 +48,33 @@ struct reclaimer {
     struct rocks_loader *loader; /* Borrowed. */
     struct rocks_pace *pace;     /* Borrowed. */
     pthread_mutex_t configuring; /* Of `is_paused`, and held while RocksDB's options are set. */
-    pthread_mutex_t lock;        /* Of `garbage` and its file. */
+    pthread_mutex_t lock;        /* Guards `garbage` and its file. */
     pthread_mutex_t compacting;  /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
-    struct dead_bytes sampled; /* The flusher's. */
+    struct dead_bytes sampled; /* Used only by the flusher's thread. */
     struct dead_bytes emptied; /* The flusher's: the prefixes that its batch deletes whole. */
     uint64_t sampled_size;     /* The flusher's: of the database before its batch. */
     /* The part of `garbage` that a snapshot may have kept through a compaction. It is compacted
-     * once more, when no snapshot is older than `pinned_sequence`. All three are under
-     * `compacting`. */
+     * once more, when no snapshot is older than `pinned_sequence`. `compacting` guards this and the
+     * next two fields. */
     struct dead_bytes pinned;
     uint64_t pinned_sequence;
-    uint64_t unpinned_size; /* Of what is due for that second compaction. */
+    uint64_t unpinned_size; /* Bytes that are due for that second compaction. */
     /* Under `compacting`. The writes up to `clean_sequence` have left no garbage, as a compaction
      * of all keys has shown. */
     uint64_t clean_sequence;
 
     pthread_t thread;
-    struct full_compaction_backoff pause; /* The thread's, while there is one. */
+    struct full_compaction_backoff pause; /* Belongs to the thread while it runs. */
     bool has_shortage_ended;              /* Since the last thread was started. */
-    struct reclaim_order order;           /* Of the thread. */
+    struct reclaim_order order;           /* The order that the thread carries out. */
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
     atomic_uint_fast64_t merges;
     atomic_uint_fast64_t large_deletions;
     atomic_uint_fast64_t reclaimed_deletions; /* Those of them that have left nothing to do. */
-    atomic_uint_fast64_t judged_garbage;      /* Its size when it was last looked at in vain. */
-    uint64_t counted_garbage; /* Its size, and what was free, when the live rows did not fit. */
+    atomic_uint_fast64_t judged_garbage; /* Garbage at the last check that compacted nothing. */
+    uint64_t counted_garbage; /* Garbage and free space when the live rows last did not fit. */
     uint64_t counted_free;
     atomic_bool is_reclaiming;
     atomic_bool is_done;
@@ -81,9 +83,9 @@ struct reclaimer {
     atomic_bool is_merge_cancelled;
     atomic_bool has_new_file; /* Since the last thread was started. */
     bool has_thread;
-    bool is_paused;  /* RocksDB's own compactions are, for lack of space. */
+    bool is_paused;  /* RocksDB's automatic compactions are disabled, for lack of space. */
     char *directory; /* Owned. */
-    char path[];     /* Of the file that stores `garbage`. */
+    char path[];     /* The file that stores `garbage`. */
 };
 
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to)
@@ -94,7 +96,7 @@ uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from,
     char *error = NULL;
     rocksdb_approximate_sizes(reclaimer->db, 1, &start, &from.size, &limit, &to.size, &size,
                               &error);
-    rocksdb_free(error); /* Reads will meet it, too. */
+    rocksdb_free(error); /* Reads will report the error. */
     return size;
 }
 
@@ -286,8 +288,9 @@ static bool is_worth_it(const struct reclaimer *reclaimer, const struct dead_ran
     return range->size >= stored_in(reclaimer, range) / part_of(reclaimer->order);
 }
 
-/* The first range from `from` on that is worth it, with those behind it that are as well: files
- * span many ranges, and would be rewritten for each. Its size is 0 when there is none. */
+/* Returns the first range from index `*from` on that is worth compacting, joined with the following
+ * ranges while the whole is still worth it. Files span many ranges, and would otherwise be
+ * rewritten for each. Its size is 0 if there is none. */
 static struct dead_range choose_range(const struct reclaimer *reclaimer,
                                       const struct dead_bytes *garbage,
                                       size_t *from)
@@ -306,7 +309,8 @@ static struct dead_range choose_range(const struct reclaimer *reclaimer,
     return chosen;
 }
 
-/* A compaction writes at most what is alive before it frees anything. */
+/* Whether a compaction fits on the disk. Before it frees anything, it writes at most the live
+ * data. */
 static bool compaction_fits(const struct reclaimer *reclaimer, uint64_t garbage)
 {
     if (reclaimer->order.free >= reclaimer->order.need ||
@@ -320,8 +324,9 @@ static bool compaction_fits(const struct reclaimer *reclaimer, uint64_t garbage)
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
 
-/* Ends a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does not come
- * back to values that a snapshot has kept, so the rest stays garbage. Returns its size. */
+/* Accounts for a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does
+ * not revisit values that a snapshot has kept, so the rest stays garbage. Returns the size of that
+ * rest. */
 static uint64_t account_freed_garbage(struct reclaimer *reclaimer,
                                       struct dead_range range,
                                       uint64_t freed_max)
@@ -466,7 +471,8 @@ static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes 
     return dead_bytes_size(&reclaimer->pinned);
 }
 
-/* One compaction: what is free is to be measured anew for the next. */
+/* The reclaimer's thread. It runs only one compaction, because the free space must be measured
+ * again before the next. */
 static void *run_compaction(void *context)
 {
     struct reclaimer *reclaimer = context;
@@ -532,7 +538,7 @@ static void join_thread(struct reclaimer *reclaimer)
     reclaimer->next_at_ms = clock_monotonic_ms() + LOOK_MS;
 }
 
-/* ---- what others call ---- */
+/* ---- interface ---- */
 
 struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_loader *loader)
 {

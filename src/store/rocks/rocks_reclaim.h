@@ -1,4 +1,5 @@
-/* What store/rocks/rocks_space.h is made of. Internal to store/rocks*. */
+/* The reclaimer implements store/rocks/rocks_space.h: it tracks the garbage that deletions leave,
+ * and compacts it away. Internal to store/rocks. */
 #ifndef Q_STORE_ROCKS_ROCKS_RECLAIM_H
 #define Q_STORE_ROCKS_ROCKS_RECLAIM_H
 
@@ -12,16 +13,18 @@ struct reclaimer;
 /* `db` and `loader` are borrowed. The caller owns the result, and frees it before the database is
  * closed. */
 struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_loader *loader);
-/* Ends the compaction under way. NULL is fine. */
+/* Cancels a running compaction. NULL is fine. */
 void reclaimer_free(struct reclaimer *reclaimer);
-/* The database was opened with these options, which may disable its own compactions. */
+/* Tells the reclaimer the options that the database was opened with, which may disable automatic
+ * compactions. */
 void reclaimer_note_options(struct reclaimer *reclaimer, rocksdb_options_t *options);
 
-/* In the flusher's thread: estimates what a sorted batch frees, before it is loaded, ... */
+/* In the flusher's thread, before a sorted batch is loaded: estimates the bytes that it makes
+ * obsolete. */
 void reclaimer_sample(struct reclaimer *reclaimer,
                       const struct engine_operation *operations,
                       size_t count);
-/* ... and counts that as garbage when it has been. */
+/* After that batch is loaded: adds the estimate to the garbage. */
 void reclaimer_loaded(struct reclaimer *reclaimer);
 
 /* In any thread, and blocking: compacts away the deleted keys [from, to) and their tombstone. False

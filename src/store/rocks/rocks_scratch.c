@@ -24,11 +24,12 @@
 #define BASE_LEVEL_PART        4
 #define BASE_LEVEL_FLUSHES_MIN 3
 #define BASE_LEVEL_FLUSHES_MAX 6
-/* Few enough to stay open. */
+/* Target number of table files: few enough to all stay open. */
 #define FILE_COUNT    256
 #define FILE_SIZE_MIN (4 * MIB)
 #define FILE_SIZE_MAX (64 * MIB)
-/* If a lookup is under way when a compaction ends, its input stays until the next one ends. */
+/* Input files per compaction. Kept low, because if a lookup is running when a compaction ends, the
+ * input stays on disk until the next one ends. */
 #define COMPACTION_FILES 6
 
 #define POLL_US 5000

@@ -1,9 +1,12 @@
-/* RocksDB below a table that is only written in bulk, as by a restore.
+/* Tunes RocksDB for a scratch database that is only written in bulk, through the write-back cache,
+ * as by a restore.
  *
  * A node's settings favour latency: level 0 may hold hundreds of MiB, and is merged with a base
- * level of up to 256 MiB. Below that size each merge rewrites all data, beside the old copy.
+ * level of up to 256 MiB. In a smaller database each such merge rewrites all data, beside the old
+ * copy.
  *
- * `engine` is one of rocks_open_below_cache, opened with `is_scratch`. */
+ * `engine` must come from rocks_open_below_cache with `is_scratch`.
+ */
 #ifndef Q_STORE_ROCKS_ROCKS_SCRATCH_H
 #define Q_STORE_ROCKS_ROCKS_SCRATCH_H
 
@@ -11,9 +14,9 @@
 
 /* In bytes. */
 struct scratch_sizes {
-    uint64_t initial;  /* Of the data that is loaded first. */
-    uint64_t expected; /* Of all that will be written. */
-    uint64_t flush;    /* Of one flush of the table, about. */
+    uint64_t initial;  /* The data that is loaded first. */
+    uint64_t expected; /* All data that will be written. */
+    uint64_t flush;    /* About one flush of the write-back cache. */
 };
 
 /* Chooses the sizes of levels and files. */

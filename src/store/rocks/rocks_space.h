@@ -1,11 +1,11 @@
-/* The disk space of RocksDB below the table: how much it takes, and getting it back.
+/* Measures and reclaims the disk space of RocksDB below the write-back cache.
  *
- * RocksDB compacts because of bytes written, so a few small tombstones would keep gigabytes alive.
- * Each flush therefore samples what its deletions free (store/rocks/dead_bytes.h), and ranges with
- * enough garbage are compacted by a thread of their own
+ * RocksDB schedules compactions by bytes written, so a few small tombstones would keep gigabytes
+ * alive. Each flush therefore samples what its deletions free (store/rocks/dead_bytes.h), and a
+ * separate thread compacts the ranges with enough garbage
  * (docs/decisions/0068-reclaiming-space-and-long-turns.md).
  *
- * `engine` is one of rocks_open_below_cache. Calls come from the owner's thread.
+ * `engine` must come from rocks_open_below_cache. Calls come from the owner's thread.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_SPACE_H
 #define Q_STORE_ROCKS_ROCKS_SPACE_H
@@ -13,7 +13,8 @@
 #include "base/os/buf.h"
 #include "store/engine.h"
 
-/* Input of one compaction, about; less than RocksDB's default, because as much must be free. */
+/* Approximate limit on the input of one compaction. It is below RocksDB's default, because as much
+ * disk space must be free. */
 #define ROCKS_COMPACTION_SIZE_MAX ((uint64_t)512 * 1024 * 1024)
 /* The free space that every compaction is content with, unless flushes are unusually large. */
 #define ROCKS_COMPACTION_NEED (2 * ROCKS_COMPACTION_SIZE_MAX)
@@ -28,16 +29,17 @@ enum level0_policy {
 struct rocks_usage {
     uint64_t size;     /* Bytes of the table files in use. */
     uint64_t garbage;  /* Estimated, before compression. */
-    uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
+    uint64_t reclaims; /* Compactions run to remove garbage, since the start. */
     uint64_t merges;   /* Of a deferred level 0, since the start. */
     uint64_t level0_files;
     enum level0_policy level0_policy;
     bool is_compacting;
-    bool is_reclaiming; /* Garbage is being compacted, or much of it has yet to be looked at. */
+    bool is_reclaiming; /* Garbage is being compacted, or much of it is not checked yet. */
 };
 struct rocks_usage rocks_usage(struct engine *engine);
-/* Whether so much waits for compaction that writes may soon stall; compactions then no longer rest.
- * With `is_strict`, already once they shorten their rests. Takes RocksDB's mutex. */
+/* True if the backlog of compactions is so large that writes may soon stall; compactions are then
+ * no longer paced. With `is_strict`, true already once their pauses are shortened. Takes RocksDB's
+ * mutex. */
 bool rocks_is_behind(struct engine *engine, bool is_strict);
 /* RocksDB's error if the scan that rebuilds the key filter has failed, else NULL. Returns it once
  * until a scan has succeeded. Borrowed until the next read. */
@@ -47,7 +49,7 @@ uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to
 
 /* Bytes in a database's directory. */
 struct rocks_files {
-    uint64_t tables;   /* Also those that a compaction is writing, or has replaced. */
+    uint64_t tables;   /* Includes files that a compaction is writing, or has replaced. */
     uint64_t flushing; /* The file that a flush is writing. */
 };
 struct rocks_files rocks_files_in(const char *directory);
@@ -57,30 +59,33 @@ struct rocks_files rocks_files_in(const char *directory);
 bool rocks_list_tables(const char *directory, struct buf *out_names);
 
 struct reclaim_order {
-    bool is_eager;     /* A little garbage is worth it: the node is idle, or space is needed. */
+    bool is_eager;     /* Compact even a little garbage: the node is idle, or space is needed. */
     bool needs_space;  /* Compactions are not paced. */
     bool may_batch;    /* Allows LEVEL0_BATCHED. */
     bool may_defer;    /* Allows LEVEL0_DEFERRED, if there is room: the files are seldom read. */
     uint64_t free;     /* Bytes of the disk that a compaction may use. */
-    uint64_t need;     /* Bytes that any compaction is content with. */
+    uint64_t need;     /* Free bytes that suffice for any compaction. */
     uint64_t need_max; /* The limit of `need` as the database grows. */
     uint64_t reserve;  /* With fewer bytes free, the node refuses writes. */
-    /* The size is to stay near that of the live data. Overwritten values are not counted as
-     * garbage, so the upper levels are merged down once they are a fifth of it, or 2 % if eager. */
+    /* Keep the database's size near that of the live data. Overwritten values are not counted as
+     * garbage, so the upper levels are merged down once they are a fifth of the database, or 2 %
+     * with `is_eager`. */
     bool stays_small;
     /* With `stays_small`: the estimate may have missed garbage, so if it finds none, all keys are
      * compacted. That is repeated only after a flush, and a pause (full_compaction_backoff.h). */
     bool is_full_compaction;
-    bool has_shortage; /* This node or a peer is short of space. That pause grows meanwhile. */
+    bool has_shortage; /* This node or a peer is short of space; the pause then grows. */
 };
-/* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
- * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */
+/* Starts compacting a range that is worth it and fits, unless such a compaction is running. While
+ * less than `need` is free, RocksDB's automatic compactions are disabled, because one that hits a
+ * full disk stops the engine. */
 void rocks_reclaim(struct engine *engine, struct reclaim_order order);
 
-/* What the store's background threads yield to. Clients are being served while the counts rise. */
+/* The foreground load that the store's background threads yield to. Clients count as active while
+ * the counts rise. */
 struct rocks_foreground {
-    uint64_t reads;        /* Rows that the owner has read, since any start. */
-    uint64_t written;      /* Bytes that it has written. */
+    uint64_t reads;        /* Running count of rows that the owner has read. */
+    uint64_t written;      /* Running count of bytes that the owner has written. */
     unsigned disk_percent; /* The node's allowance (base/resources/disk_allowance.h). */
 };
 void rocks_note_foreground(struct engine *engine, struct rocks_foreground foreground);

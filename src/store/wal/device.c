@@ -1,4 +1,5 @@
-/* The log's files: what is done while a job is executed, away from the owner's thread. */
+/* The file operations of the write-ahead log, which run in a job, outside the owner's thread. A
+ * spare is the file of an old segment, kept for reuse. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -8,9 +9,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A page: a larger write makes a larger folio, all of which each small batch has to go through. */
+/* One page. A larger write makes a larger folio in the page cache, all of which each small batch
+ * would then have to process. */
 #define ZERO_CHUNK ((size_t)4096)
-/* To write a batch of this size twice costs more than the journal. */
+/* Nothing is zeroed ahead after a batch of this size: writing such batches twice, first as zeros,
+ * costs more than the file system's journal. */
 #define LARGE_BATCH ((size_t)32 * 1024)
 
 void wal_segment_path(uint64_t number, char out_path[WAL_PATH_SIZE])
@@ -30,8 +33,9 @@ static int sync_log_directory(const struct wal_device *device)
     return device->files->sync_directory(device->files->context, WAL_DIRECTORY);
 }
 
-/* Makes the file of a new segment, of a spare when there is one. Its name is durable before its
- * first batch is written: else a batch could be durable in a file that a crash takes away. */
+/* Creates the file of a new segment, reusing a spare if there is one. Its name is made durable
+ * before its first batch is written, or else a synced batch could be in a file that a crash
+ * removes. */
 static int open_segment(struct wal_device *device, uint64_t number)
 {
     const struct files *files = device->files;
@@ -101,8 +105,8 @@ int wal_device_write(struct wal_device *device, struct wal_job *job)
             return err;
         }
     }
-    /* The checksums are computed here and not in the append: this thread waits for the disk anyway.
-     */
+    /* Checksums are computed here and not during the append, because this thread waits for the disk
+     * anyway. */
     struct bytes all = buf_bytes(&job->buffer);
     const struct bytes body =
         bytes_of(all.data + WAL_BATCH_HEADER_SIZE, all.size - WAL_BATCH_HEADER_SIZE);
@@ -143,7 +147,8 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
     if (err != Q_OK) {
         return err;
     }
-    /* One by one, so that a crash leaves a log that begins later, never one with a gap. */
+    /* Sync after each segment, so that a crash leaves a log that begins later, never one with a
+     * gap. */
     return sync_log_directory(device);
 }
 
@@ -167,8 +172,9 @@ static int write_trailer(const struct files *files,
         err = files->sync(files->context, file);
     }
     files->close(files->context, file);
-    return err == Q_ENOSPC ? Q_OK
-                           : err; /* Without a trailer it is retained until the next start. */
+    return err == Q_ENOSPC
+               ? Q_OK
+               : err; /* Without a trailer, the segment is retained only until the next start. */
 }
 
 static int retire_segments(struct wal_device *device, const struct wal_job *job)
@@ -187,7 +193,8 @@ static int retire_segments(struct wal_device *device, const struct wal_job *job)
     return err;
 }
 
-/* Keeps the blocks behind `end` written. Not synced here: the next batch's sync does it. */
+/* Zero-fills the file ahead of `end` (see WAL_ZERO_AHEAD). The next batch's sync covers these
+ * writes. */
 static int zero_ahead(struct wal_device *device, uint64_t end)
 {
     static const uint8_t zeros[ZERO_CHUNK];
@@ -204,7 +211,7 @@ static int zero_ahead(struct wal_device *device, uint64_t end)
         const int err =
             files->write(files->context, device->file, device->file_size, bytes_of(zeros, size));
         if (err == Q_ENOSPC) {
-            return Q_OK; /* It was only a favour. A batch that needs the space will say so. */
+            return Q_OK; /* Only an optimization; a batch that needs the space will fail. */
         }
         if (err != Q_OK) {
             return err;

@@ -1,7 +1,5 @@
-/* Bytes of the write-ahead log: batch headers and records (docs/formats/wal.md).
- *
- * Internal to store/wal*. Pure functions, no state.
- */
+/* Encodes and decodes the batch headers and records of the write-ahead log (docs/formats/wal.md).
+ * Internal to store/wal. Pure functions, no state. */
 #ifndef Q_STORE_WAL_FORMAT_H
 #define Q_STORE_WAL_FORMAT_H
 
@@ -15,13 +13,13 @@
 #define WAL_ALIGN              ((uint64_t)512)
 #define WAL_BATCH_HEADER_SIZE  ((size_t)64)
 #define WAL_RECORD_HEADER_SIZE ((size_t)36)
-/* Body of one batch; the field is 32 bits wide. */
+/* The largest body of a batch; its size field is 32 bits wide. */
 #define WAL_BATCH_BODY_MAX ((size_t)1 << 31)
 
-/* Above this is no segment number: a name that says so was not made by us. */
+/* The highest valid segment number. A file name with a higher one is foreign. */
 #define WAL_SEGMENT_LAST (UINT64_MAX >> 1)
 
-/* Grows monotonically over the whole life of a log. Segment 0 does not exist. */
+/* A position in the log. Positions only grow during the life of a log. Segment 0 does not exist. */
 struct wal_position {
     uint64_t segment;
     uint64_t offset;
@@ -30,7 +28,7 @@ struct wal_position {
 struct wal_batch {
     struct wal_position at;
     struct wal_position durable; /* Everything before it was synced when this was written. */
-    uint32_t body_size;          /* Records, without the padding. */
+    uint32_t body_size;          /* Bytes of the records, without the padding. */
     uint32_t record_count;
     uint64_t checksum; /* Of the body and its padding, seeded with `at`. */
 };
@@ -47,7 +45,7 @@ struct wal_record {
     struct wal_entry entry; /* STATE: stream and payload only. RESET, FORGET: stream only. */
 };
 
-/* <0, 0, >0. */
+/* Returns <0, 0 or >0. */
 int wal_position_compare(struct wal_position a, struct wal_position b);
 
 /* Bytes a batch takes in its segment: header, body, zeros up to WAL_ALIGN. */
@@ -55,19 +53,19 @@ uint64_t wal_batch_size(uint64_t body_size);
 
 /* The checksum of body and padding at a position. */
 uint64_t wal_body_checksum(struct bytes body_and_padding, struct wal_position at);
-/* The same for a body that comes in parts. */
+/* Like wal_body_checksum, for a body that comes in parts. */
 uint64_t wal_body_checksum_parts(hash_part_fn next, void *context, struct wal_position at);
 
 void wal_batch_encode(const struct wal_batch *batch, uint8_t *out);
 
-/* Reads the header of a batch that claims to be at `at` from the bytes there. False when it is not
- * one: too short, another position, a wrong checksum. Says nothing about the body. */
+/* Decodes the header of the batch at position `at` from `bytes`. Returns false if the bytes are too
+ * short, name another position, or have a wrong checksum. Does not check the body. */
 bool wal_batch_decode(struct bytes bytes, struct wal_position at, struct wal_batch *out_batch);
 
 /* Writes WAL_RECORD_HEADER_SIZE bytes; the payload follows them. */
 void wal_record_encode(const struct wal_record *record, uint8_t *out);
 
-/* Of the record that begins with these bytes, header included. */
+/* Returns the size, with its header, of the record that begins with these bytes. */
 uint64_t wal_record_size(struct bytes header);
 
 /* Takes the next record from a body. Q_ECORRUPT when it is not well formed. The payload is

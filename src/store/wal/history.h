@@ -1,4 +1,5 @@
-/* Old entries of the write-ahead log, read back from disk while the node runs.
+/* Reads old entries of the write-ahead log (its "history") back from disk while the node runs. A
+ * stream is one group's records in the log.
  *
  * A replica that was away needs entries that memory cannot hold. Leaving their segments in the log
  * would make every start read them all. So a segment that recovery no longer needs (wal_release)
@@ -22,7 +23,7 @@
 
 /* Asks to retain the stream's entries after `index`. A stream begins with WAL_INDEX_NONE. */
 void wal_retain(struct wal *wal, group_id stream, uint64_t index);
-/* Segments that are retained from now on survive a restart. Needs cluster version 4. */
+/* From this call on, newly retained segments survive a restart. Needs cluster version 4. */
 void wal_persist_history(struct wal *wal);
 /* The bytes of the retained segments, from the oldest one that a stream asks for. */
 uint64_t wal_history_wanted_size(const struct wal *wal);
@@ -59,7 +60,7 @@ struct wal_cursor {
     group_id stream;
     uint64_t next; /* Index of the next entry to read. */
     uint64_t last; /* A scan stops after this entry. */
-    uint64_t term; /* Of the entries from `next` to `last`. */
+    uint64_t term; /* The term of the entries from `next` to `last`. */
     uint64_t segment;
     struct wal_place place; /* At or before entry `next`. */
     struct buf records;     /* Owned: what scans have read, for wal_take_entry. */
@@ -68,9 +69,10 @@ struct wal_cursor {
 /* One pass over part of a segment. Streams are interleaved in the log, so it serves many cursors:
  * with a pass for each, a node that lags in 100 shards would cost 100 times the reads. */
 struct wal_scan {
-    struct wal_cursor *cursors; /* Borrowed. In one segment, sorted by stream, one for each. */
+    /* Borrowed. All in one segment, sorted by stream, one per stream. */
+    struct wal_cursor *cursors;
     size_t cursor_count;
-    size_t size_max; /* The scan ends once it has delivered so many bytes. */
+    size_t size_max; /* The scan ends once it has delivered this many bytes. */
 
     /* Set by wal_scan_begin. */
     const struct files *files;
@@ -83,7 +85,8 @@ struct wal_scan {
  * `first` keeps its place. Returns false if `first` is not on disk. */
 bool wal_cursor_seek(
     struct wal *wal, struct wal_cursor *cursor, group_id stream, uint64_t first, uint64_t last);
-/* Prepares a scan of at least one cursor. Call it in the same turn as their wal_cursor_seek. */
+/* Prepares a scan with at least one cursor. Call it in the same turn as wal_cursor_seek for those
+ * cursors. */
 void wal_scan_begin(const struct wal *wal, struct wal_scan *scan);
 /* Blocking, on any thread; touches only the scan and its cursors. It may advance them without
  * delivering an entry. Returns Q_OK, Q_ECORRUPT or an error of the files. */

@@ -1,4 +1,5 @@
-/* The log's index: for each segment and stream the highest entry index that is still needed. */
+/* The log's index: for each segment and stream (one group's records), the highest entry index that
+ * is still valid. It decides which segments can be freed. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -30,8 +31,8 @@ size_t wal_slot_find(struct wal *wal, group_id stream)
     return wal->stream_last;
 }
 
-/* Gives the slot of a forgotten stream to another one, or returns WAL_SLOT_NONE. Rare: a process
- * has to have seen WAL_STREAMS_MAX streams. */
+/* Reuses the slot of a forgotten stream for `stream`, or returns WAL_SLOT_NONE. This is rare: the
+ * process must have seen WAL_STREAMS_MAX streams. */
 static size_t slot_take_over(struct wal *wal, group_id stream)
 {
     size_t slot = 0;
@@ -82,7 +83,7 @@ struct wal_stream *wal_stream_find(struct wal *wal, group_id stream)
     return slot != WAL_SLOT_NONE ? &wal->streams[slot] : NULL;
 }
 
-/* Entries of the stream above `index` are void wherever they are. */
+/* Voids the stream's entries above `index` in all segments. */
 Q_NOINLINE static void clamp_segments(struct wal *wal, size_t slot, uint64_t index)
 {
     for (size_t i = 0; i < wal->segment_count; i++) {

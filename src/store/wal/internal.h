@@ -1,7 +1,8 @@
-/* What the parts of the write-ahead log share.
+/* The state and functions that the parts of the write-ahead log share.
  *
- * Two owners: while a job is in flight, `job` and `device` belong to whoever executes it, and all
- * else to the owner thread; at all other times everything belongs to the owner thread.
+ * While a job is in flight, `job` and `device` belong to the thread that executes it, and
+ * everything else to the owner's thread. At all other times everything belongs to the owner's
+ * thread.
  */
 #ifndef Q_STORE_WAL_INTERNAL_H
 #define Q_STORE_WAL_INTERNAL_H
@@ -14,11 +15,12 @@
 #define WAL_DIRECTORY       "wal"
 #define WAL_PATH_SIZE       32
 #define WAL_SPARE_MAX       2     /* The default of wal_options.spare_max. */
-#define WAL_STREAM_SLOTS    16384 /* Of the hash table: twice WAL_STREAMS_MAX. */
+#define WAL_STREAM_SLOTS    16384 /* Size of the hash table: twice WAL_STREAMS_MAX. */
 #define WAL_SEGMENT_MINIMUM 4096
-/* A segment that is new on the disk is zero-filled this far ahead of its end, after the sync, so
- * that later batches land in blocks that are there already: their fdatasync then has no journal to
- * write (89 us against 136 us). The next commit waits for the zeros: 1 MiB doubled the p99. */
+/* A new segment file is zero-filled this far ahead of its end, after the sync, so that later
+ * batches land in blocks that already exist. Their fdatasync then has no file system journal to
+ * write (89 us instead of 136 us). The next commit waits for the zeros, so the size is small: 1 MiB
+ * doubles the p99 latency. */
 #define WAL_ZERO_AHEAD ((uint64_t)128 * 1024)
 
 #define WAL_DELETED_MAX 64
@@ -30,35 +32,35 @@ struct wal_span {
     uint64_t first;
     uint64_t last;
     uint64_t term;
-    uint64_t previous_term; /* Of the entry before `first`; 0 = not known. */
-    struct wal_position at; /* Of the batch that holds `first`. */
+    uint64_t previous_term; /* Term of the entry before `first`; 0 = unknown. */
+    struct wal_position at; /* Position of the batch that holds `first`. */
 };
 
 struct wal_stream {
     group_id id;
-    uint64_t last_index; /* Of the newest ENTRY appended; 0 = none. */
+    uint64_t last_index; /* Index of the newest ENTRY appended; 0 = none. */
     uint64_t released;
     uint64_t pending_newest; /* Highest index among the pending entries; 0 = none. */
-    bool is_touched;         /* Is in wal.touched. */
-    wal_lsn state_ticket;    /* Of the latest STATE. */
+    bool is_touched;         /* The stream is in wal.touched. */
+    wal_lsn state_ticket;    /* Log position just after the latest STATE. */
     bool has_state;
-    bool is_forgotten; /* Nothing of it is needed, and its slot may be given to another one. */
+    bool is_forgotten; /* Nothing of the stream is needed, and its slot may be reused. */
     uint16_t state_size;
     uint8_t *state; /* Owned: WAL_STATE_SIZE_MAX bytes, made with the first STATE. */
 
-    /* Owned: its entries on disk, ascending. Recovery sees a gap while it replays entries that a
-     * trailer already knows to be replaced. */
+    /* Owned: the stream's entries on disk, ascending. During recovery there is a gap while entries
+     * are replayed that, according to a trailer, were replaced later. */
     struct wal_span *spans;
     size_t span_count;
     size_t span_capacity;
-    uint64_t retained_from; /* The first index that it asks to retain; 0 = none. */
+    uint64_t retained_from; /* The first index that the stream wants retained; 0 = none. */
 };
 
 /* What the owner knows of a segment. */
 struct wal_segment {
     uint64_t number;
-    uint64_t size;    /* Of the file. */
-    uint64_t end;     /* Of its durable batches. */
+    uint64_t size;    /* Size of the file. */
+    uint64_t end;     /* End of its durable batches. */
     uint64_t *newest; /* Owned. By stream slot: highest live index, 0 = none. */
     size_t newest_count;
 };
@@ -66,22 +68,22 @@ struct wal_segment {
 /* A segment that has left the log, and is kept as a spare file that is not reused. */
 struct wal_retained {
     uint64_t number;
-    uint64_t end; /* Of its batches. */
+    uint64_t end; /* End of its batches. */
     uint32_t spare;
 };
 
 struct wal_history {
     struct wal_retained *segments; /* Owned. Oldest first. */
     size_t count;
-    size_t dropped_count; /* The oldest ones, which only wait to be deleted. */
-    uint64_t size;        /* Of all of them, and of those that the job deletes. */
+    size_t dropped_count; /* The oldest segments, which only wait to be deleted. */
+    uint64_t size;        /* Bytes of all segments, including those that the job deletes. */
     bool is_persistent;
 };
 
 struct wal_retired {
     uint64_t number;
-    bool is_removed;              /* Not fit for a spare, or none is wanted. */
-    struct wal_retained retained; /* Zeroed unless it is retained. */
+    bool is_removed;              /* Delete the file instead of keeping it as a spare. */
+    struct wal_retained retained; /* Zeroed unless the segment is retained. */
     size_t trailer_size;          /* Its part of job.trailers. */
 };
 
@@ -102,7 +104,7 @@ struct wal_job {
     struct wal_batch batch;
     bool rolls;                  /* The batch is the first of a new segment. */
     bool shrinks;                /* No spare is kept. */
-    struct wal_retired *retired; /* Owned. Segments nobody needs once this job is synced. */
+    struct wal_retired *retired; /* Owned. Segments that are unneeded once this job is synced. */
     size_t retired_count;
     struct buf trailers;
     uint32_t deleted[WAL_DELETED_MAX]; /* Spare numbers of dropped segments. */
@@ -120,20 +122,20 @@ struct wal {
     wal_lsn durable;
     bool in_flight;
     bool failed;
-    bool wants_shrink; /* These two of the next job. */
+    bool wants_shrink; /* This and `wants_roll` apply to the next job. */
     bool wants_roll;
-    uint64_t head_size;    /* Of the first batch of the newest segment; 0 when it was recovered. */
+    uint64_t head_size;    /* Size of the newest segment's first batch; 0 after recovery. */
     size_t deferred_count; /* Oldest segments that were free at the last job, and not retired. */
 
     struct wal_position durable_at; /* End of the last batch known to be synced. */
     struct wal_position write_at;   /* Where the next batch goes, if it fits. */
-    uint64_t number_next;           /* Of the next segment. */
+    uint64_t number_next;           /* Number of the next segment. */
     struct wal_segment *segments;   /* Owned. Oldest first. */
     size_t segment_count;
     size_t segment_capacity;
     struct wal_history history;
 
-    struct wal_stream *streams; /* Owned. Slots of forgotten ones are used again. */
+    struct wal_stream *streams; /* Owned. The slots of forgotten streams are reused. */
     size_t stream_count;
     size_t stream_capacity;
     uint16_t *stream_table; /* Owned. Slot + 1 by hash of the id, 0 = free. */
@@ -143,7 +145,7 @@ struct wal {
 
     uint64_t syncs;
     uint64_t batches_bytes;
-    uint32_t spare_count; /* The owner's copy of the device's. */
+    uint32_t spare_count; /* The owner's copy of device.spare_count. */
 };
 
 /* wal.c */
@@ -151,14 +153,14 @@ struct wal {
 /* Appends a record if nothing else would start a job. */
 void wal_request_job(struct wal *wal);
 
-/* index.c: which segments still hold entries somebody needs. */
+/* index.c: tracks which segments still hold needed entries. */
 
 #define WAL_SLOT_NONE SIZE_MAX
 
 /* The slot of a stream, or WAL_SLOT_NONE. */
 size_t wal_slot_find(struct wal *wal, group_id stream);
-/* The same, made when missing; WAL_SLOT_NONE when there are WAL_STREAMS_MAX already, none of them
- * forgotten. */
+/* Like wal_slot_find, but creates a missing slot. Returns WAL_SLOT_NONE if there are
+ * WAL_STREAMS_MAX streams already and none is forgotten. */
 size_t wal_slot_get(struct wal *wal, group_id stream);
 /* NULL if there is no such stream. */
 struct wal_stream *wal_stream_find(struct wal *wal, group_id stream);
@@ -166,10 +168,10 @@ void wal_index_entry(struct wal *wal, size_t slot, uint64_t index, uint64_t term
 void wal_index_state(struct wal *wal, size_t slot, struct bytes state);
 void wal_index_reset(struct wal *wal, size_t slot);
 void wal_index_forget(struct wal *wal, size_t slot);
-/* What was pending now is in that batch of the newest segment. */
+/* Records that the pending entries are in the batch at `batch`, in the newest segment. */
 void wal_index_place_pending(struct wal *wal, struct wal_position batch);
 struct wal_segment *wal_segment_add(struct wal *wal, uint64_t number);
-/* Forgets the `count` oldest. */
+/* Forgets the `count` oldest segments. */
 void wal_segments_drop(struct wal *wal, size_t count);
 /* How many of the oldest segments, never the newest, hold nothing that is needed. */
 size_t wal_segments_free_count(const struct wal *wal);
@@ -177,9 +179,9 @@ void wal_index_deinit(struct wal *wal);
 
 /* spans.c */
 
-/* The place of the first span that ends at or after `index`, or span_count. */
+/* The position of the first span that ends at or after `index`, or span_count. */
 size_t wal_span_find(const struct wal_stream *stream, uint64_t index);
-/* That span itself, or NULL. */
+/* The first span that ends at or after `index`, or NULL. */
 const struct wal_span *wal_span_from(struct wal *wal, group_id stream, uint64_t index);
 /* These two replace all entries with the same or a higher index. */
 void wal_spans_append(struct wal_stream *stream, struct wal_span span);

@@ -28,7 +28,8 @@ static void fill_window(struct wal_reader *reader, uint64_t offset, size_t size)
     reader->window_offset = offset;
     reader->failure = files->read(files->context, reader->file, offset, reader->window, wanted,
                                   &reader->window_size);
-    /* Taken for the end of the file, a short read would cut off acknowledged writes. */
+    /* A short read is an error. Treating it as the end of the file would drop acknowledged
+     * writes. */
     if (reader->failure == Q_OK && reader->window_size != wanted) {
         reader->failure = Q_EIO;
     }

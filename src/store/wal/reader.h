@@ -1,4 +1,4 @@
-/* Reads one segment of the log through a small window, so that recovery needs memory for the
+/* Reads one segment of the log through a small window, so that recovery needs memory only for the
  * largest record, whatever the size of segments and batches. Internal to store/wal*.
  *
  * A read error is sticky: afterwards every read finds nothing, which looks like the end of the
@@ -11,12 +11,12 @@
 
 #define WAL_WINDOW_SIZE ((size_t)1024 * 1024)
 
-/* Zeroed, it has no segment. */
+/* Zeroed = no segment. */
 struct wal_reader {
     const struct files *files; /* Borrowed. */
     struct file *file;         /* Borrowed. */
     uint64_t segment;
-    uint64_t size; /* Of the file. */
+    uint64_t size; /* Size of the file. */
     int failure;
     uint8_t *window; /* Owned: `window_size` bytes of the file, from `window_offset` on. */
     size_t window_capacity;
@@ -37,7 +37,7 @@ void wal_reader_deinit(struct wal_reader *reader);
 
 /* `size` bytes, or fewer at the end of the file. Borrowed until the next call. */
 struct bytes wal_reader_bytes(struct wal_reader *reader, uint64_t offset, size_t size);
-/* True when a valid batch header is there. Says nothing about the body. */
+/* True if a valid batch header is at `offset`. Does not check the body. */
 bool wal_reader_header(struct wal_reader *reader, uint64_t offset, struct wal_batch *out_batch);
 /* As wal_reader_header, and verifies the checksum of the body. */
 enum wal_found wal_reader_batch(struct wal_reader *reader,

@@ -1,4 +1,5 @@
-/* Reads the log back after a start: docs/formats/wal.md describes the algorithm. */
+/* Recovers the write-ahead log at startup: replays its segments, detects damage, and repairs a torn
+ * end. docs/formats/wal.md describes the algorithm. */
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -9,7 +10,7 @@
 #include <stdio.h>
 
 #define REPAIR_CHUNK ((size_t)64 * 1024)
-/* Far above any segment: stops a senseless file size from being believed. */
+/* Far above the size of any segment. A larger file counts as damaged. */
 #define SEGMENT_FILE_MAX ((uint64_t)8 << 30)
 
 #define ADVICE                                                                                     \
@@ -32,12 +33,12 @@ struct recovery {
     size_t error_size;
 
     /* The segment being read. */
-    size_t at; /* Its place in the listing. */
+    size_t at; /* Its index in the listing. */
     struct wal_reader reader;
     uint64_t last;   /* Offset of its last valid batch, when `end` > 0. */
     uint64_t end;    /* One past its last valid batch. */
-    bool is_started; /* There is a valid header at `end`, but not the batch it promises. */
-    struct wal_position promised_durable; /* Of that header. */
+    bool is_started; /* `end` has a valid header, but its batch is incomplete. */
+    struct wal_position promised_durable; /* The `durable` field of that header. */
 };
 
 static bool parse_segment_name(const char *name, uint64_t *out_number)
@@ -84,7 +85,7 @@ static void visit_name(void *context, const char *name)
     }
 }
 
-/* Says what is wrong with a segment and passes `err` through. */
+/* Describes the damage in r->error, and returns Q_ECORRUPT. */
 static int report_damage(const struct recovery *r,
                          uint64_t segment,
                          uint64_t offset,
@@ -113,7 +114,8 @@ static struct wal_position position_at(const struct recovery *r, uint64_t offset
     return (struct wal_position){.segment = number_of(r), .offset = offset};
 }
 
-/* A failed read explains whatever seemed to be wrong or missing after it. */
+/* Returns the error of a failed read in place of `err`, since the failure explains any apparent
+ * damage after it. */
 static int check_reads(const struct recovery *r, int err)
 {
     char path[WAL_PATH_SIZE];
@@ -221,8 +223,8 @@ static int replay_segment(struct recovery *r)
     return Q_OK;
 }
 
-/* Is there, behind the end, a batch that was written when more than that was durable? Its header
- * is proof enough: it was written only after the sync of what it calls durable. */
+/* True if a batch header after the end of the valid batches says that more than that was durable.
+ * The header is proof enough, because it was written only after the sync that it reports. */
 static bool knows_more(struct recovery *r)
 {
     const struct wal_position end = position_at(r, r->end);
@@ -236,12 +238,13 @@ static bool knows_more(struct recovery *r)
     return false;
 }
 
-/* Does the segment before really end where the loaded one says? `before` is its end. */
+/* Checks that the previous segment ends at the position that the loaded one reports. `before` is
+ * the end that was found. */
 static int check_joint(struct recovery *r, struct wal_position before)
 {
     struct wal_batch batch;
     if (!wal_reader_header(&r->reader, 0, &batch)) {
-        return Q_OK; /* Nothing to say; run_segments looks at what that means. */
+        return Q_OK; /* check_end deals with a missing header. */
     }
     if (batch.durable.segment == before.segment && batch.durable.offset == before.offset) {
         return Q_OK;
@@ -253,7 +256,7 @@ static int check_joint(struct recovery *r, struct wal_position before)
     return report_damage(r, number_of(r), 0, "the segment before this one is missing");
 }
 
-/* Is what lies at the end of the loaded segment damage, and not just the end? */
+/* Checks whether the valid batches of the loaded segment end because of damage. */
 static int check_end(struct recovery *r)
 {
     const bool is_last = r->at + 1 == r->listing.segment_count;
@@ -261,7 +264,8 @@ static int check_end(struct recovery *r)
         Q_MARK(WAL_DAMAGE_FOUND);
         return report_damage(r, number_of(r), r->end, "a batch known to be durable is damaged");
     }
-    /* The segment before the oldest one was given up only after the oldest one's first batch. */
+    /* A segment is retired only after the first batch of the next one is durable, so that batch
+     * cannot be torn. */
     if (r->at == 0 && r->end == 0 && r->is_started && r->promised_durable.segment != 0) {
         return report_damage(r, number_of(r), 0, "the first batch of the log is damaged");
     }
@@ -306,8 +310,8 @@ static int replay_all(struct recovery *r)
     return Q_OK;
 }
 
-/* Writes zeros over everything behind the end that is not zero yet: the remains of a torn batch
- * must not come back to life when a later batch happens to end where they begin. */
+/* Zeroes everything after the end that is not zero yet. Otherwise the remains of a torn batch could
+ * look valid when a later batch happens to end where they begin. */
 static int zero_rest(struct recovery *r)
 {
     static const uint8_t zeros[REPAIR_CHUNK];
@@ -344,9 +348,9 @@ static int rewrite_last(struct recovery *r)
     return err;
 }
 
-/* Makes what was read true: the last batch may be in the page cache only, and after a failed sync
- * its pages may even be marked clean, so it is written once more, then synced. Everything here may
- * be interrupted and done again. */
+/* Makes the recovered log durable. The last batch may be only in the page cache, and after a failed
+ * sync its pages may even be marked clean, so it is written again and synced. Every step may be
+ * interrupted and repeated. */
 static int repair_end(struct recovery *r)
 {
     const struct wal_device *device = &r->wal->device;

@@ -1,4 +1,5 @@
-/* The second pass over a recovered log: its entries alone, verified again. */
+/* The second pass over a recovered log: visits only its entries, and verifies their checksums
+ * again. */
 #include "base/check.h"
 #include "base/err.h"
 #include "store/wal/internal.h"
@@ -11,7 +12,7 @@ struct replay {
     struct wal_reader reader;
     wal_entry_fn visit;
     void *context;
-    bool is_stopped; /* By `visit`. */
+    bool is_stopped; /* `visit` has returned false. */
 };
 
 /* False when the batch is not what the first pass found there. */

@@ -1,4 +1,5 @@
-/* Which segments are retained after they leave the log, and when they are dropped. */
+/* Decides which segments are retained for lagging replicas after they leave the log, and when they
+ * are dropped (store/wal/history.h). */
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "store/wal/internal.h"
@@ -24,7 +25,7 @@ static uint64_t first_wanted(const struct wal *wal)
     return first;
 }
 
-/* Forgets the entries in all segments before that one. Returns the number of spans left. */
+/* Forgets the entries in all segments before `segment`. Returns the number of spans left. */
 static size_t trim_spans(struct wal *wal, uint64_t segment)
 {
     size_t count = 0;
@@ -61,7 +62,7 @@ void wal_retention_decide(struct wal *wal,
 {
     const struct wal_history *history = &wal->history;
     if (history->count == history->dropped_count && segment->number < first_wanted(wal)) {
-        (void)trim_spans(wal, segment->number + 1); /* Their number is of no interest. */
+        (void)trim_spans(wal, segment->number + 1); /* The count is not needed. */
         return;
     }
     Q_MARK(WAL_SEGMENT_RETAINED);

@@ -5,7 +5,8 @@
 #include "store/wal/internal.h"
 #include "store/wal/reader.h"
 
-/* A scan that finds little ends after so many bytes of the file, so that others get their turn. */
+/* A scan that finds little ends after this many bytes of the file, so that other scans get their
+ * turn. */
 #define SCAN_DISTANCE_MAX ((uint64_t)16 * 1024 * 1024)
 
 struct pass {
@@ -136,7 +137,7 @@ int wal_scan_run(struct wal_scan *scan)
     const struct files *files = scan->files;
     char path[WAL_PATH_SIZE];
     struct file *file = NULL;
-    /* The job that renames a retained segment may still be running, so its old name comes first. */
+    /* The job that renames a retained segment may still be running, so try the old name first. */
     wal_segment_path(scan->cursors[0].segment, path);
     int err = files->open(files->context, path, false, &file);
     if (err == Q_ENOTFOUND && scan->is_retained) {

@@ -7,7 +7,7 @@
 
 #define MAGIC       UINT32_C(0x31525751) /* "QWR1" */
 #define FOOTER_SIZE ((size_t)28)
-/* Far above the index of any segment: stops a damaged footer from being believed. */
+/* Far above the trailer of any segment. A footer that claims more counts as damaged. */
 #define TRAILER_SIZE_MAX ((uint64_t)16 * 1024 * 1024)
 
 static void encode_stream(const struct wal_stream *stream, uint64_t segment, struct buf *out)
@@ -80,7 +80,8 @@ bool wal_trailer_apply(struct wal *wal, const struct wal_retained *segment, stru
     while (is_valid && reader_left(&r) > 0) {
         is_valid = decode_stream(wal, &r, segment);
     }
-    /* A stream that is not listed was reset. All count as forgotten until they are seen again. */
+    /* A stream that the trailer does not list was reset. Every stream counts as forgotten until it
+     * is seen again. */
     for (size_t i = 0; i < wal->stream_count; i++) {
         struct wal_stream *stream = &wal->streams[i];
         if (stream->is_forgotten || !is_valid) {

@@ -8,10 +8,10 @@
 #include "base/os/heap.h"
 #include "store/wal/internal.h"
 
-/* A buffer that one huge batch blew up is given back after it. */
+/* A buffer that a huge batch has grown beyond this size is freed after that batch. */
 #define BUFFER_KEPT ((size_t)8 * 1024 * 1024)
 
-/* Any seed leaves room for more segments than there will ever be below WAL_SEGMENT_LAST. */
+/* Keeps the first segment number low enough that WAL_SEGMENT_LAST is never reached. */
 #define SEED_MASK (WAL_SEGMENT_LAST >> 1)
 
 int wal_open(struct files *files,
@@ -144,7 +144,8 @@ void wal_release(struct wal *wal, group_id stream, uint64_t upto)
     }
 }
 
-/* Its records take more than `tail_max`, or its file does because it was a spare. */
+/* True if the newest segment takes more than `tail_max` bytes: by its records, or by the unused
+ * part of a file that was a spare. */
 static bool has_long_tail(const struct wal *wal, uint64_t tail_max)
 {
     const uint64_t end = wal->write_at.offset;
@@ -202,8 +203,8 @@ bool wal_has_failed(const struct wal *wal)
     return wal->failed;
 }
 
-/* Moves what is pending to the job. At the head of a segment the latest STATE of each stream comes
- * first, except where the batch holds a newer one anyway. */
+/* Moves the pending records to the job. The first batch of a segment begins with the latest STATE
+ * of each stream, unless the batch holds a newer one anyway. */
 static void fill_job(struct wal *wal, bool is_first)
 {
     struct wal_job *job = &wal->job;
@@ -237,11 +238,12 @@ static void fill_job(struct wal *wal, bool is_first)
     buf_clear(&wal->pending);
 }
 
-/* Chooses the segments that nobody needs once this job is synced. Everything that made them free
- * (replacements, resets, the STATE records of the newest segment) is then durable. A segment's
- * first batch defers that: only a second batch proves that the first one was synced, and until then
- * a rotten first batch would look like a torn one and take every STATE with it. The next job
- * retires them, even if it begins a segment too: with large batches every job does. */
+/* Chooses the segments that are unneeded once this job is synced. Everything that has freed them
+ * (replacements, resets, the STATE records of the newest segment) is then durable. A job that
+ * writes a segment's first batch defers this: only a second batch proves that the first was synced,
+ * and until then a damaged first batch would look like a torn one, and every STATE would be lost
+ * with it. The next job retires the deferred segments even if it also begins a segment, as every
+ * job does with large batches. */
 static void choose_retired(struct wal *wal, bool is_first)
 {
     struct wal_job *job = &wal->job;
@@ -342,7 +344,7 @@ struct wal_stats wal_stats(const struct wal *wal)
                               .segments = (uint32_t)wal->segment_count,
                               .spares = wal->spare_count,
                               .retained_bytes = wal->history.size};
-    /* A spare was a whole segment, or nearly. */
+    /* A spare file has about the size of a whole segment. */
     stats.disk_bytes = stats.spares * wal->device.segment_size;
     for (size_t i = 0; i < wal->segment_count; i++) {
         stats.disk_bytes += wal->segments[i].size;
@@ -355,7 +357,7 @@ uint64_t wal_segment_size(const struct wal *wal)
     return wal->device.segment_size;
 }
 
-/* The last entry of the stream in so many of the oldest segments that is still needed; 0 = none. */
+/* The stream's last needed entry in the `segments` oldest segments; 0 = none. */
 static uint64_t last_held(const struct wal *wal, size_t slot, size_t segments)
 {
     uint64_t last = 0;
@@ -374,8 +376,8 @@ size_t wal_holders(const struct wal *wal,
                    size_t max)
 {
     size_t count = 0;
-    /* Those of the very oldest come first: with them something is given back, however many there
-     * are. */
+    /* Holders of the oldest segment come first, so that releasing the listed streams makes progress
+     * even if `max` cuts the list short. */
     for (int round = 0; round < 2; round++) {
         for (size_t slot = 0; slot < wal->stream_count && count < max; slot++) {
             const uint64_t last = last_held(wal, slot, segments);
